@@ -125,7 +125,7 @@ def repo() -> Path:
 # ---- suites that run only on request ----
 
 #: Each has a target in the Makefile.
-ON_REQUEST = ("additions", "browser", "conformance", "large_volume", "moves", "mutation", "services")
+ON_REQUEST = ("additions", "browser", "conformance", "e2e", "large_volume", "moves", "mutation", "services")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

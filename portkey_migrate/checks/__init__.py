@@ -2,7 +2,7 @@
 
 A check is a function of a `Context`. Its name is the condition, and its id is the same name in kebab-case. It reads once, never waits, and
 changes nothing. The decorator names the transitions before which the check runs. A recipe can also run a check at a fixed place inside a
-transition. Each check names the scenario of the lab in which it must fail.
+transition. Each check names a case in which it must fail: a scenario of the lab, or a test on real programs.
 """
 
 from __future__ import annotations
@@ -42,7 +42,8 @@ class CheckDefinition:
     entry_checks: tuple[str, ...]  # groups such as CUTOVER; () = only in a recipe
     data: tuple[str, ...]  # runs only for methods with one of these guarantees; () = all
     product: str  # runs only if one of the clusters that it reads has this product, or a variant of it; "" = always
-    scenario: str  # the scenario of the lab in which it must fail (`rehearse --scenario`)
+    scenario: str  # the scenario of the lab in which it must fail (`rehearse --scenario`); "": it has a `real_case` instead
+    real_case: str  # the test in tests/e2e in which it must fail on real programs, as `FILE::TEST`; "": none
     when: str  # when the scenario begins: "before" `prepared`, "between" `prepared` and the downtime, or "moving" (has an effect only then)
     reads: tuple[str, ...]  # systems it reads: "source", "target", "proxmox" …
     timeout: float  # seconds for which a recipe repeats it while the result is not-yet
@@ -65,7 +66,8 @@ def check(
     data: Iterable[str] = (),
     product: str = "",
     blocks: bool = True,
-    scenario: str,
+    scenario: str = "",
+    real_case: str = "",
     when: str = "before",
     reads: Iterable[str] = ("source", "target"),
     timeout: float = 60.0,
@@ -78,7 +80,20 @@ def check(
     def register(function: CheckFunction) -> CheckFunction:
         id_ = function.__name__.replace("_", "-")
         _REGISTRY[id_] = CheckDefinition(
-            id_, function, blocks, tuple(entry_checks), tuple(data), product, scenario, when, tuple(reads), timeout, sources, needs_target, confirms
+            id_,
+            function,
+            blocks,
+            tuple(entry_checks),
+            tuple(data),
+            product,
+            scenario,
+            real_case,
+            when,
+            tuple(reads),
+            timeout,
+            sources,
+            needs_target,
+            confirms,
         )
         return function
 

@@ -17,10 +17,11 @@ over), and before the *conversion* of a node.
 
 A check that fails ends the transition. `migrate preflight app NAME` runs the checks of an app's next transition and changes nothing.
 
-Each check has a scenario in the lab in which it must fail: `migrate rehearse app/NAME --scenario SCENARIO`. The scenario begins *before*
+Each check has a case in which it must fail: a test on real programs (`make e2e`), or a scenario in the lab
+(`migrate rehearse app/NAME --scenario SCENARIO`). The case begins *before*
 `prepared`, *between* `prepared` and the outage, or has an effect only while the app is *moving*.
 
-| check | condition | entry check of | if it fails | scenario | when | reads | sources |
+| check | condition | entry check of | if it fails | case | when | reads | sources |
 |---|---|---|---|---|---|---|---|
 """
 
@@ -41,7 +42,7 @@ def row(check: CheckDefinition) -> str:
         check.summary,
         entry_checks,
         "blocks" if check.blocks else "warns",
-        f"`{check.scenario}`",
+        f"`{check.scenario}`" if check.scenario else f"[on real programs](../tests/e2e/{check.real_case.partition('::')[0]})",
         check.when,
         ", ".join(check.reads),
         linked(check.sources),

@@ -41,6 +41,8 @@ def checks_by_scenario(method: str) -> dict[str, list[CheckDefinition]]:
     }
     out: dict[str, list[CheckDefinition]] = {}
     for check in checks.registry().values():
+        if not check.scenario:
+            continue
         met_by = scenarios.registry()[check.scenario].methods
         if (check.id in in_recipe or check.id in entry_checks) and (not met_by or method in met_by):
             out.setdefault(check.scenario, []).append(check)

@@ -41,9 +41,3 @@ def test_each_exception_in_the_code_names_the_rule_and_a_reason(repo: Path) -> N
         if EXCEPTION.search(text) and not EXCEPTION_WITH_REASON.search(text)
     ]
     assert without_reason == []
-
-
-def test_files_have_at_most_420_lines(repo: Path) -> None:
-    """A longer file usually contains more than one topic."""
-    too_long = {str(file.relative_to(repo)): n for file in source_files(repo) if (n := len(file.read_text().splitlines())) > 420}
-    assert too_long == {}

@@ -59,9 +59,16 @@ def test_error_has_a_unique_code_and_an_exit_status_and_is_listed(name: str) -> 
 
 
 @pytest.mark.parametrize("check_id", sorted(checks.registry()))
-def test_check_has_a_scenario(check_id: str) -> None:
-    """In this scenario of the lab, the check must fail."""
-    assert checks.registry()[check_id].scenario in scenarios.registry()
+def test_check_has_a_case_in_which_it_fails(check_id, repo):
+    """The case is a scenario of the lab, or a test on real programs whose file names the check."""
+    check = checks.registry()[check_id]
+    assert check.scenario or check.real_case
+    assert not check.scenario or check.scenario in scenarios.registry()
+    if check.real_case:
+        file, _, test = check.real_case.partition("::")
+        source = (repo / "tests" / "e2e" / file).read_text()
+        assert f"def {test}(" in source
+        assert check_id in source
 
 
 @pytest.mark.parametrize("name", [name for name, scenario in scenarios.registry().items() if scenario.subject == "app" and not scenario.passes])

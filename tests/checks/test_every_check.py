@@ -217,11 +217,10 @@ def test_unknown_check_is_an_error() -> None:
 
 
 @pytest.mark.parametrize("id_", sorted(registry()))
-def test_check_has_a_summary_a_scenario_and_sources(id_: str) -> None:
+def test_check_has_a_summary_and_sources(id_: str) -> None:
     """They are printed in docs/checks.md."""
     check = by_id(id_)
     assert check.summary.endswith(".")
-    assert check.scenario
     assert check.sources
     assert check.when in ("before", "between", "moving")
     assert set(check.reads) <= {"source", "target", "ceph", "proxmox", "hosts", "talos"}

@@ -15,10 +15,6 @@ from portkey_migrate.lab.verdict.fingerprint import normalized
 Operator = Any
 
 
-def test_each_check_has_a_scenario() -> None:
-    assert {check.id: check.scenario for check in checks.registry().values() if check.scenario not in scenarios.registry()} == {}
-
-
 def test_each_blocking_scenario_has_a_check() -> None:
     """A scenario that a move passes, or recovers from by itself, needs none."""
     blocking = {name for name, scenario in scenarios.registry().items() if scenario.subject == "app" and not scenario.passes}

@@ -149,10 +149,3 @@ def test_journal_of_a_rehearsal_contains_the_seed(home: Path, tmp_path: Path) ->
     snapshot = read.load(tmp_path / "state")
     assert snapshot is not None
     assert snapshot.world == "lab:3"
-
-
-def test_scenario_of_each_check_exists() -> None:
-    from portkey_migrate import checks
-    from portkey_migrate.lab import scenarios
-
-    assert [check.id for check in checks.registry().values() if check.scenario not in scenarios.registry()] == []

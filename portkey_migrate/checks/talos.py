@@ -14,11 +14,13 @@ from portkey_migrate.results import CheckResult, block, not_yet, ok, skip, unkno
 from portkey_migrate.systems.context import Context, is_node_ready
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.machines import CONTROL_PLANE, address_of, control_planes, first_control_plane, mac_of
+from portkey_migrate.systems.talos.output import minor
 
 _CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane"
 _BOOT, _INSTALL = 900.0, 1800.0  # seconds to start from the ISO; to download the image, install it and restart
 _MACHINES = Ref("talos", "Machine", "", "")
 _ETCD_SIZE = 3
+_STARTED = ("booting", "running")  # a control plane is `booting` until it is a member of etcd (facts/talos#stages-of-a-machine)
 _KUBE_VIP_ADDRESS = ("address", "vip_address")  # of newer and of older versions (facts/k3s#the-address-of-the-api-server)
 
 
@@ -40,7 +42,7 @@ def _machine(context: Context) -> tuple[str, str]:
     sources="facts/talos#talosctl-has-the-version-of-the-machines",
 )
 def talosctl_has_the_machines_version(context: Context) -> CheckResult:
-    """`talosctl` has the version of Talos that the plan installs."""
+    """`talosctl` has the minor version of Talos that the plan installs."""
     wanted = context.plan.target.facts.get("talos", "") if context.plan is not None else ""
     if not wanted:
         return unknown("the plan does not say which version of Talos the machines get", "target: {talos: v1.12.3}", cluster="talos")
@@ -49,7 +51,7 @@ def talosctl_has_the_machines_version(context: Context) -> CheckResult:
     except Usage as error:  # it is not installed, which is reported like a failed check
         return block(error.what, error.why, value="", threshold=wanted, cluster="talos")
     values = {"value": found, "threshold": wanted, "cluster": "talos"}
-    if found != wanted:
+    if minor(found) != minor(wanted):
         why = f"talosctl is {found or 'of an unknown version'}, and the machines get Talos {wanted}"
         return block(why, ["talosctl version --client", f"# install talosctl {wanted}"], **values)
     return ok(f"talosctl is {found}", **values)
@@ -150,8 +152,8 @@ def talos_runs_from_its_disk(context: Context) -> CheckResult:
     """Talos is installed on the machine, and has started from its disk and not from the ISO."""
     name, address = _machine(context)
     machine = context.ask("talos", "machine", address=address)
-    values = {"value": machine["stage"], "threshold": "running", "address": address, "cluster": "talos"}
-    if not machine["configured"] or machine["stage"] != "running":
+    values = {"value": machine["stage"], "threshold": " or ".join(_STARTED), "address": address, "cluster": "talos"}
+    if not machine["configured"] or machine["stage"] not in _STARTED:
         return not_yet(f"{name} is {machine['stage']}", watch=_MACHINES, waits_for="Talos to be installed", **values)
     disk = context.ask("talos", "system-disk", address=address)["disk"]
     if not disk:
@@ -161,7 +163,7 @@ def talos_runs_from_its_disk(context: Context) -> CheckResult:
 
 @check(scenario="target-node-not-ready", reads=("target", "talos"), timeout=_INSTALL, sources="facts/talos#joining")
 def node_has_joined(context: Context) -> CheckResult:
-    """The node is Ready in the new cluster under its planned name. A control plane is a full member of etcd."""
+    """The node is Ready in the new cluster under its planned name, and Talos has started. A control plane is a full member of etcd."""
     name, address = _machine(context)
     node = next((one for one in context.list("target", "Node") if one["metadata"]["name"] == name), None)
     values: dict[str, Any] = {"value": "missing" if node is None else "Ready" if is_node_ready(node) else "NotReady", "threshold": "Ready"}
@@ -174,6 +176,8 @@ def node_has_joined(context: Context) -> CheckResult:
         if members.get(name, True):
             state = "is still a learner of etcd" if name in members else "is no member of etcd"
             return not_yet(f"{name} {state}", watch=_MACHINES, waits_for="etcd to make it a full member", **values)
+    if (stage := context.ask("talos", "machine", address=address)["stage"]) != "running":
+        return not_yet(f"{name} is {stage}", watch=_MACHINES, waits_for="Talos to start all its services", **values)
     return ok(f"{name} has joined the new cluster", **values)
 
 

@@ -102,7 +102,8 @@ class Shell(LabTime):
         self.wait_for(lambda: self.stage(machine) == "maintenance")
         apply = ["apply-config", "--insecure", "--nodes", MACHINES[machine][1], "--file", "/dev/stdin"]
         self.ok("talosctl", *apply, stdin=self.config(machine, kind, takes_pods=takes_pods))
-        self.wait_for(lambda: self.stage(machine) == "running")
+        talos = talos_of(self.world)
+        self.wait_for(lambda: self.stage(machine) in ("booting", "running") and talos.running[machine].answers)
 
     def bootstrap(self, machine: str = "metal2") -> None:
         self.ok("talosctl", "bootstrap", *self.auth(machine))

@@ -26,7 +26,7 @@ def test_machine_installs_to_its_disk_and_refuses_insecure_requests_afterwards(s
     insecure = shell.error("talosctl", "get", "machinestatus", "--insecure", "--nodes", MACHINES["metal2"][1], "--output", "json")
     assert "tls: certificate required" in insecure
     status = json.loads(shell.ok("talosctl", "get", "machinestatus", *shell.auth("metal2"), "--output", "json"))
-    assert status["spec"]["stage"] == "running"
+    assert status["spec"]["stage"] == "booting"
     assert status["spec"]["status"]["ready"] is False  # it waits for the bootstrap
     disk = json.loads(shell.ok("talosctl", "get", "systemdisk", *shell.auth("metal2"), "--output", "json"))
     assert disk["spec"] == {"diskID": "sda", "devPath": "/dev/sda"}
@@ -120,15 +120,17 @@ def test_member_that_leaves_is_gone_and_can_be_reset(shell: Shell) -> None:
     shell.wait_for(lambda: shell.stage("metal1") == "maintenance")
 
 
-def test_node_without_a_network_reboots_after_ten_minutes(shell: Shell) -> None:
+def test_control_plane_reboots_only_while_it_waits_for_its_bootstrap(shell: Shell) -> None:
+    """It does not wait for a network plugin."""
     shell.install("metal2")
-    shell.bootstrap()
     boots = talos_of(shell.world).boots["metal2"]
-    shell.wait(500)
+    shell.wait(69 * 60)
     assert talos_of(shell.world).boots["metal2"] == boots
-    shell.wait(250)
+    shell.wait(10 * 60)
     assert talos_of(shell.world).boots["metal2"] == boots + 1
-    shell.wait_for(lambda: shell.world.hosts.get("192.168.0.99") == "target")
+    shell.bootstrap()
+    shell.wait(3 * 3600)
+    assert (shell.stage("metal2"), talos_of(shell.world).boots["metal2"]) == ("running", boots + 1)
 
 
 def test_copied_world_develops_equally(shell: Shell) -> None:

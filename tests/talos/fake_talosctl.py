@@ -116,7 +116,8 @@ class Talosctl:
         match kind:
             case "machinestatus":
                 status = {"ready": not machine.name or machine.has_data, "unmetConditions": []}
-                return _resource("machine", stage="running" if machine.name else "maintenance", status=status)
+                waits = machine.role == "controlplane" and not machine.has_data
+                return _resource("machine", stage="booting" if waits else "running" if machine.name else "maintenance", status=status)
             case "links":
                 return _resource("lo", type="loopback", kind="") + _resource("eth0", type="ether", kind="", hardwareAddr=machine.mac.upper())
             case "addresses":

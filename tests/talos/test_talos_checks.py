@@ -74,6 +74,9 @@ def cluster(home: Home) -> Home:
 
 def test_version_of_talosctl(home: Home) -> None:
     assert verdict(home, "talosctl-has-the-machines-version") == "ok"
+    home.talosctl.version = "v1.12.6"
+    home.systems["talos"] = home.new_talos()
+    assert verdict(home, "talosctl-has-the-machines-version") == "ok"
     home.talosctl.version = "v1.14.0"
     home.systems["talos"] = home.new_talos()
     result = run(home, "talosctl-has-the-machines-version")

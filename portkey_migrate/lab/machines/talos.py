@@ -4,7 +4,7 @@ A control plane waits until one of them is bootstrapped. The others then join it
 although Talos is on a disk halts.
 
 Reproduces facts/talos#bootstrap-once, facts/talos#joining, facts/talos#the-iso, facts/talos#an-address-of-its-own,
-facts/talos#without-a-network-plugin and facts/simplifications#machines.
+facts/talos#stages-of-a-machine and facts/simplifications#machines.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ NAME = "talos"
 VERSION = "v1.12.3"
 _JOIN_INTERVAL = 3.5  # seconds between two attempts to join etcd
 _PROMOTE_INTERVAL = 15.0
-_WITHOUT_NETWORK = 600.0  # a node that is not ready for this long reboots
+_BOOT_TIMEOUT = 4200.0  # a machine whose services have not all started by then reboots
 _VIP_INTERVAL = 5.0
 
 
@@ -120,10 +120,17 @@ class Talos:
             return
         one.answers = True
         self.machines.machines[machine].address = self.addresses(one)[0]
-        one.stage = "running" if one.config else "maintenance"
+        one.stage = "maintenance" if one.config is None else "booting" if one.config.is_control_plane else "running"
         if one.config:
+            self.world.schedule(self.world.now + _BOOT_TIMEOUT, "talos.give_up_boot", machine, boot)
             self._start_etcd(one)
             self.register(machine, boot)
+
+    def give_up_boot(self, machine: str, boot: int) -> None:
+        """Reboots a control plane that still waits for its etcd."""
+        one = self._current(machine, boot)
+        if one is not None and one.stage == "booting":
+            self.reboot(machine)
 
     def stop(self, machine: Machine, *, clean: bool) -> None:
         one = self.running.pop(machine.name, None)
@@ -189,6 +196,7 @@ class Talos:
         member = cluster.etcd.bootstrap(self.world.now, config.hostname, self._peer_url(one))
         self.clusters.append(cluster)
         disk.content |= {"etcd": len(self.clusters) - 1, "member": member.id}
+        one.stage = "running"
         self._later("kubernetes-start", one.machine, "start_kubernetes", len(self.clusters) - 1, one.machine)
 
     def _new_name(self) -> str:
@@ -226,6 +234,7 @@ class Talos:
             cluster.etcd.start(self.world.now, member)
         except etcd_members.EtcdError:
             return  # it was removed: its service ends with an error until the machine is reset
+        one.stage = "running"
         if cluster.started:
             self.update_addresses(self.clusters.index(cluster))
         else:
@@ -267,6 +276,7 @@ class Talos:
         except etcd_members.EtcdError:
             self.world.schedule(self.world.now + _PROMOTE_INTERVAL, "talos.promote", machine, boot)
             return
+        one.stage = "running"
         self.update_addresses(self.clusters.index(cluster))
 
     def leave(self, one: Running) -> None:
@@ -298,14 +308,6 @@ class Talos:
             one.config.node_labels,
         )  # fmt: skip
         clusters.register_node(self.world, found.name, node)
-        self.world.schedule(self.world.now + _WITHOUT_NETWORK, "talos.check_network", machine, boot, found.name)
-
-    def check_network(self, machine: str, boot: int, cluster: str) -> None:
-        """Reboots a machine whose node never became ready."""
-        one = self._current(machine, boot)
-        node = self.world.store.get(cluster, "Node", "", one.config.hostname) if one and one.config else None
-        if node is not None and not any(condition["type"] == "Ready" and condition["status"] == "True" for condition in node["status"]["conditions"]):
-            self.reboot(machine)
 
     def update_addresses(self, number: int) -> None:
         """The API server answers on each control plane that has a voting member, and on the virtual address, while etcd accepts writes."""

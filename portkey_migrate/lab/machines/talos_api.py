@@ -106,7 +106,7 @@ class Requests(Command):
     def _machine_status(self, one: Running) -> list[tuple[str, str, str, Object]]:
         unmet = []
         cluster = self.talos.cluster_of(one)
-        if one.stage == "running" and one.config and one.config.is_control_plane and cluster is None:
+        if one.config and one.config.is_control_plane and cluster is None:
             unmet = [{"name": "services", "reason": "etcd not running"}]
         status = {"ready": one.stage in ("maintenance", "running") and not unmet, "unmetConditions": unmet}
         return [("runtime", "MachineStatuses.runtime.talos.dev", "machine", {"stage": one.stage, "status": status})]
@@ -186,7 +186,7 @@ class Requests(Command):
 
     def bootstrap_(self) -> Result:
         one, failed = self._node(), "error executing bootstrap: "
-        if one.stage != "running" or one.config is None:
+        if one.stage not in ("booting", "running") or one.config is None:
             raise TalosError(failed + rpc_error("FailedPrecondition", "bootstrap is not available yet"))
         if not one.config.is_control_plane:
             raise TalosError(failed + rpc_error("FailedPrecondition", "bootstrap can only be performed on a control plane node"))

@@ -12,10 +12,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.model import Node, Plan
+from portkey_migrate.model import Node, Plan, value_at
+from portkey_migrate.systems.talos.documents import documents_in
 
 #: The name of the network link in the configuration. A link keeps it even if Linux gives it another name.
 _LINK = "net0"
+#: talosctl would take this image in its own version, which can be a later one than the plan's.
+_INSTALLER = "ghcr.io/siderolabs/installer"
+_LOCAL_PATH, _LONGHORN = "local-path-provisioner", "/var/lib/longhorn"
 _ROLES = {"controlplane": "control-plane", "worker": "worker"}
 
 
@@ -66,7 +70,7 @@ class Setup:
         return [
             "gen", "config", self.cluster, self.endpoint, *(["--with-secrets", secrets] if secrets else []),
             "--talos-version", self.talos, "--kubernetes-version", self.kubernetes,
-            *(["--install-image", self.installer] if self.installer else []), "--install-disk", self.disk,
+            "--install-image", self.installer or f"{_INSTALLER}:{self.talos}", "--install-disk", self.disk,
             "--with-docs=false", "--with-examples=false", patch, "@/dev/stdin", *(word for file in self.patches for word in (patch, f"@{file}")),
             "--output-types", self.role, "--output", "-",
         ]  # fmt: skip
@@ -74,13 +78,14 @@ class Setup:
     def patch(self) -> str:
         """A patch of several YAML documents, each written as JSON. See facts/talos#machine-configuration."""
         address = self.address.partition("/")[0]
+        patched = [document for file in self.patches for document in documents_in(file)]
         network = {key: [value] for key, value in (("podSubnets", self.pods), ("serviceSubnets", self.services)) if value}
         cluster: dict[str, Any] = {"network": {"cni": {"name": "none"}, **network}, "proxy": {"disabled": True}}
         if self.role == "controlplane":
             cluster |= {"allowSchedulingOnControlPlanes": True, "apiServer": {"certSANs": [self.vip, address]}}
         link: dict[str, Any] = {"addresses": [{"address": self.address}], **({"routes": [{"gateway": self.gateway}]} if self.gateway else {})}
         documents: list[Mapping[str, Any]] = [
-            {"machine": {"certSANs": [self.vip, address]}, "cluster": cluster},
+            {"machine": {"certSANs": [self.vip, address], **_longhorn_mount(patched)}, "cluster": cluster},
             _document("HostnameConfig", hostname=self.name, auto="off"),
             _document("LinkAliasConfig", name=_LINK, selector={"match": f'mac(link.permanent_addr) == "{self.mac}"'}),
             _document("LinkConfig", name=_LINK, **link),
@@ -89,7 +94,17 @@ class Setup:
             documents.append(_document("ResolverConfig", nameservers=[{"address": self.nameserver}]))
         if self.role == "controlplane":
             documents.append(_document("Layer2VIPConfig", name=self.vip, link=_LINK))
+        if not any(document.get("kind") == "UserVolumeConfig" and document.get("name") == _LOCAL_PATH for document in patched):
+            documents.append(_document("UserVolumeConfig", name=_LOCAL_PATH, volumeType="directory"))
         return _yaml(documents)
+
+
+def _longhorn_mount(patched: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    """The kubelet's mount of Longhorn's folder, unless one of the operator's patches has it. See facts/talos#folders-on-the-disk."""
+    lists = [value_at(document, "machine.kubelet.extraMounts") for document in patched]
+    if any(value_at(mount, "destination") == _LONGHORN for mounts in lists if isinstance(mounts, list) for mount in mounts):
+        return {}
+    return {"kubelet": {"extraMounts": [{"destination": _LONGHORN, "type": "bind", "source": _LONGHORN, "options": ["bind", "rshared", "rw"]}]}}
 
 
 def _document(kind: str, **values: Any) -> dict[str, Any]:

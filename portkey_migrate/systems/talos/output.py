@@ -4,19 +4,32 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.ports import CommandResult
 
 _TAG = re.compile(r"^\s*Tag:\s+(\S+)$", re.MULTILINE)
 _COLUMN = re.compile(r"\S+(?: \S+)*")
+_PROGRESS = ("WARNING", "generating PKI and tokens")
+_UNKNOWN_KEYS = "unknown keys found during decoding:"
+_COUNT = re.compile(r"\d+ errors? occurred:$")
+_REASON = re.compile(r"\s+(?:\* |(?=line \d+: ))(.+)")
+_KEY = re.compile(r"[\s-]*([\w./-]+):(?=\s|$)")
+_QUOTED_VALUE = re.compile(r"(!!\w+) `[^`]*`")
+_LONGEST = 600  # characters
 
 
 def version(text: str) -> str:
     """The version of `talosctl version --client`; "" if it is not there."""
     found = _TAG.search(text)
     return found[1] if found else ""
+
+
+def minor(version: str) -> tuple[int, ...]:
+    """(1, 12) for v1.12.3; () for what is no version."""
+    found = re.match(r"v?(\d+)\.(\d+)", version)
+    return (int(found[1]), int(found[2])) if found else ()
 
 
 def resources(text: str) -> Iterator[Mapping[str, Any]]:
@@ -39,6 +52,29 @@ def table(text: str) -> list[dict[str, str]]:
 
 
 def error_line(ran: CommandResult) -> str:
-    """The reason of a failed command. `talosctl` prints its usage after some errors."""
-    lines = [line.strip() for line in ran.stderr.splitlines() if line.strip() and not line.startswith("WARNING")]
-    return (lines[0] if lines else f"exit {ran.code}")[:300]
+    """The reason of a failed command, on one line and without values of the machine configuration, which can be secrets."""
+    lines = [line for line in ran.stderr.splitlines() if line.strip() and not line.startswith(_PROGRESS)]
+    if not lines:
+        return f"exit {ran.code}"
+    first, details = lines[0].strip(), lines[1:]
+    listed = [found[1] for line in details if (found := _REASON.match(line))]  # other lines are the usage of the command
+    reasons = [", ".join(_key_paths(details))] if first.endswith(_UNKNOWN_KEYS) else listed
+    reason = f"{_COUNT.sub('', first)} {'; '.join(reasons)}".strip() if reasons else first
+    return _QUOTED_VALUE.sub(r"\1 …", reason)[:_LONGEST]
+
+
+def _key_paths(lines: Sequence[str]) -> list[str]:
+    """The keys of a piece of YAML, such as `machine.install.disc`. What an unknown key contains is left out where it is on the same line."""
+    paths: list[str] = []
+    parents: list[tuple[int, str]] = []
+    value_below: int | None = None  # lines that are indented more than this continue a value
+    for line in lines:
+        indent = len(line) - len(line.lstrip())
+        found = _KEY.match(line)
+        if found is None or (value_below is not None and indent > value_below):
+            continue
+        parents = [*(parent for parent in parents if parent[0] < found.start(1)), (found.start(1), found[1])]
+        value_below = found.start(1) if line[found.end() :].strip() else None
+        path = ".".join(key for _, key in parents)
+        paths = [*(other for other in paths if not path.startswith(f"{other}.")), path]
+    return paths

@@ -1,7 +1,7 @@
 """Runs `talosctl`, and reads machines with it.
 
-Its version has to be that of the machines (facts/talos#talosctl-has-the-version-of-the-machines). Secrets are read from the private folder, or go
-through stdin and stdout. They are never arguments.
+Its minor version has to be that of the machines (facts/talos#talosctl-has-the-version-of-the-machines). Secrets are read from the private folder, or
+go through stdin and stdout. They are never arguments.
 """
 
 from __future__ import annotations
@@ -34,10 +34,10 @@ class Talosctl:
         self.talos = plan.target.facts.get("talos", "")
 
     def run(self, arguments: Sequence[str], timeout: float = READ, stdin: str = "") -> CommandResult:
-        """Runs `talosctl` if its version is that of the machines."""
+        """Runs `talosctl` if its minor version is that of the machines."""
         if not self.talos:
             raise Blocked("the plan does not say which version of Talos the machines get", why="target: {talos: v1.12.3}", hint="migrate lint")
-        if self.version() != self.talos:
+        if output.minor(self.version()) != output.minor(self.talos):
             show = shell_line([*self.words, "version", "--client"])
             found = self.version() or "of an unknown version"
             raise Blocked(f"talosctl is {found}, and the plan's machines have Talos {self.talos}", why=show, hint=show)

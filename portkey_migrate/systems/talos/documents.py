@@ -1,0 +1,24 @@
+"""Reads the YAML documents of machine configurations, patches and secrets of Talos."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+
+def documents(text: str) -> list[dict[str, Any]]:
+    """The documents of a text. A text that is no YAML has none: `talosctl` says what is wrong with it, and PyYAML's error would quote secrets."""
+    try:
+        return [document for document in yaml.safe_load_all(text) if isinstance(document, dict)]
+    except yaml.YAMLError:
+        return []
+
+
+def documents_in(file: str | Path) -> list[dict[str, Any]]:
+    """The documents of a file. A file that cannot be read has none."""
+    try:
+        return documents(Path(file).read_text(encoding="utf-8"))
+    except (OSError, UnicodeDecodeError):
+        return []

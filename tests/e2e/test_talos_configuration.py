@@ -1,0 +1,86 @@
+"""The real talosctl makes and validates the machine configurations. It needs no machine and no network for that."""
+
+import json
+import subprocess
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from portkey_migrate import checks
+from portkey_migrate.ports import CommandResult
+from portkey_migrate.systems.talos.configuration import Setup
+from tests.talos.conftest import Home
+
+pytestmark = pytest.mark.world("subprocess")
+
+
+def run(argv, timeout, stdin=""):
+    ran = subprocess.run(argv, input=stdin, capture_output=True, text=True, timeout=10 * timeout, check=False)
+    return CommandResult(ran.returncode, ran.stdout, ran.stderr)
+
+
+@pytest.fixture
+def operator(tmp_path):
+    """The plan has Talos v1.12.3, and talosctl is a later release of 1.12."""
+    out = Home(tmp_path)
+    out.talosctl = run
+    out.systems["talos"] = out.new_talos()
+    return out
+
+
+def patch(operator, *documents):
+    (operator.folder / "patch.yaml").write_text("\n---\n".join(json.dumps(document) for document in documents))
+    node = operator.plan.nodes["metal2"]
+    operator.plan.nodes["metal2"] = replace(node, machine=replace(node.machine, patches=("patch.yaml",)))
+
+
+def validated(operator):
+    return checks.by_id("talos-configuration-is-valid").run(operator.context("metal2"))
+
+
+def generated(operator, **changes):
+    """The documents of the configuration of metal2, by kind."""
+    setup = Setup.of(operator.plan.nodes["metal2"], operator.plan, address="192.168.0.12/24", mac="bc:24:11:00:00:02", disk="/dev/sda")
+    text = operator.systems["talos"]._talosctl.configuration(replace(setup, **changes))
+    return {document.get("kind", "machine"): document for document in yaml.safe_load_all(text)}
+
+
+def test_later_talosctl_installs_the_version_of_the_plan(operator):
+    assert validated(operator).verdict == "ok"
+    assert generated(operator, installer="")["machine"]["machine"]["install"]["image"] == "ghcr.io/siderolabs/installer:v1.12.3"
+
+
+@pytest.mark.parametrize("role", ["controlplane", "worker"])
+def test_local_path_and_longhorn_get_their_folders(operator, role):
+    made = generated(operator, role=role)
+    assert (made["UserVolumeConfig"]["name"], made["UserVolumeConfig"]["volumeType"]) == ("local-path-provisioner", "directory")
+    (mount,) = made["machine"]["machine"]["kubelet"]["extraMounts"]
+    assert (mount["source"], mount["options"]) == ("/var/lib/longhorn", ["bind", "rshared", "rw"])
+
+
+def test_folders_that_a_patch_defines_are_left_to_it(operator):
+    partition = {"diskSelector": {"match": "!system_disk"}, "minSize": "20GB"}
+    mount = {"destination": "/var/lib/longhorn", "type": "bind", "source": "/var/mnt/fast", "options": ["bind", "rshared", "rw"]}
+    patch(
+        operator,
+        {"machine": {"kubelet": {"extraMounts": [mount]}}},
+        {"apiVersion": "v1alpha1", "kind": "UserVolumeConfig", "name": "local-path-provisioner", "provisioning": partition},
+    )
+    assert validated(operator).verdict == "ok"
+    assert generated(operator)["machine"]["machine"]["kubelet"]["extraMounts"] == [mount]
+
+
+@pytest.mark.parametrize(
+    ("document", "reason"),
+    [
+        ({"machine": {"network": {"hostname": "attic"}}}, "metal2: static hostname is already set in v1alpha1 config"),
+        ([{"op": "add", "path": "/machine/type", "value": "worker"}], "JSON6902 patches are not supported"),
+        ({"machine": {"tokn": "canary", "install": {"disc": "canary"}}}, "during decoding: machine.install.disc, machine.tokn"),
+        ({"machine": {"install": {"wipe": "canary"}}}, "cannot unmarshal !!str … into bool"),
+    ],
+)
+def test_refused_patch_is_explained_without_its_values(operator, document, reason):
+    patch(operator, document)
+    result = validated(operator)
+    assert (result.verdict, reason in result.message, "canary" in result.message) == ("block", True, False), result.message

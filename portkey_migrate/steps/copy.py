@@ -16,7 +16,6 @@ from portkey_migrate.systems.copies import HELPERS, LAST, MAY_BE_EMPTY, SENDER, 
 from portkey_migrate.systems.helper_pods import PATIENCE
 from portkey_migrate.systems.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.systems.pod_problems import explain
-from portkey_migrate.systems.volume_copy import SOURCE_IS_EMPTY
 from portkey_migrate.systems.volume_place import may_be_anywhere, node_of_app, place_of_app
 
 _PAUSE = 2.0  # seconds between two looks at the progress
@@ -89,7 +88,7 @@ class CopyVolume(Step):
         if seen.object is None or change.compare(seen) != "after":
             return block(f"its Pod on the {self.sender} was deleted")
         if problem := seen.object["status"]["problem"]:
-            return block(self._explained(problem, change, context))
+            return block(self._explained(problem, change, context) if seen.object["status"].get("empty") else problem)
         line = context.ask("copies", "progress", of=self._pass)
         if seen.object["status"]["phase"] != "Succeeded":
             progress = ", ".join(_figures(line)) if "bytes_total" in line else self._start_of(line, context)
@@ -106,8 +105,6 @@ class CopyVolume(Step):
 
     def _explained(self, problem: str, change: Change, context: Context) -> str:
         """An empty volume can also be a new one, and the files on the other side the last copy."""
-        if not problem.startswith(SOURCE_IS_EMPTY):
-            return problem
         if self.sender == "source":
             return f"{problem}. If this is correct, roll back to `planned`, which deletes the copy on Talos, and begin again"
         kubectl, key = context.ask(self.sender, "kubectl")["begins"], (change.after or {})[MADE_BY_FIELD]

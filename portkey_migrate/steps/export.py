@@ -64,11 +64,15 @@ class _Job(Step):
         status = seen.object["status"]
         if status["problem"]:
             return block(str(status["problem"]))
-        line = context.ask(EXPORTS, "progress", of=self._job)
+        output = context.ask(EXPORTS, "output", of=self._job)
+        line: Mapping[str, Any] = next((record for record in reversed(output["records"]) if record.get("message_type") in ("status", "summary")), {})
         if status["phase"] != "Succeeded":
             pod = self._job.pod
             progress = ", ".join(_progress(line)) or explain(context, pod, [context.get(pod).object or {}])[0] or "its Pod is starting"
             return not_yet(progress, None, "restic", **{RETRY_AFTER: min(max(line.get("seconds_remaining", 0) / 20, _PAUSE), _LONGEST_PAUSE)})
+        if output["problem"]:
+            unread = f"restic has ended, and its result cannot be read: {output['problem']}"
+            return block(unread) if output["forbidden"] else not_yet(unread, None, "the log of restic", **{RETRY_AFTER: _PAUSE})
         return self._result(line)
 
     def _result(self, line: Mapping[str, Any]) -> CheckResult:
@@ -77,7 +81,7 @@ class _Job(Step):
 
 @dataclass(frozen=True)
 class BackUpVolume(_Job):
-    """Saves the files of a volume. restic reads only what has changed since the last time."""
+    """Saves the files of a volume. restic sends only what the repository does not have yet."""
 
     kind: ClassVar[str] = "back-up-volume"
     what: ClassVar[str] = BACKUP
@@ -124,7 +128,9 @@ class TryRestore(_Job):
     def _result(self, line: Mapping[str, Any]) -> CheckResult:
         if line.get("message_type") != "summary":
             return block("restic has ended without a result")
-        return ok(f"{line['total_files']} files and folders are equal", files=line["total_files"], bytes=line["total_bytes"])
+        # restic leaves out counters that are 0. The totals do not include files that were equal already, but the volume's own folder.
+        files = max(line.get("total_files", 0) + line.get("files_skipped", 0) - 1, 0)
+        return ok(f"{files} files and folders are equal", files=files, bytes=line.get("total_bytes", 0) + line.get("bytes_skipped", 0))
 
 
 @dataclass(frozen=True)

@@ -21,7 +21,7 @@ from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key, 
 from portkey_migrate.ports import Clock, System
 from portkey_migrate.systems.helper_pods import PAUSE, HelperPods, part
 from portkey_migrate.systems.names import FENCE, FENCE_OFF, FENCE_ON, MADE_BY_FIELD
-from portkey_migrate.systems.volume_copy import ENVIRONMENT, program_files
+from portkey_migrate.systems.volume_copy import ENVIRONMENT, SOURCE_IS_EMPTY, program_files
 
 SYSTEM, PASS, HELPERS, SENDER = "copies", "Pass", "Helpers", "Sender"
 #: The names of the pass immediately before the app is stopped, and of the one while it is stopped.
@@ -94,7 +94,7 @@ class Copies(HelperPods):
         pod = self.systems[one.sender].read(one.pod(one.sender))
         if pod.object is None or any(self.is_half_open(side, one.namespace) for side in one.sides()):
             return Observation(None)  # the next attempt completes the start
-        status = {"phase": value_at(pod.object, "status.phase"), "problem": self._problem(one, pod.object)}
+        status = {"phase": value_at(pod.object, "status.phase"), **self._failure(one, pod.object)}
         fields = {"metadata": {"annotations": value_at(pod.object, "metadata.annotations") or {}}, "status": status}
         return Observation(fields, pod.version, pod.uid, pod.deleting)
 
@@ -111,7 +111,8 @@ class Copies(HelperPods):
             return {"on": [ref.system for ref in one.helpers() if ref.kind == "Pod" and self.systems[ref.system].read(ref).object is not None]}
         if question != "progress":
             raise KeyError(question)
-        return self._last_line(one)
+        line = self._last_line(one)
+        return {**line, "warning": self.for_display(one.pod(one.sender), line["warning"])} if line.get("warning") else line
 
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         one = Pass.of(change.ref)
@@ -150,12 +151,21 @@ class Copies(HelperPods):
 
     def _last_line(self, one: Pass, *, previous: bool = False) -> Mapping[str, Any]:
         """What the sender has written last."""
-        return self.last_line(one.pod(one.sender), "copy", previous=previous)
+        records: Sequence[Mapping[str, Any]] = self.output(one.pod(one.sender), "copy", previous=previous)["records"]
+        return records[-1] if records else {}
 
-    def _problem(self, one: Pass, sender: Mapping[str, Any]) -> str:
-        """Why the pass cannot be completed without somebody who changes something; "" if it can."""
+    def _failure(self, one: Pass, sender: Mapping[str, Any]) -> Mapping[str, Any]:
+        """{problem}: why the pass cannot be completed without somebody who changes something, or "". {empty}: the sender has no files."""
         if value_at(sender, "status.phase") == "Succeeded":
-            return ""
+            return {"problem": ""}
+        if (problem := self._problem_of_pods(one, sender)) or not _has_failed(sender):
+            return {"problem": problem}
+        error = str(self._last_line(one, previous=True).get("error") or "")
+        if not error:
+            return {"problem": "the program has failed, and its log cannot be read"}
+        return {"problem": self.for_display(one.pod(one.sender), error), "empty": error.startswith(SOURCE_IS_EMPTY)}
+
+    def _problem_of_pods(self, one: Pass, sender: Mapping[str, Any]) -> str:
         receiver = self.systems[one.receiver].read(one.pod(one.receiver))
         if receiver.object is None or receiver.deleting:
             return f"its Pod on the {one.receiver} was deleted"
@@ -164,9 +174,7 @@ class Copies(HelperPods):
                 return (
                     f"its Pod on the {side} has failed: {value_at(pod, 'status.message') or value_at(pod, 'status.reason') or 'no reason is given'}"
                 )
-        if not _has_failed(sender):
-            return ""
-        return str(self._last_line(one, previous=True).get("error") or "the program has failed, and its log cannot be read")
+        return ""
 
     # ---- helpers ----
 

@@ -9,11 +9,13 @@ restic tries for 15 minutes to reach a server that does not answer (measured wit
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import hashlib
 import json
+import os
 import platform
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Final
@@ -33,6 +35,9 @@ IMAGE = "docker.io/restic/restic:0.18.1"
 PASSWORD = "restic-password"  # noqa: S105 (the name of a file)
 _FILE, _HOST = "objects.json", "k3s"
 _SECONDS = 60.0
+_VOLUME = "/volume"  # where a backup reads the files, and so their path in its snapshot
+_RESTORED = "/restored"  # a restore has the volume below this folder, so that restic also restores the owner and mode of the volume's own folder
+_ERROR_LINES = 2000  # of the log of a Pod that has failed. restic goes on after an error, and its last line only counts them
 _NO_REPOSITORY = 10  # exit status of restic
 LEAST = (0, 17)  # the first restic with this status, and with the size of each backup in `snapshots`
 
@@ -77,6 +82,14 @@ class Job:
     def host(self) -> str:
         """How restic tells the volumes apart."""
         return f"{self.namespace}.{self.claim}"
+
+    def command(self, snapshot: str) -> list[str]:
+        """What its Pod runs (facts/restic#backups-and-restores). `snapshot`: the one to restore."""
+        if self.what == BACKUP:
+            # A write through mmap can leave the times of a file unchanged, so the last export reads every file.
+            return ["restic", "--json", "backup", _VOLUME, "--host", self.host, "--tag", self.copy, *(["--force"] if self.copy == LAST else [])]
+        options = ["--delete", "--verify", "--sparse", "--exclude-xattr", "security.selinux"]
+        return ["restic", "--json", "restore", snapshot, "--target", _RESTORED, *options]
 
     def helpers(self) -> list[Ref]:
         """What exists in the cluster for it, in the order of its creation."""
@@ -126,9 +139,7 @@ class Exports(HelperPods):
         if pod.object is None or self.is_half_open(job.side, job.namespace) or value_at(pod.object, _COPY) != job.copy:
             return Observation(None)
         phase = value_at(pod.object, "status.phase")
-        problem = (
-            str(self.last_line(job.pod, "restic").get("message") or "restic has failed, and its log cannot be read") if phase == "Failed" else ""
-        )
+        problem = self._first_error(job) if phase == "Failed" else ""
         fields = {"metadata": {"annotations": value_at(pod.object, "metadata.annotations") or {}}, "status": {"phase": phase, "problem": problem}}
         return Observation(fields, pod.version, pod.uid, pod.deleting)
 
@@ -141,13 +152,13 @@ class Exports(HelperPods):
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
         """The questions, their arguments and their answers.
 
-        `progress` (of): the last line of restic. `objects` → {text} of all objects of K3s. `sizes` → {backups: [{of, bytes, seconds}]}.
+        `output` (of): as `HelperPods.output`. `objects` → {text} of all objects of K3s. `sizes` → {backups: [{of, bytes, seconds}]}.
         `key` → {file, exists, copied, copy} of the repository's password. `place` → {repository, machine}: its address, and the name of this machine.
         `version` → {version} of restic on this machine, "" if there is none.
         """
         match question:
-            case "progress":
-                return self.last_line(values["of"].pod, "restic")
+            case "output":
+                return self.output(values["of"].pod, "restic")
             case "objects":
                 return {"text": self._command(["dump", "latest", "--host", _HOST, f"/{_FILE}"])}
             case "key":
@@ -173,6 +184,16 @@ class Exports(HelperPods):
         """No rollback needs an export."""
         return []
 
+    def _first_error(self, job: Job) -> str:
+        output = self.output(job.pod, "restic", lines=_ERROR_LINES)
+        messages = (value_at(record, "error.message") or record.get("message") for record in output["records"])
+        if message := next(filter(None, messages), ""):
+            return self.for_display(job.pod, str(message).partition("\n")[0].removeprefix("Fatal: "))
+        pod = self.systems[job.side].read(job.pod).object
+        ended = [value_at(status, "state.terminated.reason") for status in value_at(pod, "status.containerStatuses") or ()]
+        reason = next(filter(None, [value_at(pod, "status.message"), *ended]), "no reason is given")
+        return f"restic has failed ({reason}), and its log {'cannot be read: ' + output['problem'] if output['problem'] else 'has no error'}"
+
     # ---- changes ----
 
     def send(self, change: Change, observed: Observation, token: str) -> str:
@@ -187,11 +208,16 @@ class Exports(HelperPods):
             return tag
         if change.after is None:
             objects = left_by(change.ref)
+            if (ended := Job.of(change.ref)).copy != RESTORE:
+                self._discard_failed_trial(replace(ended, what=TRIAL), token)
             for n, ref in enumerate(objects):
                 self.delete(ref, part(token, n))
             self.close_fence(objects[0], part(token, "close"))
-            return ""
-        job = Job.of(change.ref)
+        else:
+            self._start(Job.of(change.ref), change.after[MADE_BY_FIELD], change.sent_only, token)
+        return ""
+
+    def _start(self, job: Job, made_by: str, sent: Fields, token: str) -> None:
         if self._repository.startswith("/"):
             what = f"Pods cannot reach {self._repository}, a folder of this machine"
             raise SendRefused(
@@ -200,17 +226,24 @@ class Exports(HelperPods):
         if job.copy == LAST and job.what != RESTORE:  # the app has ended
             self.refuse_other_users(job.pod, job.claim)
         self._prepare()
-        made_by = change.after[MADE_BY_FIELD]
         old = self.systems[job.side].read(job.pod)
         if old.object is not None and not _is_same_run(old, job, made_by):
+            if job.what == TRIAL:
+                self._discard_failed_trial(job, token)
             self.delete(job.pod, part(token, "replace"))
             self.wait_for(lambda: self.systems[job.side].read(job.pod).uid != old.uid, f"{job.pod} is not deleted")
+        if job.what == TRIAL:
+            self.wait_for(lambda: not self.systems["source"].read(job.trial_claim).deleting, f"{job.trial_claim} is not deleted")
         for n, ref in enumerate(job.helpers()):
             if self.systems[ref.system].read(ref).object is None:
-                content = {MADE_BY_FIELD: made_by, **self._content(job, ref, change.sent_only)}
+                content = {MADE_BY_FIELD: made_by, **self._content(job, ref, sent)}
                 (self.start if ref.kind == "Pod" else self.create)(ref, content, part(token, n))
         self.close_fence(job.pod, part(token, "close"))
-        return ""
+
+    def _discard_failed_trial(self, job: Job, token: str) -> None:
+        """The next trial gets a new volume. This one can be full: restic fills the holes of a sparse file that it restores a second time."""
+        if value_at(self.systems["source"].read(job.pod).object, "status.phase") == "Failed":
+            self.delete(job.trial_claim, part(token, "discard"))
 
     def _content(self, job: Job, ref: Ref, sent: Fields) -> Fields:
         match ref.kind:
@@ -221,15 +254,13 @@ class Exports(HelperPods):
                 spec = {key: value_at(original, f"spec.{key}") for key in ("accessModes", "resources", "storageClassName")}
                 return flatten({key: value for key, value in spec.items() if value is not None}, "spec")
         claim, place = job.trial_claim.name if job.what == TRIAL else job.claim, dict(sent.get("place") or {})
-        arguments = ["backup", "/volume", "--host", job.host, "--tag", job.copy]
-        if job.what != BACKUP:
-            arguments = ["restore", f"{sent['snapshot']}:/volume", "--target", "/volume", "--delete", "--verify"]
         container = {
             "name": "restic",
             "image": IMAGE,
-            "command": ["restic", "--json", *arguments],
+            "command": job.command(sent.get("snapshot", "")),
+            "env": [{"name": "RESTIC_PROGRESS_FPS", "value": "1"}],  # otherwise 60 lines a second fill the log
             "envFrom": [{"secretRef": {"name": job.helper}}],
-            "volumeMounts": [{"name": "volume", "mountPath": "/volume", "readOnly": job.what == BACKUP}],
+            "volumeMounts": [{"name": "volume", "mountPath": _VOLUME if job.what == BACKUP else _RESTORED + _VOLUME, "readOnly": job.what == BACKUP}],
         }
         spec = {
             "restartPolicy": "Never",
@@ -249,20 +280,32 @@ class Exports(HelperPods):
 
     def _prepare(self) -> None:
         """Creates the repository and its password, unless they exist."""
-        if not self._files.digest(PASSWORD):
-            with contextlib.suppress(FileExistsError):  # several apps can begin at the same time
-                self._files.create(PASSWORD, self._new_password())
-        ran = self._call(["cat", "config"])
-        if ran.code == _NO_REPOSITORY:
-            created = self._call(["init"])
-            ran = self._call(["cat", "config"])  # another app can have created it at the same time
-            ran = created if ran.code == _NO_REPOSITORY else ran
+        ran = self._call(["cat", "config"]) if self._files.digest(PASSWORD) else None
+        if ran is None or ran.code == _NO_REPOSITORY:
+            with self._only_creator():
+                if not self._files.digest(PASSWORD):
+                    self._files.create(PASSWORD, self._new_password())
+                ran = self._call(["cat", "config"])
+                if ran.code == _NO_REPOSITORY:
+                    ran = self._call(["init"])
         if ran.code and not is_supported(version := self.ask("version")["version"]):
             raise SendRefused(
                 ran.code, "restic", f"restic on this machine is {version or 'not installed'}, and migrate needs {least_version()} or newer"
             )
         if ran.code:
             raise SendRefused(ran.code, "restic", _message(ran.stderr))
+
+    @contextlib.contextmanager
+    def _only_creator(self) -> Iterator[None]:
+        """Apps begin at the same time, and two `restic init` at once damage a repository (facts/restic#repositories)."""
+        self._files.path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        folder = os.open(self._files.path, os.O_RDONLY)
+        try:
+            while not _try_lock(folder):  # each command of the holder has a timeout
+                self.clock.sleep(PAUSE)
+            yield
+        finally:
+            os.close(folder)
 
     def _snapshots(self, host: str) -> Sequence[Mapping[str, Any]]:
         """The snapshots of a host, the oldest first; () if the repository does not exist yet."""
@@ -279,7 +322,9 @@ class Exports(HelperPods):
     def _call(self, arguments: Sequence[str], stdin: str = "") -> Any:
         place = ["--repo", self._repository, "--password-file", str(self._files.file(PASSWORD))]
         ran = self._run([*self._restic, *arguments, *place], _SECONDS, stdin)
-        if ran.code and "Fatal" not in ran.stderr and arguments[0] != "backup":  # one lost connection does not mean that the server is gone
+        if (
+            ran.code and "Fatal" not in ran.stderr and arguments[0] not in ("backup", "init")
+        ):  # one lost connection does not mean that the server is gone
             ran = self._run([*self._restic, *arguments, *place], _SECONDS, stdin)
         return ran
 
@@ -297,6 +342,14 @@ class Exports(HelperPods):
 _COPY = r"metadata.labels.portkey-migrate\.io/export"
 
 
+def _try_lock(descriptor: int) -> bool:
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
 def _is_same_run(pod: Observation, job: Job, made_by: Any) -> bool:
     """Whether a Pod is from an earlier attempt whose reply was lost, and not from another export or one that has failed."""
     same = value_at(pod.object, _COPY) == job.copy and value_at(pod.object, MADE_BY_FIELD) == made_by
@@ -306,7 +359,7 @@ def _is_same_run(pod: Observation, job: Job, made_by: Any) -> bool:
 def _size(snapshot: Mapping[str, Any]) -> Mapping[str, Any]:
     """What a backup has read, and how long that took."""
     summary = snapshot["summary"]
-    began, ended = (datetime.fromisoformat(summary[key].partition(".")[0].rstrip("Z")) for key in ("backup_start", "backup_end"))
+    began, ended = (datetime.fromisoformat(summary[key]) for key in ("backup_start", "backup_end"))
     return {"of": snapshot["hostname"], "bytes": summary["total_bytes_processed"], "seconds": (ended - began).total_seconds()}
 
 

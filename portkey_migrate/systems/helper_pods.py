@@ -5,7 +5,6 @@ While the fence of the namespace is closed, it is opened for this one Pod.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, TypeVar
@@ -22,21 +21,21 @@ T = TypeVar("T")
 PATIENCE = 60.0  # seconds in which a Pod has to begin
 PAUSE = 0.5  # seconds between two looks
 _POD_LIMIT = "spec.hard.pods"
+_LAST_LINES = 20  # a result can be followed by warnings
 
 
 class HelperPods:
     def __init__(self, systems: Mapping[str, System], clock: Clock) -> None:
         self.systems, self.clock = systems, clock
 
-    def last_line(self, pod: Ref, container: str, *, previous: bool = False) -> Mapping[str, Any]:
-        """The last JSON object that a Pod has printed."""
-        answer = self.systems[pod.system].ask("log-end", namespace=pod.namespace, pod=pod.name, container=container, previous=previous)
-        for line in reversed(answer["lines"]):
-            try:
-                return dict(json.loads(line))
-            except ValueError:
-                continue
-        return {}
+    def output(self, pod: Ref, container: str, *, lines: int = _LAST_LINES, previous: bool = False) -> Mapping[str, Any]:
+        """{records, problem, forbidden}: the last JSON objects that a Pod has printed, whole and not masked, or why they cannot be read."""
+        return self.systems[pod.system].ask("log-records", namespace=pod.namespace, pod=pod.name, container=container, lines=lines, previous=previous)
+
+    def for_display(self, pod: Ref, text: str) -> str:
+        """A text from the output of a Pod, in one line and without secrets. Nothing may be decided by the result."""
+        answer = self.systems[pod.system].ask("for-display", namespace=pod.namespace, lines=text.splitlines())
+        return " ".join(answer["lines"]) or f"its message is not shown: {answer['problem']}"
 
     def wait_for(self, look: Callable[[], T], problem: str) -> T:
         """Repeats `look` until it returns something."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -14,6 +16,8 @@ from portkey_migrate.results import CheckResult
 from portkey_migrate.steps.copy import CopyVolume, EndCopy
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
+from portkey_migrate.systems.kube import questions
+from portkey_migrate.systems.kube.http_client import ApiReply
 from portkey_migrate.systems.names import FENCE, FENCE_ON, MADE_BY_FIELD
 from tests.engine.toy_system import ToyClock, ToySystem
 from tests.inventories import make_inventory
@@ -28,6 +32,8 @@ class Cluster(ToySystem):
 
     side: str = ""
     log: Sequence[str] = ()
+    log_status: int = 200
+    secret_values: Sequence[str] = ("0", "1", "source")
     is_down: bool = False
 
     def put(self, kind: str, name: str, **fields: Any) -> None:
@@ -46,7 +52,19 @@ class Cluster(ToySystem):
         ], ""
 
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        return {"begins": f"kubectl --context {self.side}"} if question == "kubectl" else {"lines": self.log}
+        if question == "kubectl":
+            return {"begins": f"kubectl --context {self.side}"}
+        return questions.ask(self, question, **values)
+
+    def get_once(self, path, what, query, timeout):
+        """Answers the requests for a log, and for the Secrets whose values are masked in it."""
+        if path.endswith("/secrets"):
+            data = {str(number): base64.b64encode(value.encode()).decode() for number, value in enumerate(self.secret_values)}
+            return ApiReply(200, json.dumps({"items": [{"data": data}]}).encode())
+        return ApiReply(self.log_status, "\n".join(self.log_of(path.split("/")[-2])[-int(query["tailLines"]) :]).encode())
+
+    def log_of(self, pod):
+        return self.log
 
     def run(self) -> None:
         for one, _, _ in self.objects.values():

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab.app_facts import part_of
 from portkey_migrate.lab.environment import environment_of
+from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.programs import Exit, Object, Program
 from portkey_migrate.lab.storage import copied_data
 from portkey_migrate.lab.storage.exports import Repository, ResticError, Snapshot, exports, find
@@ -63,17 +64,20 @@ class Main(Program):
         self.options = _parser().parse_args(self.arguments)
         self.repository = self._open(world)
         folder = self.options.place if self.options.command == "backup" else self.options.target
+        if self.options.command == "restore" and ":" not in self.options.place:  # the whole snapshot, which has the folder /volume
+            folder += "/volume"
         self.data = copied_data.mounted_at(world, self.cluster, self.pod, folder)
         volume = part_of(environment_of(world).facts, self.pod).get("volume") or {}
         self.size: tuple[int, int] = (volume.get("files", 1000), volume.get("bytes", 50_000_000))
         rates = _SAVE if self.options.command == "backup" else _RESTORE
         self.seconds = (_START + self.size[0] * rates[0] + self.size[1] * rates[1]) * exports(world).slowness
         if self.options.command == "backup":
-            if any(one.host == self.options.host for one in self.repository.snapshots):
+            if not self.options.force and any(one.host == self.options.host for one in self.repository.snapshots):
                 self.seconds *= _AGAIN["backup"]
             self.content = copied_data.content(world, self.data)
         else:
             self.snapshot = find(self.repository, self.options.place.partition(":")[0])
+            self.is_unchanged = bool(self.snapshot.content) and copied_data.content(world, self.data) == self.snapshot.content
             if copied_data.content(world, self.data):
                 self.seconds *= _AGAIN["restore"]
             copied_data.begin(world, self.data, (self.cluster, self.pod["spec"]["nodeName"]))
@@ -90,17 +94,42 @@ class Main(Program):
     def _saved(self, world: Simulation) -> None:
         one = Snapshot("", self.options.host, self.options.tag, world.now, self.seconds, *self.size, self.content)
         one = exports(world).save(world, self.repository, one)
-        self._write(message_type="summary", total_files_processed=self.size[0], total_bytes_processed=self.size[1], snapshot_id=one.id)
+        files, size = self.size
+        self._write(
+            message_type="summary",
+            files_new=files,
+            files_changed=0,
+            files_unmodified=0,
+            dirs_new=1,
+            dirs_changed=0,
+            dirs_unmodified=0,
+            data_blobs=files,
+            tree_blobs=2,
+            data_added=size,
+            data_added_packed=size,
+            total_files_processed=files,
+            total_bytes_processed=size,
+            total_duration=self.seconds,
+            backup_start=timestamp(world.now - self.seconds),
+            backup_end=timestamp(world.now),
+            snapshot_id=one.id,
+        )
 
     def _restored(self, world: Simulation) -> None:
         if exports(world).damaged:
-            raise ResticError(1, "There were 1 errors")
+            error = {"message": f"Unexpected content in {self.options.target}/volume/data, starting at offset 0"}
+            self._write(message_type="error", error=error, during="restore", item="/volume/data")
+            raise ResticError(1, "There were 1 errors\n")
         copied_data.end(world, self.data, 1.0, content=self.snapshot.content, is_whole=True)
         self.writes = False
-        self._write(message_type="summary", total_files=self.size[0], total_bytes=self.size[1])
+        skipped_files, skipped_bytes = self.size if self.is_unchanged else (0, 0)
+        files, size = self.size[0] - skipped_files + 1, self.size[1] - skipped_bytes  # with the folder of the volume
+        counters = {"total_files": files, "files_restored": files, "files_skipped": skipped_files}
+        counters |= {"total_bytes": size, "bytes_restored": size, "bytes_skipped": skipped_bytes}
+        self._write(message_type="summary", **{name: number for name, number in counters.items() if number})
 
     def _write(self, **fields: Any) -> None:
-        self.log.append(json.dumps(fields))
+        self.log.append(json.dumps(fields, separators=(",", ":")))
 
 
 def _parser() -> Any:
@@ -111,7 +140,10 @@ def _parser() -> Any:
     backup.add_argument("place")
     backup.add_argument("--host", required=True)
     backup.add_argument("--tag", required=True)
+    backup.add_argument("--force", action="store_true")
     restore.add_argument("place")
+    restore.add_argument("--sparse", action="store_true")
+    restore.add_argument("--exclude-xattr")
     restore.add_argument("--target", required=True)
     restore.add_argument("--delete", action="store_true")
     restore.add_argument("--verify", action="store_true")

@@ -1,8 +1,14 @@
-"""Reads the end of a container's log, without secrets. It must only be shown to the operator, because no filter finds every secret."""
+"""Reads the end of a container's log, in two ways that must not be mixed.
+
+`log_end` is for people: its lines are masked and cut. It must only be shown to the operator, because no filter finds every secret.
+`log_records` is for `migrate`: it returns what a helper Pod has printed, unchanged. A text in a record goes through `for_display` before it is shown.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import json
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.systems.kube.kinds import NOT_LISTED, url
@@ -10,9 +16,11 @@ from portkey_migrate.systems.kube.masking import masked_text
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.api import Kube
+    from portkey_migrate.systems.kube.http_client import ApiReply
 
 _LINES = 5
 _TIMEOUT = 2.0  # seconds; users are down while the log is read, and the kubelet of a frozen node does not answer
+_RECORDS_TIMEOUT = 10.0  # seconds; a step cannot end without its result
 _MAX_SIZE = 100_000  # bytes
 _MAX_LENGTH = 300  # characters of a line that are shown. It is cut after masking: the rest of a cut secret would not be recognized
 _MAX_MASKED = 5000  # characters. A longer line is left out, because masking it could take seconds
@@ -21,17 +29,42 @@ _OK, _FORBIDDEN = 200, 403
 
 def log_end(kube: Kube, *, namespace: str, pod: str, container: str, previous: bool = False) -> Mapping[str, Any]:
     """{lines, problem}. `previous`: of the container that ran before the last restart. Without the Secrets of the namespace, no line is returned."""
-    query = {"container": container, "tailLines": str(_LINES), "limitBytes": str(_MAX_SIZE), **({"previous": "true"} if previous else {})}
-    log = kube.get_once(f"{url('Pod', namespace, pod)}/log", f"the log of Pod {pod}", query, _TIMEOUT)
+    query = {"container": container, "tailLines": str(_LINES), "limitBytes": str(_MAX_SIZE)}
+    log = _read(kube, namespace, pod, query, _TIMEOUT, previous=previous)
     if log.status != _OK:
-        missing = "the role does not allow `get pods/log`"
-        return {"lines": (), "problem": missing if log.status == _FORBIDDEN else log.message or "the cluster did not send it in time"}
-    secrets = kube.get_once(url("Secret", namespace), "the Secrets to mask in a log", {"fieldSelector": NOT_LISTED["Secret"]}, _TIMEOUT)
-    if secrets.status != _OK:
-        return {"lines": (), "problem": "the Secrets of its namespace could not be read, so their values could not be masked"}
+        return {"lines": (), "problem": _problem(log)}
     lines = log.body.decode("utf-8", "replace").splitlines()
     if len(log.body) >= _MAX_SIZE:
         lines = lines[:-1]  # it was cut
-    text = "\n".join(line if len(line) <= _MAX_MASKED else f"(a line of {len(line)} characters)" for line in lines[-_LINES:])
+    return for_display(kube, namespace=namespace, lines=lines[-_LINES:])
+
+
+def log_records(kube: Kube, *, namespace: str, pod: str, container: str, lines: int, previous: bool = False) -> Mapping[str, Any]:
+    """{records, problem, forbidden}: the JSON objects among the last lines of a log, the oldest first."""
+    log = _read(kube, namespace, pod, {"container": container, "tailLines": str(lines)}, _RECORDS_TIMEOUT, previous=previous)
+    if log.status != _OK:
+        return {"records": (), "problem": _problem(log), "forbidden": log.status == _FORBIDDEN}
+    records = []
+    for line in log.body.split(b"\n"):
+        with suppress(ValueError):
+            records.append(json.loads(line))
+    return {"records": tuple(record for record in records if isinstance(record, dict)), "problem": "", "forbidden": False}
+
+
+def for_display(kube: Kube, *, namespace: str, lines: Sequence[str]) -> Mapping[str, Any]:
+    """{lines, problem}: the lines without the values of the namespace's Secrets, each cut to a length that can be shown."""
+    secrets = kube.get_once(url("Secret", namespace), "the Secrets to mask in a log", {"fieldSelector": NOT_LISTED["Secret"]}, _TIMEOUT)
+    if secrets.status != _OK:
+        return {"lines": (), "problem": "the Secrets of its namespace could not be read, so their values could not be masked"}
+    text = "\n".join(line if len(line) <= _MAX_MASKED else f"(a line of {len(line)} characters)" for line in lines)
     masked = masked_text(text, secrets.json.get("items") or [])
     return {"lines": tuple(line[:_MAX_LENGTH] for line in masked.splitlines()), "problem": ""}
+
+
+def _read(kube: Kube, namespace: str, pod: str, query: Mapping[str, str], timeout: float, *, previous: bool) -> ApiReply:
+    query = {**query, **({"previous": "true"} if previous else {})}
+    return kube.get_once(f"{url('Pod', namespace, pod)}/log", f"the log of Pod {pod}", query, timeout)
+
+
+def _problem(log: ApiReply) -> str:
+    return "the role does not allow `get pods/log`" if log.status == _FORBIDDEN else log.message or "the cluster did not send it in time"

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate.errors import UnknownName, Unreachable
 from portkey_migrate.model import value_at
 from portkey_migrate.quoting import shell_line
-from portkey_migrate.systems.kube.container_log import log_end
+from portkey_migrate.systems.kube.container_log import for_display, log_end, log_records
 from portkey_migrate.systems.kube.contents import contents, kinds
 from portkey_migrate.systems.kube.kinds import kind_of, url
 
@@ -76,7 +76,8 @@ def _allows(rule: Mapping[str, Any], verb: str, group: str, resource: str, subre
 def dry_run_pod(kube: Kube, *, namespace: str) -> Mapping[str, Any]:
     """Creates a Pod as a dry run: {status, message}. A full quota and a missing permission are both 403, but the message differs."""
     reply = kube.read_request("POST", url("Pod", namespace), "a dry run of a Pod", query={"dryRun": "All"}, body=_TEST_POD)
-    return {"status": reply.status, "message": reply.message}
+    whole = reply.json.get("message") if isinstance(reply.json, dict) else ""  # `reply.message` is cut for display
+    return {"status": reply.status, "message": str(whole or "")}
 
 
 def version(kube: Kube) -> Mapping[str, Any]:
@@ -134,6 +135,8 @@ _QUESTIONS: Mapping[str, Callable[..., Mapping[str, Any]]] = {
     "kubectl": kubectl,
     "helm-revisions": helm_revisions,
     "log-end": log_end,
+    "log-records": log_records,
+    "for-display": for_display,
 }
 
 

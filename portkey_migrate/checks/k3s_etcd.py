@@ -10,7 +10,7 @@ from portkey_migrate.checks import CONVERSION, check
 from portkey_migrate.model import NodeInventory, Ref, value_at
 from portkey_migrate.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.systems.context import Context, is_node_ready
-from portkey_migrate.systems.k3s_servers import ETCD, REMOVE, is_voter, labels_of
+from portkey_migrate.systems.k3s_servers import ETCD, REMOVE, is_removed, is_voter, labels_of
 
 SNAPSHOT_LIMIT = timedelta(hours=24)
 _NODES = Ref("source", "Node", "", "")
@@ -51,7 +51,7 @@ def k3s_member_is_removed(context: Context) -> CheckResult:
     if context.machine is None:
         return unknown("the machine is not known here", cluster="source")
     members, name = _members(context), context.machine.name
-    if name in members and (is_voter(members[name]) or _is_deleted(members[name])):
+    if name in members and (not is_removed(members[name]) or _is_deleted(members[name])):
         return not_yet(f"{name} is still a member of K3s' etcd", _NODES, "K3s to remove the etcd member", cluster="source")
     others = {other: node for other, node in members.items() if other != name}
     sick = _unhealthy(others)
@@ -74,7 +74,7 @@ def k3s_removes_no_member(context: Context) -> CheckResult:
         )
     node = _members(context).get(context.machine.name) if "source" in context.sides else None
     annotations = value_at(node, "metadata.annotations") or {}
-    if node is not None and (_is_deleted(node) or (annotations.get(REMOVE) == "true" and is_voter(node))):
+    if node is not None and (_is_deleted(node) or (annotations.get(REMOVE) == "true" and not is_removed(node))):
         why = f"K3s is still removing the etcd member of {context.machine.name}"
         return not_yet(why, _NODES, "K3s to remove the etcd member", cluster="source").changed(fix=f"migrate advance node {context.machine.name}")
     return ok("no removal is pending", cluster="source")

@@ -125,11 +125,12 @@ def reboots_are_paused(context: Context) -> CheckResult:
             fixes.append(shell_line(["kubectl", "-n", namespace, "annotate", f"daemonset/{name}", lock]))
     nodes = [one["metadata"]["name"] for one in context.list("source", "Node")]
     for node in nodes:
-        for timer in context.list("hosts", "Unit", machine_of(context, node)):
+        machine = machine_of(context, node)
+        for timer in context.list("hosts", "Unit", machine):
             if timer["active"]:
                 name = timer["metadata"]["name"]
                 active.append(f"{name} on {node}")
-                fixes.append(shell_line(["ssh", f"root@{node}", "systemctl", "disable", "--now", name]))
+                fixes.append(shell_line(context.ask("hosts", "command", machine=machine, line=f"systemctl disable --now {name}")["words"]))
     values = {"value": len(active), "threshold": 0, "cluster": "source"}
     if active:
         return block(f"these can reboot a machine during the conversion: {', '.join(active)}", fixes, **values)

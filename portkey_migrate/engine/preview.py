@@ -85,12 +85,13 @@ def _step(step: Step, context: Any) -> _StepPreview:
     if own := step.commands():
         texts = {purpose: "; ".join(shell_line(one.words) for one in own if one.purpose == purpose) for purpose in ("run", "done", "undo")}
         return _StepPreview("~", "", texts["run"] or texts["done"], texts["undo"] or "no command; what was installed stays")
-    ref = step.ref(context)
+    ref = None
     try:
+        ref = step.ref(context)
         observed = context.get(ref)
         desired = step.desired(observed, context)
     except MigrateError as error:
-        return _StepPreview("~", str(ref), error.what, "restores the recorded values")
+        return _StepPreview("~", str(ref or ""), error.what, "restores the recorded values")
     before = None if observed.object is None else observed.fields(list(desired or {}))
     change = Change(ref, before, desired)
     if change.is_noop or desired == {}:

@@ -308,7 +308,7 @@ def _hosts(connections: Connections, systems: Systems) -> System:
         if words is not None
         else over_guest_agent(systems["proxmox"].ask, {node.name: node.vm for node in connections.plan.nodes.values()})
     )
-    return Hosts(run, ports.clock.sleep, SnapshotCopies(settings.folder(folder) if folder else None))
+    return Hosts(run, ports.clock.sleep, SnapshotCopies(settings.folder(folder) if folder else None), words)
 
 
 def _ceph(settings: Settings, ports: Ports) -> System:

@@ -30,7 +30,7 @@ from portkey_migrate.session.plan_files import load_plan
 from portkey_migrate.session.prompts import Options
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.exports import EXPORTS, is_supported, least_version
-from portkey_migrate.systems.k3s_servers import address_of
+from portkey_migrate.systems.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of
 from portkey_migrate.systems.vm_privileges import missing
 
 LIMIT = 5.0  # seconds for one command or request
@@ -179,22 +179,20 @@ class Examination:
         if not self._nodes:
             return {"machines of K3s": lambda: [Finding("machines of K3s", unknown("their addresses are not known, because K3s does not answer"))]}
 
-        def job(name: str, address: str) -> Callable[[], list[Finding]]:
-            return lambda: [Finding(f"machine {name}", self._machine(name, address))]
+        def job(node: Mapping[str, Any]) -> Callable[[], list[Finding]]:
+            name, role = node["metadata"]["name"], "server" if {CONTROL_PLANE, ETCD} & set(labels_of(node)) else "agent"
+            return lambda: [Finding(f"machine {name}", self._machine(name, address_of(node), role))]
 
-        return {f"machine {node['metadata']['name']}": job(node["metadata"]["name"], address_of(node)) for node in self._nodes}
+        return {f"machine {node['metadata']['name']}": job(node) for node in self._nodes}
 
-    def _machine(self, name: str, address: str) -> CheckResult:
-        words = self.connections.settings.hosts()
-        how = "the QEMU guest agent" if words is None else "ssh"
-        reply = self.connections.system("hosts").ask("reachable", machine=f"{name}@{address}", timeout=LIMIT)
-        if reply["reachable"]:
-            return ok(f"{address} runs commands through {how}" + ("" if words is None else ", its host key is known"))
-        if words is None:
-            return block(f"{address}: {reply['reason']}", "allow guest-exec in /etc/sysconfig/qemu-ga on the machine")
-        login = [word.format(address=address, name=name) for word in words]
-        # Run by hand, ssh shows an unknown host key and asks.
-        return block(f"{address}: {reply['reason']}", shell_line([*login, "true"]))
+    def _machine(self, name: str, address: str, role: str) -> CheckResult:
+        how = "the QEMU guest agent" if self.connections.settings.hosts() is None else "ssh"
+        hosts, machine = self.connections.system("hosts"), f"{name}@{address}"
+        reply = hosts.ask("reachable", machine=machine, timeout=LIMIT)
+        if not reply["reachable"]:
+            return block(f"{address}: {reply['reason']}", reply["fix"])
+        service = hosts.ask("service", machine=machine, role=role)
+        return ok(f"root on {address} through {how}; {service['unit']} runs K3s")
 
     def _notifications(self) -> CheckResult:
         """Only a warning, because a message that is not sent stops no command."""

@@ -11,8 +11,7 @@ from portkey_migrate.model import Change, Fields, Observation, Ref
 from portkey_migrate.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.k3s_servers import machine_of, ready_servers
-from portkey_migrate.systems.names import K3S_AGENT, K3S_SERVER
+from portkey_migrate.systems.k3s_servers import machine_of, ready_servers, service_of
 
 SYSTEM = "hosts"
 
@@ -37,8 +36,10 @@ class _Service(HostStep):
         return f"{self.kind}:{self.node}"
 
     def ref(self, context: Context) -> Ref:
-        server = context.machine is None or context.machine.server
-        return Ref(SYSTEM, "Unit", machine_of(context, self.node), K3S_SERVER if server else K3S_AGENT)
+        """The first step on a machine finds the unit. The others use its record, because the machine can be off or still booting."""
+        disabled = context.changes.get(f"{DisableK3s.kind}:{self.node}")
+        unit = disabled.ref.name if disabled is not None else service_of(context, self.node)["unit"]
+        return Ref(SYSTEM, "Unit", machine_of(context, self.node), unit)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if observed.object is None:
@@ -128,7 +129,7 @@ class JoinThrough(HostStep):
         others = ready_servers(context, without=self.node)
         if not others:
             raise Blocked(f"no other K3s server is Ready, through which {self.node} could join", hint="kubectl get nodes")
-        return {"server": next(iter(others.values()))}
+        return {"server": next(iter(others.values())), "service": dict(service_of(context, self.node))}
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """The old database belongs to a member that etcd has removed. It stays on the disk under its new name."""

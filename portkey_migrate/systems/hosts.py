@@ -20,28 +20,29 @@ import builtins
 import itertools
 import json
 import re
+import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
-from portkey_migrate.errors import Blocked, NoReply, SendRefused, UnknownName, Unreachable
+from portkey_migrate.errors import Blocked, Conflict, NoReply, SendRefused, UnknownName, Unreachable
 from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.ports import CommandResult, RunCommand
 from portkey_migrate.quoting import PLAIN_NAME_RULE, is_plain, shell_line
-from portkey_migrate.systems.names import K3S_AGENT, K3S_SERVER, UPDATE_TIMERS
+from portkey_migrate.systems.k3s_service import DATA_DIR, DROP_IN, K3sService, checked_path, read_service, show_units
+from portkey_migrate.systems.names import UPDATE_TIMERS
 from portkey_migrate.systems.snapshot_copies import SnapshotCopies
 
-_DATA = "/var/lib/rancher/k3s/server"
-_LIST = "ls /var/lib/rancher/k3s/server"
-_DROP_IN = "99-portkey-migrate"
+ROOT_LOGIN = ("ssh", "root@{address}")
 _POLL_INTERVAL = 1.0  # seconds
 _READ, _WRITE = 30.0, 180.0  # seconds; K3s needs up to 90 s to stop, and a snapshot of a large database a minute
 BLOCK = 8 * 1024 * 1024  # bytes that are read at once; the guest agent returns at most 16 MiB
-#: ssh has no connection, our own timeout, or killed: the command may have run.
-_NO_REPLY = frozenset({255, 124, -9})
+_NO_CONNECTION = 255  # the exit status of ssh itself
+#: No connection, our own timeout, or killed: the command may have run.
+_NO_REPLY = frozenset({_NO_CONNECTION, 124, -9})
 #: Options for each `ssh`. The first value of an option counts, so neither the settings nor ~/.ssh/config can turn off the check of the host key.
 SSH_OPTIONS = ("-o", "StrictHostKeyChecking=yes", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10")
-_PATH = re.compile(r"/[A-Za-z0-9._/-]+")
 
 #: Runs a line in a shell of root on a machine. The arguments are the machine, the line, a token that is unique for each call, and a timeout.
 RunOnMachine = Callable[["Machine", str, str, float], CommandResult]
@@ -58,17 +59,22 @@ class Machine(NamedTuple):
     def of(cls, namespace: str) -> Machine:
         """The machine of a `Ref`. Its name and its address are used in commands, so both are checked."""
         name, _, address = namespace.partition("@")
-        if not is_plain(name):
-            raise Blocked(f"the name {name[:80]!a} cannot be used in a command", why=PLAIN_NAME_RULE)
-        return cls(name, str(ip_address(address)))
+        return cls(_checked_name(name), str(ip_address(address)))
+
+
+def ssh_command(words: Sequence[str], machine: Machine, line: str) -> list[str]:
+    """`words`: ssh with its arguments, in which `{address}` and `{name}` stand for the machine. With `sudo` as the last one, it runs the line."""
+    login = [word.format(address=machine.address, name=machine.name) for word in words]
+    # Without a shell of its own, sudo would run only the first command of the line.
+    return [*login[:-1], f"sudo -n sh -c {shlex.quote(line)}"] if login[-1] == "sudo" else [*login, line]
 
 
 def over_ssh(run: RunCommand, words: Sequence[str]) -> RunOnMachine:
-    """`words`: ssh with its arguments, in which `{address}` and `{name}` stand for the machine."""
+    """`words`: as for `ssh_command`."""
 
     def on_machine(machine: Machine, line: str, _token: str, timeout: float) -> CommandResult:
-        program, *arguments = (word.format(address=machine.address, name=machine.name) for word in words)
-        return run([program, *SSH_OPTIONS, *arguments, line], timeout)
+        program, *arguments = ssh_command(words, machine, line)
+        return run([program, *SSH_OPTIONS, *arguments], timeout)
 
     return on_machine
 
@@ -87,9 +93,11 @@ def over_guest_agent(ask: Callable[..., Mapping[str, Any]], vms: Mapping[str, in
 class Hosts:
     """All machines of K3s."""
 
-    def __init__(self, run: RunOnMachine, sleep: Callable[[float], None], copies: SnapshotCopies) -> None:
-        self._run, self._sleep, self._copies = run, sleep, copies
+    def __init__(self, run: RunOnMachine, sleep: Callable[[float], None], copies: SnapshotCopies, login: Sequence[str] | None = ROOT_LOGIN) -> None:
+        """`login`: the words of `over_ssh`, for commands that the operator is to type. None: `run` uses the guest agent."""
+        self._run, self._sleep, self._copies, self._login = run, sleep, copies, login
         self._reads = itertools.count(1)
+        self._servers: dict[Machine, K3sService] = {}
 
     # ---- reads ----
 
@@ -99,9 +107,9 @@ class Hosts:
         machine = Machine.of(ref.namespace)
         match ref.kind:
             case "Unit":
-                return self._read_unit(machine, ref.name)
+                return Observation(self._units(machine, [_checked_name(ref.name)]).get(ref.name))
             case "Database":
-                there = f"db.{ref.name}" in self._output(machine, _LIST).splitlines()
+                there = f"db.{ref.name}" in self._output(machine, _list_databases(self._server(machine))).splitlines()
                 return Observation({"aside": True}, uid=ref.name) if there else Observation(None)
             case "EtcdSnapshot":
                 found = self._snapshot(machine, ref.name)
@@ -117,7 +125,7 @@ class Hosts:
             return [{"metadata": {"name": one.key}, **one._asdict()} for one in self._copies], ""
         if kind != "Unit":
             raise UnknownName(f"machines have no list of {kind}")
-        units = self._units(Machine.of(namespace), UPDATE_TIMERS, ("Id", "LoadState", "ActiveState", "UnitFileState"))
+        units = self._units(Machine.of(namespace), UPDATE_TIMERS)
         return [{"metadata": {"name": name, "namespace": namespace}, **unit} for name, unit in units.items()], ""
 
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
@@ -125,10 +133,26 @@ class Hosts:
         self._sleep(min(timeout, _POLL_INTERVAL))
 
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        """`reachable` (machine, timeout) → {reachable, reason}."""
-        if question == "reachable":
-            ran = self._run(Machine.of(values["machine"]), "true", f"read-{next(self._reads)}", values["timeout"])
-            return {"reachable": ran.code == 0, "reason": "" if ran.code == 0 else _last_line(ran)}
+        """Each question names a `machine`, and changes nothing.
+
+        | question | values | reply |
+        |---|---|---|
+        | `reachable` | `timeout` | `reachable` (commands run as root), and if not, `reason` and `fix` |
+        | `service` | `role`: server or agent | the fields of `K3sService` |
+        | `output` | `line` | `stdout`; raises `Unreachable` if the line fails |
+        | `command` | `line` | `words` with which the operator runs the line |
+        """
+        machine = Machine.of(values["machine"])
+        match question:
+            case "reachable":
+                reason, fix = self._obstacle(machine, values["timeout"])
+                return {"reachable": not reason, "reason": reason, "fix": fix}
+            case "service":
+                return read_service(partial(self._output, machine), machine.name, values["role"])._asdict()
+            case "output":
+                return {"stdout": self._output(machine, values["line"])}
+            case "command":
+                return {"words": self._by_hand(machine, values["line"])}
         raise UnknownName(f"unknown question for a machine: {question!r}")
 
     # ---- changes ----
@@ -137,7 +161,11 @@ class Hosts:
         machine = Machine.of(change.ref.namespace)
         if (change.ref.kind, change.call) == ("SnapshotCopy", "create"):
             return self._copy(machine, change.ref)
-        ran = self._run(machine, command(change), token, _WRITE)
+        if (change.ref.kind, change.call) == ("EtcdSnapshot", "create"):
+            line = _snapshot_command(self._server(machine), f"save --name {_checked_name(change.ref.name)}")
+        else:
+            line = command(change)
+        ran = self._run(machine, line, token, _WRITE)
         if ran.code in _NO_REPLY:
             raise NoReply(f"{change.ref}: {_last_line(ran)}")
         if ran.code:
@@ -146,43 +174,73 @@ class Hosts:
 
     def manual_commands(self, change: Change) -> builtins.list[builtins.list[str]]:
         machine = Machine.of(change.ref.namespace)
-        if change.ref.kind == "SnapshotCopy":
-            return []
-        show = f"systemctl status {change.ref.name}" if change.ref.kind == "Unit" else _LIST
-        return [["ssh", f"root@{machine.address}", line] for line in (command(change), show)]
+        match change.ref.kind:
+            case "Unit":
+                lines = [command(change), f"systemctl status {change.ref.name}"]
+            case "Database":
+                lines = [command(change), _list_databases(_sent_service(change))]
+            case _:  # a snapshot is kept, so no rollback has a command for it
+                lines = []
+        return [self._by_hand(machine, line) for line in lines]
 
     # ---- helpers ----
 
+    def _by_hand(self, machine: Machine, line: str) -> builtins.list[str]:
+        return ssh_command(self._login or ROOT_LOGIN, machine, line)
+
+    def _run_read(self, machine: Machine, line: str, timeout: float) -> CommandResult:
+        """For Proxmox, each command of the guest agent is a change, which it refuses while the VM boots. A read can simply be repeated."""
+        try:
+            return self._run(machine, line, f"read-{next(self._reads)}", timeout)
+        except (SendRefused, NoReply, Conflict) as error:
+            return CommandResult(_NO_CONNECTION, "", str(error))
+
+    def _obstacle(self, machine: Machine, timeout: float) -> tuple[str, str]:
+        """Why commands do not run as root on a machine, and the remedy. Both are empty if they do."""
+        ran = self._run_read(machine, "id -u", timeout)
+        *greeting, user = ran.stdout.splitlines() or [""]
+        if self._login is None and ran.code:
+            return _last_line(ran), "start qemu-guest-agent on the machine, allow it guest-exec, and give the token VM.GuestAgent.Unrestricted"
+        if ran.code in _NO_REPLY:  # run by hand, ssh shows an unknown host key and asks
+            return _last_line(ran), shell_line(self._by_hand(machine, "true"))
+        if ran.code:
+            return _last_line(ran), "let the user run sudo without a password (NOPASSWD in /etc/sudoers.d), or log in as root"
+        if user != "0":
+            return f"the user has the id {user[:20]}", "add `sudo: true` to `hosts:` in the settings, or log in as root"
+        if greeting:
+            return "the login shell prints text of its own", "let the user's .bashrc print only in interactive shells"
+        return "", ""
+
     def _output(self, machine: Machine, line: str) -> str:
         """The output of a command that changes nothing."""
-        ran = self._run(machine, line, f"read-{next(self._reads)}", _READ)
+        ran = self._run_read(machine, line, _READ)
+        if ran.code in _NO_REPLY:
+            hint = "migrate doctor" if self._login is None else shell_line(self._by_hand(machine, "true"))
+            raise Unreachable(f"{machine.name} cannot be reached", why=_last_line(ran), hint=hint)
         if ran.code:
-            hint = shell_line(["ssh", f"root@{machine.address}", "true"]) if ran.code in _NO_REPLY else ""
-            what = f"{machine.name} cannot be reached" if ran.code in _NO_REPLY else f"{machine.name} cannot be read"
-            raise Unreachable(what, why=_last_line(ran), hint=hint)
+            raise Unreachable(f"{machine.name} cannot be read", why=_last_line(ran), hint="migrate doctor")
         return ran.stdout
 
-    def _units(self, machine: Machine, names: Sequence[str], properties: Sequence[str]) -> dict[str, dict[str, Any]]:
+    def _server(self, machine: Machine) -> K3sService:
+        """The service of a K3s server, for its paths. It is read once."""
+        if machine not in self._servers:
+            self._servers[machine] = read_service(partial(self._output, machine), machine.name, "server")
+        return self._servers[machine]
+
+    def _units(self, machine: Machine, names: Sequence[str]) -> dict[str, dict[str, Any]]:
         """The installed ones of these units."""
-        text = self._output(machine, f"systemctl show {' '.join(names)} --property={','.join(properties)}")
-        blocks = [dict(line.split("=", 1) for line in block.splitlines() if "=" in line) for block in text.split("\n\n")]
+        shown = show_units(partial(self._output, machine), names, ("Id", "LoadState", "ActiveState", "UnitFileState", "Restart"))
+        units = {name: {key: values[0] for key, values in properties.items()} for name, properties in shown.items()}
         return {
-            unit["Id"]: {
+            name: {
                 "enabled": unit.get("UnitFileState") == "enabled",
                 "active": unit["ActiveState"] not in ("inactive", "failed"),
                 "restarts": unit.get("Restart", "no") != "no",
                 "state": unit["ActiveState"],
             }
-            for unit in blocks
+            for name, unit in units.items()
             if unit.get("LoadState") == "loaded"
         }
-
-    def _read_unit(self, machine: Machine, name: str) -> Observation:
-        if name in UPDATE_TIMERS:
-            found = self._units(machine, UPDATE_TIMERS, ("Id", "LoadState", "ActiveState", "UnitFileState"))
-        else:
-            found = self._units(machine, (K3S_SERVER, K3S_AGENT), ("Id", "LoadState", "ActiveState", "UnitFileState", "Restart"))
-        return Observation(found.get(name))
 
     def _copy(self, machine: Machine, ref: Ref) -> str:
         """Copies a snapshot and K3s' server token to this machine. Only reads from the other one, so it can be repeated."""
@@ -190,9 +248,9 @@ class Hosts:
             snapshot = self._snapshot(machine, ref.name)
             if snapshot is None:
                 raise SendRefused(404, machine.name, f"there is no snapshot {ref.name}")
-            path = _checked_path(snapshot["path"])
+            path = checked_path(snapshot["path"])
             size, digest = self._output(machine, f"stat -c %s {path} && sha256sum {path}").split()[:2]
-            token = base64.b64decode(self._output(machine, f"base64 -w 0 {_DATA}/token"))
+            token = base64.b64decode(self._output(machine, f"base64 -w 0 {self._server(machine).data_dir}/server/token"))
             self._copies.write(snapshot["file"], int(size), digest, self._blocks(machine, path, int(size)), token)
         except Unreachable as error:
             raise NoReply(f"{ref}: {error.what}") from None
@@ -209,7 +267,7 @@ class Hosts:
 
     def _snapshots(self, machine: Machine) -> builtins.list[dict[str, str]]:
         """The usable snapshots on this machine. K3s lists those of all servers."""
-        found = json.loads(self._output(machine, "k3s etcd-snapshot list --output json") or "{}").get("items") or []
+        found = json.loads(self._output(machine, _snapshot_command(self._server(machine), "list --output json")) or "{}").get("items") or []
         return [
             {"file": one["spec"]["snapshotName"], "path": one["spec"]["location"].removeprefix("file://"), "created": one["status"]["creationTime"]}
             for one in found
@@ -218,10 +276,9 @@ class Hosts:
 
 
 def command(change: Change) -> str:
-    """The command that makes a change, for a shell of root on the machine."""
+    """The command that changes a unit or the database, for a shell of root on the machine."""
     ref, after = change.ref, change.after or {}
-    if not is_plain(ref.name):
-        raise Blocked(f"the name {ref.name[:80]!a} cannot be used in a command", why=PLAIN_NAME_RULE)
+    _checked_name(ref.name)
     match ref.kind, change.call:
         case "Unit", "patch" if ref.name.endswith(".timer"):
             return f"systemctl {'enable' if after['enabled'] else 'disable'} --now {ref.name}"
@@ -231,37 +288,65 @@ def command(change: Change) -> str:
             return f"systemctl start --no-block {ref.name}" if after["active"] else f"systemctl stop {ref.name}"
         case "Unit", "patch" if "restarts" in after:
             folder = f"/run/systemd/system/{ref.name}.d"
-            file = f"{folder}/{_DROP_IN}.conf"
-            write = f"rm -f {file}" if after["restarts"] else rf"mkdir -p {folder} && printf '[Service]\nRestart=no\n' >{file}"
+            # The pattern also finds the file of an earlier release, which has another name.
+            remove = f"rm -f {folder}/*-portkey-migrate.conf"
+            write = remove if after["restarts"] else rf"mkdir -p {folder} && printf '[Service]\nRestart=no\n' >{folder}/{DROP_IN}.conf"
             return f"{write} && systemctl daemon-reload"
         case "Database", "create":
-            return _join_through(str(change.sent_only["server"]), ref.name)
-        case "EtcdSnapshot", "create":
-            return f"k3s etcd-snapshot save --name {ref.name}"
+            return _join_through(_sent_service(change), str(change.sent_only["server"]), ref.name)
     raise UnknownName(f"{ref} cannot be changed ({change.call})")
 
 
-def _join_through(server: str, key: str) -> str:
+def _sent_service(change: Change) -> K3sService:
+    """The service as it was read for a change. One that an earlier release has recorded is for a default installation."""
+    return K3sService(**change.sent_only.get("service", {}))
+
+
+def _list_databases(service: K3sService) -> str:
+    return shell_line(["ls", f"{service.data_dir}/server"])
+
+
+def _join_through(service: K3sService, server: str, key: str) -> str:
     """Moves the database aside, so that K3s joins the cluster of another server.
 
     The configuration is written first. K3s ignores it while there is a database, but without it a first server would found a second cluster.
     """
-    folder, aside = "/etc/rancher/k3s/config.yaml.d", f"{_DATA}/db.{key}"
+    data, folder = f"{service.data_dir}/server", f"{service.config_file}.d"
     address = ip_address(server)
     host = f"[{address}]" if address.version == 6 else address  # noqa: PLR2004 (a version of IP)
-    config = rf"server: https://{host}:6443\ntoken-file: {_DATA}/token\ncluster-init: false\n"
-    return (
-        f"case $(systemctl is-active {K3S_SERVER}) in inactive|failed) ;; *) echo 'K3s is running' >&2; exit 1 ;; esac; "
-        f"mkdir -p {folder} && printf '{config}' >{folder}/{_DROP_IN}.yaml && {{ [ -e {aside} ] || mv {_DATA}/db {aside}; }}"
-    )
+    url = f"https://{host}:{service.port}"
+    config = rf"server: {url}\ntoken-file: {data}/token\ncluster-init: false\n"
+    parts = [
+        f"mkdir -p {folder} && printf '{config}' >{folder}/{DROP_IN}.yaml",
+        *([_replace_server_argument(service, url)] if service.server_argument else []),
+        f"{{ [ -e {data}/db.{key} ] || mv {data}/db {data}/db.{key}; }}",
+    ]
+    stopped = f"case $(systemctl is-active {service.unit}) in inactive|failed) ;; *) echo 'K3s is running' >&2; exit 1 ;; esac"
+    return f"{stopped}; {' && '.join(parts)}"
 
 
-def _checked_path(path: str) -> str:
-    if not _PATH.fullmatch(path):
-        raise Blocked(
-            f"the path {path[:80]!a} cannot be used in a command", why="only letters, digits, dots, dashes, underscores and slashes are allowed"
-        )
-    return path
+def _replace_server_argument(service: K3sService, url: str) -> str:
+    """Repeats `ExecStart` with another `--server`, in a drop-in that lasts until the next boot. By then K3s has a database again.
+
+    The machine edits the text itself, because it can contain the token, and because `systemctl show` drops its quotes.
+    """
+    folder, old = f"/run/systemd/system/{service.unit}.d", re.sub(r"[.\[\]]", r"\\\g<0>", service.server_argument)
+    one_line_each = r"sed -e :a -e '/\\$/{N;s/\\\n/ /;ba' -e '}'"
+    lines = f"systemctl cat {service.unit} | sed '/^[[:space:]]*[#;]/d' | {one_line_each} | sed 's|{old}|{url}|g' | grep '^[[:space:]]*ExecStart *='"
+    write = rf"""printf '[Service]\nExecStart=\n%s\n' "$start" >{folder}/{DROP_IN}-join.conf"""
+    return f"start=$({lines}) && mkdir -p {folder} && (umask 077 && {write}) && systemctl daemon-reload"
+
+
+def _snapshot_command(service: K3sService, arguments: str) -> str:
+    """The program is named by its path, because the PATH of sudo often lacks /usr/local/bin."""
+    data_dir = f" --data-dir {service.data_dir}" if service.data_dir != DATA_DIR else ""
+    return f"{service.program} etcd-snapshot {arguments}{data_dir}"
+
+
+def _checked_name(name: str) -> str:
+    if not is_plain(name):
+        raise Blocked(f"the name {name[:80]!a} cannot be used in a command", why=PLAIN_NAME_RULE)
+    return name
 
 
 def _last_line(ran: CommandResult) -> str:

@@ -10,6 +10,7 @@ from portkey_migrate.systems.context import Context, is_node_ready
 
 #: Annotations: the name of its etcd member, and the request to remove that (facts/k3s#removing-a-server).
 _MEMBER, REMOVE = "etcd.k3s.cattle.io/node-name", "etcd.k3s.cattle.io/remove"
+_REMOVED = "etcd.k3s.cattle.io/removed-node-name"  # replaces the name of the member when it was removed
 CONTROL_PLANE, ETCD = "node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/etcd"
 
 
@@ -24,6 +25,12 @@ def machine_of(context: Context, node: str) -> str:
     return f"{node}@{address_of(context.get(Ref('source', 'Node', '', node)).object)}"
 
 
+def service_of(context: Context, node: str) -> Mapping[str, Any]:
+    """How the machine of a node runs K3s, as it is read now: the fields of `K3sService`."""
+    is_server = context.machine is None or context.machine.server or context.machine.etcd
+    return context.ask("hosts", "service", machine=machine_of(context, node), role="server" if is_server else "agent")
+
+
 def address_of(node: Mapping[str, Any] | None) -> str:
     return next((str(one["address"]) for one in value_at(node, "status.addresses") or () if one["type"] == "InternalIP"), "")
 
@@ -35,6 +42,13 @@ def is_voter(node: Mapping[str, Any]) -> bool:
     """
     found = [one["status"] for one in value_at(node, "status.conditions") or () if one["type"] == "EtcdIsVoter"]
     return found == ["True"] if found else _MEMBER in (value_at(node, "metadata.annotations") or {})
+
+
+def is_removed(node: Mapping[str, Any]) -> bool:
+    """Whether K3s says that it has removed the node's etcd member. A member that does not vote can also be a learner, or unhealthy."""
+    annotations = value_at(node, "metadata.annotations") or {}
+    reasons = [condition.get("reason") for condition in value_at(node, "status.conditions") or () if condition["type"] == "EtcdIsVoter"]
+    return reasons == ["NotAMember"] or (_REMOVED in annotations and _MEMBER not in annotations)
 
 
 def ready_servers(context: Context, without: str = "") -> dict[str, str]:

@@ -26,9 +26,14 @@ CEPH_RBD = "ceph-rbd"  # Ceph's block storage through ceph-csi: its name in the 
 AUTOMATED = "spec.syncPolicy.automated"  # of an Application; absent: its sync is not automatic
 
 KURED_LOCK = "weave.works/kured-node-lock"  # annotation on kured's DaemonSet; while it exists, kured reboots no node
-K3S_SERVER, K3S_AGENT = "k3s.service", "k3s-agent.service"  # the systemd units of K3s, by the role of the machine
 #: systemd timers that install updates, and can restart services or the machine.
-UPDATE_TIMERS = ("dnf-automatic.timer", "dnf-automatic-install.timer", "dnf5-automatic.timer")
+UPDATE_TIMERS = (
+    "dnf-automatic.timer",
+    "dnf-automatic-install.timer",
+    "dnf5-automatic.timer",
+    "apt-daily-upgrade.timer",
+    "transactional-update.timer",
+)
 
 _KEY = re.compile(r"pm-[0-9a-f]{4}-\d+")  # a transition's key
 

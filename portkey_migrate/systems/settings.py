@@ -11,7 +11,8 @@
     alertmanager: {url: "http://192.168.0.5:9093", matchers: ["namespace={namespace}"]}
 
 `rbd`, `ceph` and `ssh` are lists of words, to which `migrate` adds its arguments. `hosts` says how the machines of K3s are reached as root: through
-`ssh`, the default, or through the QEMU guest agent (`hosts: {agent: true}`). Options override the environment (KUBECONFIG), which overrides the
+`ssh`, the default, with `sudo: true` for another user, or through the QEMU guest agent (`hosts: {agent: true}`).
+Options override the environment (KUBECONFIG), which overrides the
 file. The file contains no secrets, only references to them (`env:`, `file:`, `cmd:`).
 """
 
@@ -258,12 +259,12 @@ class Settings:
         return tuple(map(str, words))
 
     def hosts(self) -> tuple[str, ...] | None:
-        """The words with which ssh reaches a machine of K3s. None: `migrate` uses the QEMU guest agent."""
+        """The words with which ssh reaches a machine of K3s, and `sudo` as the last one if it is needed. None: through the QEMU guest agent."""
         values = self.values.get("hosts") or {}
         if values == {"agent": True}:
             return None
-        words = values.get("ssh", list(_SSH)) if isinstance(values, Mapping) and set(values) <= {"ssh"} else None
-        line = 'hosts: {ssh: [ssh, "root@{address}"]} or hosts: {agent: true}'
+        words = values.get("ssh", list(_SSH)) if isinstance(values, Mapping) and set(values) <= {"ssh", "sudo"} else None
+        line = 'hosts: {ssh: [ssh, "root@{address}"]}, with sudo: true for another user, or hosts: {agent: true}'
         edit = f"$EDITOR {shell_word(self.path)}"
         if not isinstance(words, list) or not words or not all(isinstance(word, (str, int)) for word in words):
             raise Usage(f"{self.path}: hosts should say how the machines of K3s are reached", why=line, hint=edit)
@@ -272,7 +273,13 @@ class Settings:
             raise Usage(f"{self.path}: hosts.ssh should begin with ssh", why=line, hint=edit)
         if not any(_names_machine(word) for word in text):
             raise Usage(f"{self.path}: hosts.ssh should contain {{address}} or {{name}}, which stand for the machine", why=line, hint=edit)
-        return text
+        sudo = values.get("sudo", False)
+        if not isinstance(sudo, bool):
+            raise Usage(f"{self.path}: hosts.sudo should be true or false", why=line, hint=edit)
+        at = next((number for number, word in enumerate(text) if Path(word).name == "sudo"), len(text))
+        if text[at + 1 :] not in ((), ("-n",), ("--non-interactive",)):
+            raise Usage(f"{self.path}: hosts.ssh should have nothing after sudo", why=line, hint=edit)
+        return (*text[:at], "sudo") if sudo or at < len(text) else text
 
     def _context(self, side: str) -> KubeContext:
         own = self.values.get(side, {})

@@ -17,6 +17,7 @@ from portkey_migrate.plan.windows import parse_window
 from portkey_migrate.ports import CommandResult, HttpReply
 from portkey_migrate.recipes import methods
 from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.k3s_service import K3sService
 from portkey_migrate.systems.placement import quantity, requests_of
 from portkey_migrate.systems.vm_privileges import privileges_for
 
@@ -48,9 +49,9 @@ class Clock:
         raise AssertionError("a check never waits")
 
 
-def server(name: str, *, ready: bool = True, voter: bool = True, allocatable: Mapping[str, str] | None = None) -> dict[str, Any]:
+def server(name: str, *, ready: bool = True, voter: bool = True, reason: str = "", allocatable: Mapping[str, str] | None = None) -> dict[str, Any]:
     status = {
-        "conditions": [{"type": "Ready", "status": str(ready)}, {"type": "EtcdIsVoter", "status": str(voter)}],
+        "conditions": [{"type": "Ready", "status": str(ready)}, {"type": "EtcdIsVoter", "status": str(voter), "reason": reason}],
         "addresses": [{"type": "InternalIP", "address": f"192.168.0.1{SERVERS.index(name) + 1}"}],
         "allocatable": allocatable or {"cpu": "4", "memory": "16Gi", "pods": "110"},
         "nodeInfo": {"systemUUID": UUID.upper()},
@@ -91,6 +92,9 @@ class Home:
             "iso": {"exists": True},
             "privileges": {"/vms/104": privileges_for([("patch", "VM"), ("patch", "VMConfig")]), "/storage/local-lvm": ["Datastore.AllocateSpace"]},
             "vms": {"104": {"name": "metal2", "node": "gondor"}},
+            "reachable": {"reachable": True},
+            "service": K3sService()._asdict(),
+            "command": {"words": ["ssh"]},
         }
     )
     copies: list[dict[str, Any]] = field(
@@ -169,6 +173,8 @@ FAULTS: list[tuple[str, Fault, str]] = [
     ("permissions-suffice", lambda h: h.source.denied.add(("delete", "Node")), "delete Node in the cluster on the source"),
     ("permissions-suffice", lambda h: h.target.denied.add(("patch", "Node")), "patch Node in the cluster on the target"),  # for a rollback
     ("permissions-suffice", lambda h: h.answers.update(privileges={"/vms/104": ["VM.Audit"]}), "VM.PowerMgmt in Proxmox"),
+    ("k3s-service-can-be-controlled", lambda h: h.answers.update(reachable={"reachable": False, "reason": "id 1000", "fix": ""}), "id 1000"),
+    ("k3s-service-can-be-controlled", lambda h: h.answers.update(service=K3sService(fixed_server="/etc/zzz.yaml")._asdict()), "/etc/zzz.yaml"),
     ("reboots-are-paused", lambda h: h.timers[0].update(active=True), "dnf-automatic.timer on metal0"),
     ("reboots-are-paused", lambda h: h.source.put(make_object("DaemonSet", "kured", "kube-system", spec={})), "kured"),
 ]
@@ -285,10 +291,15 @@ def test_quantity_is_read(text: Any, value: float) -> None:
 # ---- etcd members after the conversion, and after a rollback ----
 
 
-def test_member_is_removed_when_its_node_is_gone_or_does_not_vote(home: Home) -> None:
+def test_member_is_removed_when_its_node_is_gone_or_k3s_says_so(home: Home) -> None:
+    """An unhealthy member does not vote either, but still counts for the quorum."""
     check = by_id("k3s-member-is-removed")
     assert check.run(home.context()).verdict == "not-yet"
-    home.source.put(server("metal2", voter=False))
+    for reason, verdict in (("Unhealthy", "not-yet"), ("MemberIsLearner", "not-yet"), ("NotAMember", "ok")):
+        home.source.put(server("metal2", voter=False, reason=reason))
+        assert check.run(home.context()).verdict == verdict
+    home.source.put(server("metal2", voter=False, reason="Unhealthy"))
+    home.source.objects["Node", "", "metal2"]["metadata"]["annotations"] = {"etcd.k3s.cattle.io/removed-node-name": "metal2-1a2b3c4d"}
     assert check.run(home.context()).verdict == "ok"
     del home.source.objects["Node", "", "metal2"]
     assert check.run(home.context()).verdict == "ok"
@@ -303,7 +314,9 @@ def test_machine_does_not_return_while_k3s_removes_its_member(home: Home) -> Non
     assert none_pending.run(home.context()).verdict == "ok"
     pending["metadata"]["annotations"] = {"etcd.k3s.cattle.io/remove": "true"}
     assert [check.run(home.context()).verdict for check in (removed, none_pending)] == ["not-yet", "not-yet"]
-    pending["status"]["conditions"][1]["status"] = "False"
+    pending["status"]["conditions"][1].update(status="False", reason="Unhealthy")
+    assert [check.run(home.context()).verdict for check in (removed, none_pending)] == ["not-yet", "not-yet"]
+    pending["status"]["conditions"][1]["reason"] = "NotAMember"
     assert [check.run(home.context()).verdict for check in (removed, none_pending)] == ["ok", "ok"]
     pending["metadata"]["deletionTimestamp"] = "2026-01-10T08:00:00Z"
     assert [check.run(home.context()).verdict for check in (removed, none_pending)] == ["not-yet", "not-yet"]

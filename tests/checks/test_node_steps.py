@@ -40,23 +40,24 @@ def looked(context: Context, system: str, step: Step, after: dict[str, Any] | No
 
 
 def test_k3s_is_disabled_kept_stopped_and_stopped(home: Home) -> None:
-    """An agent has another unit than a server."""
+    """The unit is the one that the machine has. Later steps use the recorded one, because the machine can be off."""
     context, seen = home.context(), Observation({"enabled": True})
     assert DisableK3s("metal2").ref(context) == Ref("hosts", "Unit", MACHINE, "k3s.service")
     assert [step.desired(seen, context) for step in (DisableK3s("metal2"), KeepK3sStopped("metal2"), StopK3s("metal2"))] == [
         {"enabled": False}, {"restarts": False}, {"active": False},
     ]  # fmt: skip
-    assert context.machine
-    context.machine = type(context.machine)("metal2", "192.168.0.13")
-    assert DisableK3s("metal2").ref(context).name == "k3s-agent.service"
-    with pytest.raises(Blocked, match="has no k3s-agent"):
+    home.answers["service"] = {"unit": "k3s-node.service"}
+    context.changes = {"disable-k3s:metal2": Change(DisableK3s("metal2").ref(context), {}, {})}
+    del home.answers["service"]
+    assert StartK3s("metal2").ref(context).name == "k3s-node.service"
+    with pytest.raises(Blocked, match="has no k3s-node"):
         DisableK3s("metal2").desired(Observation(None), context)
 
 
 def test_server_joins_through_another_one_that_is_ready(home: Home) -> None:
     home.source.put(server("metal0", ready=False))
     step = JoinThrough("metal2")
-    assert step.sent_only(home.context()) == {"server": "192.168.0.12"}
+    assert step.sent_only(home.context()) == {"server": "192.168.0.12", "service": home.answers["service"]}
     home.source.put(server("metal1", ready=False))
     with pytest.raises(Blocked, match="no other K3s server is Ready"):
         step.sent_only(home.context())

@@ -82,8 +82,8 @@ def test_missing_privileges_of_the_token_are_named(tmp_path: Path, repo: Path) -
 
 
 def test_machine_with_an_unknown_host_key_gets_the_command_that_shows_it(tmp_path: Path, repo: Path) -> None:
-    hosts = Answers(reachable={"reachable": False, "reason": "Host key verification failed."})
-    result = examination(tmp_path, repo, hosts=hosts)._machine("metal2", "192.168.0.13")
+    hosts = Answers(reachable={"reachable": False, "reason": "Host key verification failed.", "fix": "ssh root@192.168.0.13 true"})
+    result = examination(tmp_path, repo, hosts=hosts)._machine("metal2", "192.168.0.13", "server")
     assert (result.verdict, result.fix) == ("block", "ssh root@192.168.0.13 true")
     assert "Host key verification failed" in result.message
 

@@ -12,13 +12,13 @@ from tests.lab_machines.conftest import METAL2, Home
 
 SERVER = "/var/lib/rancher/k3s/server"
 SHOW = "systemctl show k3s.service k3s-agent.service --property=Id,LoadState,ActiveState,UnitFileState,Restart"
-DROP_IN = "/run/systemd/system/k3s.service.d/99-portkey-migrate.conf"
+DROP_IN = "/run/systemd/system/k3s.service.d/zz-portkey-migrate.conf"
 NO_RESTART = rf"mkdir -p /run/systemd/system/k3s.service.d && printf '[Service]\nRestart=no\n' >{DROP_IN} && systemctl daemon-reload"
 JOIN = (
     "case $(systemctl is-active k3s.service) in inactive|failed) ;; *) echo 'K3s is running' >&2; exit 1 ;; esac; "
     "mkdir -p /etc/rancher/k3s/config.yaml.d && "
     rf"printf 'server: https://192.168.0.11:6443\ntoken-file: {SERVER}/token\ncluster-init: false\n' "
-    ">/etc/rancher/k3s/config.yaml.d/99-portkey-migrate.yaml && "
+    ">/etc/rancher/k3s/config.yaml.d/zz-portkey-migrate.yaml && "
     f"{{ [ -e {SERVER}/db.pm-1a2b-17 ] || mv {SERVER}/db {SERVER}/db.pm-1a2b-17; }}"
 )
 
@@ -47,7 +47,7 @@ def test_service_is_stopped_disabled_and_started(home: Home) -> None:
         assert run(home, line) == ""
     assert not ssh.changes(home.world, argv(SHOW))
     assert unit(home) == {"Id": "k3s.service", "LoadState": "loaded", "ActiveState": "inactive", "UnitFileState": "disabled", "Restart": "no"}
-    run(home, f"rm -f {DROP_IN} && systemctl daemon-reload")
+    run(home, "rm -f /run/systemd/system/k3s.service.d/*-portkey-migrate.conf && systemctl daemon-reload")
     run(home, "systemctl start --no-block k3s.service")
     assert unit(home)["ActiveState"] == "activating"
     home.wait_until(lambda: unit(home)["ActiveState"] == "active")
@@ -81,8 +81,8 @@ def test_removed_first_server_joins_through_another_one(home: Home) -> None:
 
 
 def test_snapshot_is_saved_listed_and_read(home: Home) -> None:
-    run(home, "k3s etcd-snapshot save --name pm-1a2b-17")
-    (item,) = json.loads(run(home, "k3s etcd-snapshot list --output json", address="192.168.0.11"))["items"]
+    run(home, "/usr/local/bin/k3s etcd-snapshot save --name pm-1a2b-17")
+    (item,) = json.loads(run(home, "/usr/local/bin/k3s etcd-snapshot list --output json", address="192.168.0.11"))["items"]
     path = item["spec"]["location"].removeprefix("file://")
     size, digest, _ = run(home, f"stat -c %s {path} && sha256sum {path}").split()
     blocks = [run(home, f"dd if={path} bs=200000 skip={n} count=1 status=none | base64 -w 0") for n in range(3)]
@@ -90,7 +90,7 @@ def test_snapshot_is_saved_listed_and_read(home: Home) -> None:
     assert (item["spec"]["nodeName"], int(size), digest) == ("metal2", len(content), hashlib.sha256(content).hexdigest())
     assert base64.b64decode(run(home, f"base64 -w 0 {SERVER}/token")).startswith(b"K10")
     run(home, "systemctl stop k3s.service")
-    assert "level=fatal" in run(home, "k3s etcd-snapshot list --output json", code=1)
+    assert "level=fatal" in run(home, "/usr/local/bin/k3s etcd-snapshot list --output json", code=1)
 
 
 def test_guest_agent_runs_the_same_lines(home: Home) -> None:

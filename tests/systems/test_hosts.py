@@ -33,8 +33,10 @@ SYSTEMCTL = """#!/bin/sh
 echo "$*" >>"$STATE/calls"
 case $1 in
   is-active) cat "$STATE/active" ;;
-  show) printf 'Id=k3s.service\\nLoadState=loaded\\nActiveState=%s\\nUnitFileState=enabled\\nRestart=always\\n\\n' "$(cat "$STATE/active")"
-        printf 'Id=k3s-agent.service\\nLoadState=not-found\\nActiveState=inactive\\nUnitFileState=\\nRestart=no\\n' ;;
+  list-unit-files) echo 'k3s.service enabled enabled' ;;
+  show) [ "$2" = k3s.service ] || exit 0
+        printf 'Id=k3s.service\\nLoadState=loaded\\nActiveState=%s\\nUnitFileState=enabled\\nRestart=always\\n' "$(cat "$STATE/active")"
+        echo 'ExecStart={ path=k3s ; argv[]=k3s server ; ignore_errors=no ; pid=0 }' ;;
 esac
 """
 K3S = """#!/bin/sh
@@ -96,7 +98,7 @@ def test_database_is_moved_aside_and_k3s_joins_through_another_server(machine: M
     assert hosts.read(DATABASE) == Observation(None)
     hosts.send(JOIN, Observation(None), "9.1#1")
     assert JOIN.compare(hosts.read(DATABASE)) == "after"
-    config = (machine.folder / "etc/rancher/k3s/config.yaml.d/99-portkey-migrate.yaml").read_text()
+    config = (machine.folder / "etc/rancher/k3s/config.yaml.d/zz-portkey-migrate.yaml").read_text()
     assert config.splitlines() == [
         "server: https://192.168.0.12:6443",
         f"token-file: {machine.folder}/var/lib/rancher/k3s/server/token",
@@ -136,7 +138,7 @@ def test_unit_is_read_and_changed(machine: Machine) -> None:
 @pytest.mark.world("subprocess")
 def test_systemd_is_told_not_to_restart_k3s_until_the_next_boot(machine: Machine) -> None:
     """The file is in /run, which a reboot empties."""
-    hosts, drop_in = machine.hosts(), machine.folder / "run/systemd/system/k3s.service.d/99-portkey-migrate.conf"
+    hosts, drop_in = machine.hosts(), machine.folder / "run/systemd/system/k3s.service.d/zz-portkey-migrate.conf"
     change = Change(UNIT, {"restarts": True}, {"restarts": False})
     hosts.send(change, Observation({}), "9.1#1")
     assert drop_in.read_text() == "[Service]\nRestart=no\n"
@@ -239,6 +241,39 @@ def test_names_and_addresses_cannot_contain_commands(machine: Machine, namespace
     assert machine.commands == []
 
 
+def test_guest_agent_of_a_booting_vm_is_waited_for() -> None:
+    """Proxmox refuses the command. For a read this means the same as a machine that ssh does not reach yet."""
+
+    def refuse(*_: Any, **__: Any) -> dict[str, Any]:
+        raise SendRefused(500, "Proxmox", "QEMU guest agent is not running")
+
+    hosts = Hosts(over_guest_agent(refuse, {"metal2": 104}), lambda _: None, SnapshotCopies(None), None)
+    with pytest.raises(Unreachable, match="metal2 cannot be reached"):
+        hosts.read(UNIT)
+    assert "start qemu-guest-agent" in hosts.ask("reachable", machine=MACHINE, timeout=5)["fix"]
+
+
+@pytest.mark.parametrize(
+    ("ran", "fix"),
+    [
+        (CommandResult(0, "0\n", ""), ""),
+        (CommandResult(0, "1000\n", ""), "add `sudo: true` to `hosts:` in the settings, or log in as root"),
+        (CommandResult(1, "", "sudo: a password is required"), "let the user run sudo without a password"),
+        (CommandResult(0, "Welcome\n0\n", ""), "let the user's .bashrc print only in interactive shells"),
+        (CommandResult(255, "", "Host key verification failed."), "ssh admin@192.168.0.13 true"),
+    ],
+)
+def test_machine_without_root_gets_a_remedy(ran: CommandResult, fix: str) -> None:
+    reply = Hosts(lambda *_: ran, lambda _: None, SnapshotCopies(None), ("ssh", "admin@{address}")).ask("reachable", machine=MACHINE, timeout=5)
+    assert reply["reachable"] == (not fix)
+    assert reply["fix"].startswith(fix)
+
+
+def test_rollback_runbook_logs_in_as_the_settings_say() -> None:
+    hosts = Hosts(lambda *_: CommandResult(0, "", ""), lambda _: None, SnapshotCopies(None), ("ssh", "admin@{name}", "sudo"))
+    assert hosts.manual_commands(Change(UNIT, {}, {"enabled": True}))[0] == ["ssh", "admin@metal2", "sudo -n sh -c 'systemctl enable k3s.service'"]
+
+
 def test_guest_agent_needs_a_vm_in_the_plan() -> None:
     asked: list[dict[str, Any]] = []
 
@@ -255,14 +290,31 @@ def test_guest_agent_needs_a_vm_in_the_plan() -> None:
 
 @pytest.mark.parametrize(
     ("values", "expected"),
-    [({}, SSH), ({"ssh": ["ssh", "-p", 22, "{name}"]}, ("ssh", "-p", "22", "{name}")), ({"agent": True}, None)],
+    [
+        ({}, SSH),
+        ({"ssh": ["ssh", "-p", 22, "{name}"]}, ("ssh", "-p", "22", "{name}")),
+        ({"agent": True}, None),
+        ({"ssh": ["ssh", "{name}"], "sudo": True}, ("ssh", "{name}", "sudo")),
+        ({"ssh": ["ssh", "{name}", "sudo"]}, ("ssh", "{name}", "sudo")),
+        ({"ssh": ["ssh", "{name}", "/usr/bin/sudo", "-n"], "sudo": True}, ("ssh", "{name}", "sudo")),
+    ],
 )
 def test_settings_say_how_machines_are_reached(values: dict[str, Any], expected: tuple[str, ...] | None) -> None:
     assert Settings("x.yaml", {"hosts": values}).hosts() == expected
 
 
 @pytest.mark.parametrize(
-    "values", [{"ssh": "ssh x"}, {"ssh": ["ssh", "root@metal2"]}, {"ssh": ["sudo", "ssh", "{name}"]}, {"agent": "yes"}, {"ssh": ["ssh", "{ip}"]}]
+    "values",
+    [
+        {"ssh": "ssh x"},
+        {"ssh": ["ssh", "root@metal2"]},
+        {"ssh": ["sudo", "ssh", "{name}"]},
+        {"agent": "yes"},
+        {"ssh": ["ssh", "{ip}"]},
+        {"sudo": "yes"},
+        {"agent": True, "sudo": True},
+        {"ssh": ["ssh", "{name}", "sudo", "-u", "k3s"]},
+    ],
 )
 def test_wrong_settings_are_refused(values: dict[str, Any]) -> None:
     with pytest.raises(Usage):

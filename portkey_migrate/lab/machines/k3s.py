@@ -5,6 +5,8 @@
     enabled     whether systemd starts K3s at boot
     config      /etc/rancher/k3s/config.yaml: `cluster-init` or `server`; none for a first server with SQLite
     role        server or agent
+    unit        the name of its systemd unit, if it is not that of K3s' installer
+    uid         the id of the user as whom ssh logs in, if it is not root
     node        what the node reports: ip, cpu, memory, labels, resources
     database    `{kind: sqlite}`, `{kind: etcd, member: ID, snapshots: …}` or None; `tombstone` says that the member was removed
     aside       databases that were moved aside, by the end of their folder's name

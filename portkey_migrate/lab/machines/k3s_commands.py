@@ -10,6 +10,7 @@ import hashlib
 import json
 import random
 import re
+import shlex
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
@@ -23,7 +24,8 @@ if TYPE_CHECKING:
 _SERVER = "/var/lib/rancher/k3s/server"
 _SNAPSHOTS = f"{_SERVER}/db/snapshots"
 _SNAPSHOT_SIZE = 300_000  # bytes
-_UNIT, _KEY, _DROP_IN = r"(?P<unit>k3s(?:-agent)?\.service)", r"(?P<key>[\w.-]+)", "99-portkey-migrate"
+_UNIT, _KEY, _DROP_IN = r"(?P<unit>k3s[\w-]*\.service)", r"(?P<key>[\w.-]+)", "zz-portkey-migrate"
+_PROGRAM, _CONFIG_FILE = "/usr/local/bin/k3s", "/etc/rancher/k3s/config.yaml"
 _CONFIG = rf"server: https://(?P<address>[^:]+|\[[^]]+\]):6443\\ntoken-file: {_SERVER}/token\\ncluster-init: false\\n"
 
 Fields = dict[str, str]
@@ -32,7 +34,7 @@ Command = Callable[["Simulation", Machine, Disk, Fields], Result]
 _COMMANDS: list[tuple[re.Pattern[str], Command, bool]] = []
 
 
-def _command(pattern: str, *, changes: bool = False) -> Callable[[Command], Command]:
+def command(pattern: str, *, changes: bool = False) -> Callable[[Command], Command]:
     def add(function: Command) -> Command:
         _COMMANDS.append((re.compile(pattern), function, changes))
         return function
@@ -40,7 +42,7 @@ def _command(pattern: str, *, changes: bool = False) -> Callable[[Command], Comm
     return add
 
 
-def _done(stdout: str = "", *, code: int = 0, stderr: str = "", takes: float = 0.02) -> Result:
+def done(stdout: str = "", *, code: int = 0, stderr: str = "", takes: float = 0.02) -> Result:
     return {"code": code, "stdout": stdout, "stderr": stderr, "takes": takes}
 
 
@@ -48,23 +50,40 @@ def run(world: Simulation, machine: Machine, disk: Disk, line: str) -> Result:
     for pattern, function, _ in _COMMANDS:
         if match := pattern.fullmatch(line):
             return function(world, machine, disk, match.groupdict())
-    return _done(code=127, stderr=f"sh: line 1: {line.split(' ', maxsplit=1)[0]}: command not found\n")
+    return done(code=127, stderr=f"sh: line 1: {line.split(' ', maxsplit=1)[0]}: command not found\n")
 
 
 def changes(line: str) -> bool:
+    line = shlex.split(line)[-1] if line.startswith("sudo -n sh -c ") else line
     return any(changing and pattern.fullmatch(line) for pattern, _, changing in _COMMANDS)
 
 
-@_command("true")
+@command("true")
 def _true(*_: Any) -> Result:
-    return _done()
+    return done()
+
+
+@command("id -u")
+def _id(_: Simulation, __: Machine, disk: Disk, ___: Fields) -> Result:
+    return done(f"{disk.content.get('uid', 0)}\n")
+
+
+@command(r"sudo -n sh -c (?P<quoted>.+)")
+def _sudo(world: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Result:
+    (line,) = shlex.split(fields["quoted"])
+    return done("0\n") if line == "id -u" else run(world, machine, disk, line)
 
 
 # ---- systemd ----
 
 
 def _own_unit(disk: Disk) -> str:
-    return "k3s.service" if disk.content["role"] == "server" else "k3s-agent.service"
+    return str(disk.content.get("unit") or ("k3s.service" if disk.content["role"] == "server" else "k3s-agent.service"))
+
+
+@command(r"systemctl list-unit-files --no-legend 'k3s\*\.service' \|\| true")
+def _list_unit_files(_: Simulation, __: Machine, disk: Disk, ___: Fields) -> Result:
+    return done(f"{_own_unit(disk)} {'enabled' if disk.content['enabled'] else 'disabled'} disabled\n")
 
 
 def active_state(machine: Machine) -> str:
@@ -75,7 +94,7 @@ def active_state(machine: Machine) -> str:
     return "failed" if machine.processes.get("failed") else "inactive"
 
 
-@_command(r"systemctl show (?P<units>[\w.@ -]+?) --property=(?P<properties>[\w,]+)")
+@command(r"systemctl show (?P<units>[\w.@ -]+?) --property=(?P<properties>[\w,]+)")
 def _show(_: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Result:
     blocks = []
     for unit in fields["units"].split():
@@ -84,78 +103,84 @@ def _show(_: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Result
             restart = "no" if machine.processes.get("no-restart") else "always"
             enabled = "enabled" if disk.content["enabled"] else "disabled"
             found |= {"LoadState": "loaded", "ActiveState": active_state(machine), "UnitFileState": enabled, "Restart": restart}
+            found["ExecStart"] = f"{{ path={_PROGRAM} ; argv[]={_PROGRAM} {disk.content['role']} ; ignore_errors=no ; pid=0 }}"
         elif unit in disk.content["timers"]:
             on = disk.content["timers"][unit]
             found |= {"LoadState": "loaded", "ActiveState": "active" if on else "inactive", "UnitFileState": "enabled" if on else "disabled"}
         blocks.append("".join(f"{name}={found[name]}\n" for name in fields["properties"].split(",") if name in found))
-    return _done("\n".join(blocks))
+    return done("\n".join(blocks))
 
 
-@_command(rf"systemctl (?P<verb>enable|disable) {_UNIT}", changes=True)
+@command(rf"systemctl (?P<verb>enable|disable) {_UNIT}", changes=True)
 def _enable(_: Simulation, __: Machine, disk: Disk, fields: Fields) -> Result:
     if fields["unit"] != _own_unit(disk):
-        return _done(code=1, stderr=f"Failed to {fields['verb']} unit: Unit file {fields['unit']} does not exist.\n")
+        return done(code=1, stderr=f"Failed to {fields['verb']} unit: Unit file {fields['unit']} does not exist.\n")
     disk.content["enabled"] = fields["verb"] == "enable"
-    return _done()
+    return done()
 
 
-@_command(r"systemctl (?P<verb>enable|disable) --now (?P<unit>[\w-]+\.timer)", changes=True)
+@command(r"systemctl (?P<verb>enable|disable) --now (?P<unit>[\w-]+\.timer)", changes=True)
 def _enable_timer(_: Simulation, __: Machine, disk: Disk, fields: Fields) -> Result:
     if fields["unit"] not in disk.content["timers"]:
-        return _done(code=1, stderr=f"Failed to {fields['verb']} unit: Unit file {fields['unit']} does not exist.\n")
+        return done(code=1, stderr=f"Failed to {fields['verb']} unit: Unit file {fields['unit']} does not exist.\n")
     disk.content["timers"][fields["unit"]] = fields["verb"] == "enable"
-    return _done()
+    return done()
 
 
 _FOLDER = r"/run/systemd/system/(?P=unit)\.d"
 
 
-@_command(
+@command(
     rf"mkdir -p /run/systemd/system/{_UNIT}\.d && printf '\[Service\]\\nRestart=no\\n' >{_FOLDER}/{_DROP_IN}\.conf && systemctl daemon-reload",
     changes=True,
 )
 def _switch_restarts_off(_: Simulation, machine: Machine, __: Disk, ___: Fields) -> Result:
     """The file is in /run, so it is gone after a reboot."""
     machine.processes["no-restart"] = True
-    return _done(takes=0.3)
+    return done(takes=0.3)
 
 
-@_command(rf"rm -f /run/systemd/system/{_UNIT}\.d/{_DROP_IN}\.conf && systemctl daemon-reload", changes=True)
+@command(rf"rm -f /run/systemd/system/{_UNIT}\.d/\*-portkey-migrate\.conf && systemctl daemon-reload", changes=True)
 def _switch_restarts_on(_: Simulation, machine: Machine, __: Disk, ___: Fields) -> Result:
     machine.processes.pop("no-restart", None)
-    return _done(takes=0.3)
+    return done(takes=0.3)
 
 
-@_command(rf"systemctl stop {_UNIT}", changes=True)
+@command(rf"systemctl stop {_UNIT}", changes=True)
 def _stop(world: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Result:
     if fields["unit"] != _own_unit(disk):
-        return _done(code=5, stderr=f"Failed to stop {fields['unit']}: Unit {fields['unit']} not loaded.\n")
+        return done(code=5, stderr=f"Failed to stop {fields['unit']}: Unit {fields['unit']} not loaded.\n")
     was_active = k3s(world).is_active(machine.name)
     k3s(world).stop(machine.name)
-    return _done(takes=world.latency("k3s-stop") if was_active else 0.02)
+    return done(takes=world.latency("k3s-stop") if was_active else 0.02)
 
 
-@_command(rf"systemctl start --no-block {_UNIT}", changes=True)
+@command(rf"systemctl start --no-block {_UNIT}", changes=True)
 def _start(world: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Result:
     if fields["unit"] != _own_unit(disk):
-        return _done(code=5, stderr=f"Failed to start {fields['unit']}: Unit {fields['unit']} not found.\n")
+        return done(code=5, stderr=f"Failed to start {fields['unit']}: Unit {fields['unit']} not found.\n")
     k3s(world).start(machine.name)
-    return _done()
+    return done()
 
 
 # ---- files ----
 
 
-@_command(f"ls {_SERVER}")
+@command(rf"grep -sH '' {_CONFIG_FILE} {_CONFIG_FILE}\.d/\* \|\| true")
+def _configuration(_: Simulation, __: Machine, disk: Disk, ___: Fields) -> Result:
+    return done("".join(f"{_CONFIG_FILE}:{key}: {json.dumps(value)}\n" for key, value in disk.content["config"].items()))
+
+
+@command(f"ls {_SERVER}")
 def _ls(_: Simulation, __: Machine, disk: Disk, ___: Fields) -> Result:
     if disk.content["role"] != "server":
-        return _done(code=2, stderr=f"ls: cannot access '{_SERVER}': No such file or directory\n")
+        return done(code=2, stderr=f"ls: cannot access '{_SERVER}': No such file or directory\n")
     databases = [*(["db"] if disk.content["database"] is not None else []), *(f"db.{key}" for key in disk.content["aside"])]
-    return _done("".join(f"{name}\n" for name in sorted(["cred", "manifests", "tls", "token", *databases])))
+    return done("".join(f"{name}\n" for name in sorted(["cred", "manifests", "tls", "token", *databases])))
 
 
-@_command(
-    r"case \$\(systemctl is-active k3s\.service\) in inactive\|failed\) ;; \*\) echo 'K3s is running' >&2; exit 1 ;; esac; "
+@command(
+    rf"case \$\(systemctl is-active {_UNIT}\) in inactive\|failed\) ;; \*\) echo 'K3s is running' >&2; exit 1 ;; esac; "
     rf"mkdir -p /etc/rancher/k3s/config\.yaml\.d && printf '{_CONFIG}' >/etc/rancher/k3s/config\.yaml\.d/{_DROP_IN}\.yaml && "
     rf"\{{ \[ -e {_SERVER}/db\.{_KEY} \] \|\| mv {_SERVER}/db {_SERVER}/db\.(?P=key); \}}",
     changes=True,
@@ -163,22 +188,22 @@ def _ls(_: Simulation, __: Machine, disk: Disk, ___: Fields) -> Result:
 def _join_through(_: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Result:
     content = disk.content
     if active_state(machine) not in ("inactive", "failed"):
-        return _done(code=1, stderr="K3s is running\n")
+        return done(code=1, stderr="K3s is running\n")
     content["config"] = {**content["config"], "cluster-init": False, "server": f"https://{fields['address']}:6443"}
     if fields["key"] in content["aside"]:
-        return _done()
+        return done()
     if content["database"] is None:
-        return _done(code=1, stderr=f"mv: cannot stat '{_SERVER}/db': No such file or directory\n")
+        return done(code=1, stderr=f"mv: cannot stat '{_SERVER}/db': No such file or directory\n")
     content["aside"][fields["key"]], content["database"] = content["database"], None
     content.pop("tombstone", None)
-    return _done()
+    return done()
 
 
-@_command(f"base64 -w 0 {_SERVER}/token")
+@command(f"base64 -w 0 {_SERVER}/token")
 def _token(world: Simulation, _: Machine, disk: Disk, __: Fields) -> Result:
     if disk.content["role"] != "server":
-        return _done(code=1, stderr=f"base64: {_SERVER}/token: No such file or directory\n")
-    return _done(base64.b64encode(f"K10{world.canary}::server:{world.canary}\n".encode()).decode())
+        return done(code=1, stderr=f"base64: {_SERVER}/token: No such file or directory\n")
+    return done(base64.b64encode(f"K10{world.canary}::server:{world.canary}\n".encode()).decode())
 
 
 # ---- snapshots of etcd ----
@@ -197,16 +222,16 @@ def _content(world: Simulation, file: str) -> bytes:
 
 
 def _fatal(text: str) -> Result:
-    return _done(code=1, stderr=f'time="2026-01-10T13:30:00Z" level=fatal msg="{text}"\n')
+    return done(code=1, stderr=f'time="2026-01-10T13:30:00Z" level=fatal msg="{text}"\n')
 
 
-@_command(f"k3s etcd-snapshot save --name {_KEY}", changes=True)
+@command(f"{_PROGRAM} etcd-snapshot save --name {_KEY}", changes=True)
 def _save(world: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Result:
     if not machine.processes.get("ready") or "member" not in (disk.content["database"] or {}):
         return _fatal("Error: see server log for details: etcd datastore is not in use or not running")
     name = f"{fields['key']}-{machine.name}-{int(world.now)}"
     disk.content["database"].setdefault("snapshots", {})[name] = world.now
-    return _done(stderr=f'time="{timestamp(world.now)}" level=info msg="Snapshot {name} saved."\n', takes=world.latency("etcd-snapshot"))
+    return done(stderr=f'time="{timestamp(world.now)}" level=info msg="Snapshot {name} saved."\n', takes=world.latency("etcd-snapshot"))
 
 
 def _servers(world: Simulation) -> Iterator[tuple[str, Disk]]:
@@ -216,7 +241,7 @@ def _servers(world: Simulation) -> Iterator[tuple[str, Disk]]:
             yield name, disk
 
 
-@_command("k3s etcd-snapshot list --output json")
+@command(f"{_PROGRAM} etcd-snapshot list --output json")
 def _list(world: Simulation, machine: Machine, _: Disk, __: Fields) -> Result:
     """The snapshots of all servers."""
     if not machine.processes.get("ready"):
@@ -230,21 +255,21 @@ def _list(world: Simulation, machine: Machine, _: Disk, __: Fields) -> Result:
         for node, disk in _servers(world)
         for file, created in _snapshots(disk.content).items()
     ]
-    return _done(json.dumps({"apiVersion": "k3s.cattle.io/v1", "kind": "ETCDSnapshotFileList", "metadata": {}, "items": items}) + "\n")
+    return done(json.dumps({"apiVersion": "k3s.cattle.io/v1", "kind": "ETCDSnapshotFileList", "metadata": {}, "items": items}) + "\n")
 
 
-@_command(rf"stat -c %s (?P<path>{_SNAPSHOTS}/(?P<file>[\w.-]+)) && sha256sum (?P=path)")
+@command(rf"stat -c %s (?P<path>{_SNAPSHOTS}/(?P<file>[\w.-]+)) && sha256sum (?P=path)")
 def _sha256sum(world: Simulation, _: Machine, disk: Disk, fields: Fields) -> Result:
     if fields["file"] not in _snapshots(disk.content):
-        return _done(code=1, stderr=f"stat: cannot statx '{fields['path']}': No such file or directory\n")
+        return done(code=1, stderr=f"stat: cannot statx '{fields['path']}': No such file or directory\n")
     digest = hashlib.sha256(_content(world, fields["file"])).hexdigest()
-    return _done(f"{_SNAPSHOT_SIZE}\n{digest}  {fields['path']}\n")
+    return done(f"{_SNAPSHOT_SIZE}\n{digest}  {fields['path']}\n")
 
 
-@_command(rf"dd if=(?P<path>{_SNAPSHOTS}/(?P<file>[\w.-]+)) bs=(?P<size>\d+) skip=(?P<number>\d+) count=1 status=none \| base64 -w 0")
+@command(rf"dd if=(?P<path>{_SNAPSHOTS}/(?P<file>[\w.-]+)) bs=(?P<size>\d+) skip=(?P<number>\d+) count=1 status=none \| base64 -w 0")
 def _dd(world: Simulation, _: Machine, disk: Disk, fields: Fields) -> Result:
     """The exit status is that of base64."""
     if fields["file"] not in _snapshots(disk.content):
-        return _done(stderr=f"dd: failed to open '{fields['path']}': No such file or directory\n")
+        return done(stderr=f"dd: failed to open '{fields['path']}': No such file or directory\n")
     size, number = int(fields["size"]), int(fields["number"])
-    return _done(base64.b64encode(_content(world, fields["file"])[size * number : size * (number + 1)]).decode())
+    return done(base64.b64encode(_content(world, fields["file"])[size * number : size * (number + 1)]).decode())

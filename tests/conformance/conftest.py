@@ -1,7 +1,7 @@
 """Fixtures with real servers, and the summary at the end.
 
-These tests run only if their folder is named: with `make conformance` or `pytest tests/conformance`. They need three programs, which take
-minutes to build once. If a program is missing, the tests fail and name the command that builds it.
+These tests run only if their folder is named: with `make conformance` or `pytest tests/conformance`. They use the servers of `make e2e`.
+If a program is missing, the tests fail and name the command that installs it.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ from typing import Any
 import pytest
 
 from portkey_migrate.rehearsal import sampling
-from tests.conformance.binaries import Missing, find_programs
 from tests.conformance.cluster import Cluster, Supervisor
 from tests.conformance.crds import DEFINITIONS
 from tests.conformance.runners import Lab, Real, RunResult, new_namespace
 from tests.conformance.script import Script
 from tests.conformance.sequences import script
+from tests.e2e.programs import Missing, find_servers
 
 HERE = Path(__file__).parent
 ENV = dict(os.environ)  # read at import, because a test has its own home and cache
@@ -82,7 +82,7 @@ def pytest_testnodedown(node: Any) -> None:
 @pytest.fixture(scope="session")
 def programs() -> dict[str, Path]:
     try:
-        return find_programs(ENV)
+        return find_servers()
     except Missing as error:
         pytest.fail(str(error), pytrace=False)
 

@@ -36,6 +36,7 @@ from tests.conformance.cluster import Cluster
 from tests.conformance.comparison import Result, events_to_result, select_fields, to_result
 from tests.conformance.script import Memory, Script, Step, resource_of
 from tests.contract.client import HANG
+from tests.e2e.programs import KUBERNETES
 
 _serial = itertools.count(1)
 #: Seconds that the real controllers can take. The binder resyncs every 15 s, and two rounds were observed.
@@ -88,7 +89,7 @@ class Lab:
         self.world = Simulation(1, "differential")
         self.world.store.add_cluster("lab")
         self.world.tokens["lab"] = {"admin": User("admin", ("system:authenticated", "system:masters"), (ADMIN,))}
-        self.world.releases["lab"] = "v1.35.4"
+        self.world.releases["lab"] = f"v{KUBERNETES}"
         for name in ("default", "kube-system", "kube-public", "kube-node-lease"):
             default_namespace = {"metadata": {"name": name}, "spec": {"finalizers": ["kubernetes"]}, "status": {"phase": "Active"}}
             self.world.store.create("lab", "Namespace", default_namespace, Writer("world"))

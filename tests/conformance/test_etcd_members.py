@@ -13,9 +13,7 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.lab.machines.etcd import HEALTHY_AFTER, TIMED_OUT, Cluster, EtcdError, Member
-from tests.conformance.binaries import SOURCES, Missing, find_programs
 from tests.conformance.cluster import Supervisor
-from tests.conformance.conftest import ENV
 from tests.conformance.etcd_members import ELECTION_TIMEOUT, EtcdRefused, RealEtcd
 
 ACTIONS = 9
@@ -23,11 +21,8 @@ _SETTLED_AFTER = 2 * ELECTION_TIMEOUT + 1.0
 
 
 @pytest.fixture(scope="module")
-def program() -> Path:
-    try:
-        return find_programs(ENV, [source for source in SOURCES if source.folder == "etcd"])["etcd"]
-    except Missing as error:
-        pytest.fail(str(error), pytrace=False)
+def program(programs: dict[str, Path]) -> Path:
+    return programs["etcd"]
 
 
 @pytest.fixture(scope="module")

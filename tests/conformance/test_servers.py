@@ -13,18 +13,18 @@ from pathlib import Path
 
 import pytest
 
-from tests.conformance.binaries import Missing, build, find_programs
 from tests.conformance.cluster import Cluster, Supervisor
 from tests.conformance.conftest import ENV
 from tests.contract.client import HANG
+from tests.e2e import programs as installed
 
 RUNNER = """
 import signal, time
 signal.signal(signal.SIGINT, signal.default_int_handler)  # a process in the background starts with SIGINT ignored
-from tests.conformance.binaries import find_programs
 from tests.conformance.cluster import Cluster, Supervisor
+from tests.e2e.programs import find_servers
 with Supervisor() as supervisor:
-    cluster = Cluster.start(supervisor, find_programs(), "one", controllers=True)
+    cluster = Cluster.start(supervisor, find_servers(), "one", controllers=True)
     print(supervisor.folder, supervisor.pid, *supervisor.pids.values(), flush=True)
     time.sleep(3600)
 """
@@ -106,23 +106,10 @@ def test_certificate_of_the_server_is_verified(cluster_with_controllers: Cluster
         assert tls.getpeercert()
 
 
-def test_missing_programs_and_missing_go_are_reported_with_a_solution(tmp_path: Path) -> None:
-    env = {"XDG_CACHE_HOME": str(tmp_path), "PATH": str(tmp_path)}
-    with pytest.raises(Missing, match=r"etcd, kube-apiserver, kube-controller-manager 1\.35\.4 not found(?s:.*)make conformance"):
-        find_programs(env)
-    with pytest.raises(Missing, match=r"Go is not on this machine(?s:.*)https://go\.dev/doc/install(?s:.*)KUBEBUILDER_ASSETS"):
-        build(env)
-
-
-def test_programs_in_kubebuilder_assets_are_preferred(tmp_path: Path, programs: dict[str, Path]) -> None:
-    """Another release is rejected."""
-    for name, path in programs.items():
-        (tmp_path / name).symlink_to(path)
-    assert find_programs({"KUBEBUILDER_ASSETS": str(tmp_path), "XDG_CACHE_HOME": str(tmp_path / "none")}) == {
-        name: tmp_path / name for name in programs
-    }
-    (tmp_path / "kube-apiserver").unlink()
-    (tmp_path / "kube-apiserver").write_text("#!/bin/sh\necho Kubernetes v1.31.0\n")
-    (tmp_path / "kube-apiserver").chmod(0o755)
-    with pytest.raises(Missing, match=r"is Kubernetes v1\.31\.0, wanted 1\.35\.x"):
-        find_programs({"KUBEBUILDER_ASSETS": str(tmp_path), "XDG_CACHE_HOME": str(tmp_path / "none")})
+def test_missing_programs_are_reported_with_a_solution(tmp_path, monkeypatch):
+    monkeypatch.setattr(installed, "CACHE", tmp_path)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(installed.Missing, match=r"etcd is not installed.*make conformance"):
+        installed.find_servers()
+    with pytest.raises(installed.Missing, match=r"micromamba is not on the PATH\. Install it: https://"):
+        installed.install_servers()

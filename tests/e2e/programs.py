@@ -1,0 +1,189 @@
+"""Installs the real programs that `make e2e` and `make conformance` run, once on a machine.
+
+    python -m tests.e2e.programs [--servers]        installs what is missing; --servers: only what `make conformance` needs
+
+Programs come ready built from conda-forge and Debian. Those that neither has in a usable version are built from the Go modules in `go/`. All
+but Debian's packages go into the user's cache, in folders whose names change with the versions.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tomllib
+from collections.abc import Callable, Iterable
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+REPOSITORY = HERE.parents[1]
+#: The tests replace HOME, so the cache is found when this module is imported.
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "portkey-migrate", "e2e")
+
+KUBERNETES = "1.34.3"
+CONDA_PACKAGES = (
+    f"kubernetes-server={KUBERNETES}",
+    f"kubernetes-client={KUBERNETES}",
+    "coredns=1.8",
+    "kubernetes-helm=4",
+    "restic=0.18",
+    "talosctl=1.12",
+    "traefik=3",
+)
+DEBIAN_PACKAGES = (
+    "busybox-static",
+    "containerd",
+    "containernetworking-plugins",
+    "crun",
+    "git",
+    "iproute2",
+    "iptables",
+    "openssh-client",
+    "openssh-server",
+    "openssl",
+    "postgresql",
+    "procps",
+    "python3",
+    "python3-psycopg2",
+    "rclone",
+    "sqlite3",
+    "sudo",
+    "util-linux",
+)
+SERVERS = ("etcd", "kube-apiserver", "kube-controller-manager")
+
+
+class Missing(Exception):
+    """A program is not installed, or cannot be installed. The message says what to do."""
+
+
+def _digest(parts: Iterable[bytes]) -> str:
+    return hashlib.sha256(b"\0".join(parts)).hexdigest()[:12]
+
+
+def conda_folder() -> Path:
+    return CACHE / f"conda-{_digest(package.encode() for package in CONDA_PACKAGES)}"
+
+
+def go_modules() -> list[Path]:
+    """The folders of the Go modules. Each has the name of the program that is built from it."""
+    return sorted(file.parent for file in HERE.glob("go/*/go.mod"))
+
+
+def _go_folder(module: Path) -> Path:
+    return CACHE / f"{module.name}-{_digest(file.read_bytes() for file in sorted(module.iterdir()) if file.is_file())}"
+
+
+def _dependencies() -> list[str]:
+    return list(tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]["dependencies"])
+
+
+def _locked_versions() -> str:
+    return "\n".join(re.findall(r"^(\S+==[^\\\n]+)", (REPOSITORY / "requirements.lock").read_text(), re.MULTILINE))
+
+
+def dependencies_folder() -> Path:
+    """The libraries that the wheel declares, in their locked versions, without those that only the development needs."""
+    return CACHE / f"libraries-{_digest(text.encode() for text in (*_dependencies(), _locked_versions(), sys.version))}"
+
+
+def find(name: str) -> Path:
+    """The path of a program from conda-forge or `go/`. Raises `Missing` if it is not installed."""
+    module = HERE / "go" / name
+    path = _go_folder(module) / name if module.is_dir() else conda_folder() / "bin" / name
+    if not os.access(path, os.X_OK):
+        raise Missing(f"{name} is not installed in {CACHE}. `make e2e` and `make conformance` install it.")
+    return path
+
+
+def find_servers() -> dict[str, Path]:
+    """The programs of `make conformance`, by name."""
+    return {name: find(name) for name in SERVERS}
+
+
+def _install_once(folder: Path, what: str, install: Callable[[Path], object]) -> None:
+    """Fills the folder unless that was completed before. An interrupted installation starts again."""
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with (CACHE / f"{folder.name}.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (folder / ".complete").exists():
+            print(f"Installing {what} (once on this machine)", file=sys.stderr, flush=True)  # noqa: T201 - progress of a slow command
+            shutil.rmtree(folder, ignore_errors=True)
+            install(folder)
+            (folder / ".complete").touch()
+
+
+def _run(command: list[str], where_to_get: str, *, cwd: Path | None = None, **environment: str) -> None:
+    if shutil.which(command[0]) is None:
+        raise Missing(f"{command[0]} is not on the PATH. Install it: {where_to_get}")
+    for _attempt in range(3):  # a download can fail for a moment
+        result = subprocess.run(command, cwd=cwd, env={**os.environ, **environment}, capture_output=True, text=True, check=False)
+        if result.returncode == 0:
+            return
+    raise Missing(f"`{' '.join(command)}` failed:\n{result.stderr[-2000:]}")
+
+
+def _install_conda_packages(folder: Path) -> None:
+    command = ["micromamba", "create", "--yes", "--quiet", "--prefix", str(folder), "--override-channels", "--channel", "conda-forge"]
+    _run([*command, *CONDA_PACKAGES], "https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html")
+
+
+def _build(module: Path) -> None:
+    """Builds the package that the `tool` line of go.mod names, or the module itself."""
+    tool = re.search(r"^tool (\S+)$", (module / "go.mod").read_text(), re.MULTILINE)
+    command = ["go", "build", "-buildvcs=false", "-trimpath", "-mod=readonly", "-ldflags=-s -w"]
+
+    def build(folder: Path) -> None:
+        arguments = ["-o", str(folder / module.name), tool[1] if tool else "."]
+        _run([*command, *arguments], "https://go.dev/doc/install (1.25 or newer)", cwd=module, CGO_ENABLED="0", GOWORK="off")
+
+    _install_once(_go_folder(module), f"{module.name} from its Go module", build)
+
+
+def _install_debian_packages() -> None:
+    if shutil.which("dpkg-query") is None:
+        raise Missing("`make e2e` needs Debian 12 or newer: it installs Debian's packages, and builds the images of its Pods from them.")
+    listed = subprocess.run(["dpkg-query", "--show", "--showformat=${Package} ${db:Status-Status}\n"], capture_output=True, text=True, check=True)
+    absent = [package for package in DEBIAN_PACKAGES if f"{package} installed" not in listed.stdout.splitlines()]
+    if absent:
+        print(f"Installing Debian's {', '.join(absent)}", file=sys.stderr, flush=True)  # noqa: T201 - progress of a slow command
+        _run(["apt-get", "update", "-qq"], "apt")
+        _run(["apt-get", "install", "-y", "-qq", "--no-install-recommends", *absent], "apt", DEBIAN_FRONTEND="noninteractive")
+
+
+def _install_libraries(folder: Path) -> None:
+    folder.mkdir()
+    constraints = folder / "constraints.txt"
+    constraints.write_text(_locked_versions())
+    _run([sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder), "--constraint", str(constraints), *_dependencies()], "pip")
+
+
+def install_servers() -> None:
+    """Installs what `make conformance` needs. This does not need root."""
+    _install_once(conda_folder(), "Kubernetes, Traefik, helm, restic and talosctl from conda-forge", _install_conda_packages)
+    _build(HERE / "go" / "etcd")
+
+
+def install_all() -> None:
+    _install_debian_packages()
+    install_servers()
+    _install_once(dependencies_folder(), "the libraries of the wheel", _install_libraries)
+    for module in go_modules():
+        _build(module)
+
+
+def main() -> int:
+    try:
+        install_servers() if sys.argv[1:] == ["--servers"] else install_all()
+    except Missing as error:
+        print(error, file=sys.stderr)  # noqa: T201 - the output of this command
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,9 +1,10 @@
-# Each target first creates or updates .venv from requirements.lock. This needs Python 3.11 or newer and a package index; `conformance` also needs Go.
+# Each target first creates or updates .venv from requirements.lock. This needs Python 3.11 or newer and a package index; `conformance` and `e2e` also
+# need Go and micromamba, and `e2e` needs root.
 # With SAMPLE=TEXT, `rehearsals`, `migration`, `crash`, `mutation` and `conformance` run a part of their cases. The text decides which part.
 
 SHELL := /bin/sh
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-moves lint rehearsals migration crash mutation additions conformance test-services test-volumes servers bench picture docs lock clean
+.PHONY: help demo test test-moves lint rehearsals migration crash mutation additions conformance e2e test-services test-volumes servers bench picture docs lock clean
 
 BIN := .venv/bin
 READY := .venv/.ready
@@ -53,6 +54,9 @@ additions: $(READY) ## Add a check, a method, a GitOps engine and others to copi
 conformance: servers ## The lab compared with a real API server
 	@$(PYTEST) --dist loadgroup tests/conformance $(PYTEST_ARGS)
 
+e2e: $(READY) ## Whole migrations on two real clusters, with users who write (needs root)
+	@tests/e2e/run $(PYTEST_ARGS)
+
 test-browser: .venv/.browser-ready ## The status page in Chromium: phones and large screens, accessibility, updates
 	@$(BIN)/python -m pytest tests/browser $(PYTEST_ARGS)
 
@@ -62,8 +66,8 @@ test-services: $(READY) ## Notifications and exports with the real ntfy, Alertma
 test-volumes: $(READY) ## Copy a volume with 100,000 files and 2 GB between two processes, with kills
 	@$(PYTEST) tests/large_volume $(PYTEST_ARGS)
 
-servers: $(READY) ## Build the API server that `conformance` needs (once, some minutes)
-	@$(BIN)/python -m tests.conformance.binaries
+servers: $(READY) ## Install the API server and etcd that `conformance` needs (once)
+	@$(BIN)/python -m tests.e2e.programs --servers
 
 bench: $(READY) ## Benchmarks: start-up time, journal, large plans, downtime
 	@$(BIN)/python -m benchmarks.cold_start

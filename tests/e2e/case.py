@@ -1,0 +1,78 @@
+"""A case: manifests on K3s, users who use them, an operator, and the judge."""
+
+from pathlib import Path
+
+import yaml
+
+from tests.e2e.judge import Judge, announced_downtimes
+from tests.e2e.judge.users import ask
+from tests.e2e.operating import PLAN_NAME, Operator
+from tests.e2e.site.waiting import wait_for
+
+CASES = Path(__file__).parent / "cases"
+
+
+class Case(Operator):
+    def __init__(self, folder, installed, site, source, target=None):
+        """`target`: None if `migrate` creates the Talos cluster. Append that to `clusters` once it exists, so that the judge sees it."""
+        self.site, self.source, self.target = site, source, target
+        self.clusters = [cluster for cluster in (source, target) if cluster]
+        super().__init__(folder, installed, self.clusters)
+        self.judge = None
+        self._namespaces_before = {cluster: self._namespaces(cluster) for cluster in self.clusters}
+
+    @staticmethod
+    def _namespaces(cluster):
+        return {namespace["metadata"]["name"] for namespace in cluster.get("/api/v1/namespaces")["items"]}
+
+    def deploy(self, *manifests):
+        """Applies files of `cases/` to K3s, and starts the users."""
+        self.source.kubectl("apply", *(f"--filename={CASES / manifest}" for manifest in manifests))
+        self.start_users()
+
+    def start_users(self):
+        """Waits for the apps of this case, and starts a user for each path of each Ingress. An app has the name of its namespace."""
+        namespaces = sorted(self._namespaces(self.source) - self._namespaces_before[self.source])
+        self.source.wait_for_workloads(*namespaces)
+        addresses = {}
+        for namespace in namespaces:
+            for ingress in self.source.get(f"/apis/networking.k8s.io/v1/namespaces/{namespace}/ingresses")["items"]:
+                for rule in ingress["spec"]["rules"]:
+                    self.site.set_address(rule["host"], self.source.machine.address)
+                    addresses |= {f"http://{rule['host']}{path['path']}": namespace for path in rule["http"]["paths"]}
+        self.judge = Judge(addresses)
+        self.judge.wait_for_requests()
+
+    def init(self, **settings_of_apps):
+        """Writes the plan with `migrate init`, shortens the soak, and confirms the two clusters. Each argument adds keys to the app of its name."""
+        self.migrate(f"init --source-context {self.source.machine.name} --target-context {self.target.machine.name}")
+        apps = yaml.safe_load((self.folder / "phases" / "apps.yaml").read_text())["apps"]
+        # The limit is high, so that a busy computer does not cause an automatic rollback.
+        self.edit("apps.yaml", {"apps": {name: {"soak": "1s", "outage": "10m", **settings_of_apps.get(name, {})} for name in apps}})
+        self.migrate(f"pin --replace --confirm {PLAN_NAME}")
+
+    def served_by(self, url):
+        """The name of the node that answers, or None."""
+        return ask("GET", url).node
+
+    def faults(self):
+        """What the judge has seen go wrong since the users began. A right run has none."""
+        has_journal = (self.folder / "state" / "journal.db").exists()
+        self.judge.wait_for_requests()
+        return self.judge.faults(announced_downtimes(self.json("history")) if has_journal else {}, self.clusters)
+
+    def stop_users(self):
+        if self.judge is not None:
+            self.judge.stop()
+
+    def clean_up(self):
+        """Gives the clusters back as they were: running, and without the namespaces and volumes of this case."""
+        self.stop_users()
+        for cluster, before in self._namespaces_before.items():
+            if not cluster.runs:
+                cluster.start()
+            for namespace in self._namespaces(cluster) - before:
+                cluster.request("DELETE", f"/api/v1/namespaces/{namespace}")
+        for cluster, before in self._namespaces_before.items():
+            wait_for("the deletion of the case's namespaces", lambda cluster=cluster, before=before: self._namespaces(cluster) <= before)
+            cluster.request("DELETE", "/api/v1/persistentvolumes")

@@ -1,0 +1,99 @@
+"""Judges a case from outside: by what users were answered, and by who could write where.
+
+`migrate` is asked for one thing only, the downtimes that it has announced. The judge holds it to them.
+"""
+
+import json
+import math
+import time
+from datetime import datetime
+
+from tests.e2e.judge.users import User, ask
+from tests.e2e.judge.witness import Witness
+from tests.e2e.site.waiting import wait_for
+
+
+def announced_downtimes(history):
+    """The start and end of each downtime in `migrate history -o json`, by app."""
+    downtimes = {}
+    for transition in (entry["transition"] for entry in history["entries"] if entry["transition"]):
+        of_app = downtimes.setdefault(transition["subject"].removeprefix("app/"), [])
+        is_down = bool(of_app) and of_app[-1][1] == math.inf
+        if transition["downFrom"] and not is_down:
+            of_app.append([datetime.fromisoformat(transition["downFrom"]).timestamp(), math.inf])
+        if transition["downTo"] and of_app:
+            of_app[-1][1] = datetime.fromisoformat(transition["downTo"]).timestamp()
+    return downtimes
+
+
+def _what_it_says(url):
+    answer = ask("GET", url)
+    return answer.status, {key: value for key, value in answer.content.items() if key != "node"}
+
+
+class Judge:
+    def __init__(self, addresses):
+        """`addresses`: the app of each URL that users ask. The users begin once each of them answers."""
+        self._apps = addresses
+        for url in addresses:
+            wait_for(f"an answer of {url}", lambda url=url: ask("GET", url).node)
+        self._before = {url: _what_it_says(url) for url in addresses}
+        self.users = {url: User(url) for url in addresses}
+        self._witness = Witness()
+
+    def wait_for_requests(self, count=5):
+        """Lets each user get some more answers, so that the current state is seen and gets writes of its own."""
+        since = time.time()
+        for user in self.users.values():
+            wait_for(f"answers of {user.url}", lambda user=user: sum(answer.sent > since for answer in list(user.answers)) >= count)
+
+    def lost_writes(self):
+        for url, user in self.users.items():
+            saved = user.saved_ids()
+            if saved and (lost := saved - set(ask("GET", f"{url.rstrip('/')}/ids").content.get("ids", ()))):
+                yield f"lost writes: {url} lacks {len(lost)} of {len(saved)} acknowledged writes"
+
+    def two_writers(self):
+        for first, second in sorted(self._witness.conflicts):
+            yield f"two writers: {first.pod} on {first.machine} and {second.pod} on {second.machine} could both write to {first.claim}"
+
+    def failed_requests(self, downtimes):
+        for url, user in self.users.items():
+            user.wait_for_answers()
+            announced = downtimes.get(self._apps[url], ())
+            failed = [answer for answer in list(user.answers) if answer.status != 200]
+            unannounced = [answer for answer in failed if not any(answer.sent <= end and start <= answer.ended for start, end in announced)]
+            if unannounced:
+                yield f"failed requests: {url} failed {len(unannounced)} times outside {list(announced)}, from {unannounced[0]} to {unannounced[-1]}"
+
+    def changed_answers(self):
+        for url, before in self._before.items():
+            if (now := _what_it_says(url)) != before:
+                yield f"changed answer: {url} answered {before}, and now answers {now}"
+
+    @staticmethod
+    def blocked_pods(cluster):
+        """Offers the cluster a Pod of each workload that should run there, as a dry run."""
+        for namespace in (item["metadata"]["name"] for item in cluster.get("/api/v1/namespaces")["items"] if item["status"]["phase"] == "Active"):
+            for workload in (workload for workload in cluster.workloads(namespace) if workload["spec"]["replicas"]):
+                template, name = workload["spec"]["template"], workload["metadata"]["name"]
+                claims = [claim["metadata"]["name"] for claim in workload["spec"].get("volumeClaimTemplates", ())]
+                volumes = [
+                    *template["spec"].get("volumes", ()),
+                    *({"name": claim, "persistentVolumeClaim": {"claimName": claim}} for claim in claims),
+                ]
+                pod = {"metadata": {**template["metadata"], "generateName": f"{name}-"}, "spec": {**template["spec"], "volumes": volumes}}
+                response = cluster.request("POST", f"/api/v1/namespaces/{namespace}/pods?dryRun=All", pod)
+                if not response.ok:
+                    yield f"blocked Pods: {namespace}/{name} gets no Pod on {cluster.machine.name}: {json.loads(response.text)['message']}"
+
+    def faults(self, downtimes, clusters):
+        """Everything that was wrong so far, one sentence each. The words before the colon name the kind of fault."""
+        self.wait_for_requests()
+        blocked = [fault for cluster in clusters if cluster.runs for fault in self.blocked_pods(cluster)]
+        return [*self.lost_writes(), *self.two_writers(), *self.failed_requests(downtimes), *self.changed_answers(), *blocked]
+
+    def stop(self):
+        for user in self.users.values():
+            user.stop()
+        self._witness.stop()

@@ -1,0 +1,58 @@
+"""Watches which Pods can write to the volumes, by the mounts of their processes. It asks neither Kubernetes nor `migrate`."""
+
+import contextlib
+import re
+from itertools import combinations
+from pathlib import Path
+from typing import NamedTuple
+
+from tests.e2e.site.waiting import Repeated
+
+#: The folder of a volume of local-path: the machine's folder, and at the end the namespace and the claim.
+VOLUME_FOLDER = re.compile(r"/([^/]+)/var/.*/(pvc-[0-9a-f-]+)_([^_/]+)_([^/]+)")
+HELPER_PREFIX = "pm-"
+
+
+class Writer(NamedTuple):
+    pod: str
+    machine: str
+    volume: str
+    claim: str  # namespace/name
+
+    def conflicts_with(self, other):
+        """Whether two Pods write to one volume, or the app runs on two copies of it. A helper of `migrate` may fill a copy that no app uses."""
+        if self.volume == other.volume:
+            return self.pod != other.pod
+        return self.claim == other.claim and not any(writer.pod.startswith(HELPER_PREFIX) for writer in (self, other))
+
+
+def _writers_of(process):
+    mounts = [line.split() for line in (process / "mountinfo").read_text().splitlines()]
+    if not any(mount[4] == "/etc/hostname" for mount in mounts):
+        return []  # only containers have this mount
+    pod = (process / "root" / "etc" / "hostname").read_text().strip()
+    folders = (VOLUME_FOLDER.search(mount[3]) for mount in mounts if mount[5].startswith("rw"))
+    return [Writer(pod, folder[1], folder[2], f"{folder[3]}/{folder[4]}") for folder in folders if folder]
+
+
+class Witness:
+    """Looks ten times a second, so a writer that lives for less than that can be missed."""
+
+    def __init__(self):
+        self.conflicts = set()
+        self._known = {}
+        self._watcher = Repeated(self._look, 0.1)
+
+    def _look(self):
+        known = {}
+        for process in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):  # the process has ended
+                # A process has the mounts of its container once it has started the container's program, which changes its `exe`.
+                key = (process.name, (process / "exe").readlink())
+                known[key] = self._known[key] if key in self._known else _writers_of(process)
+        self._known = known
+        writers = sorted({writer for writers in known.values() for writer in writers})
+        self.conflicts |= {pair for pair in combinations(writers, 2) if pair[0].conflicts_with(pair[1])}
+
+    def stop(self):
+        self._watcher.stop()

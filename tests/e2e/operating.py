@@ -1,0 +1,117 @@
+"""The operator: runs `migrate` from its installed wheel, in a folder and with a home of its own, outside the checkout."""
+
+import contextlib
+import json
+import os
+import pty
+import re
+import shlex
+import subprocess
+import sys
+import sysconfig
+from pathlib import Path
+
+import yaml
+
+from tests.e2e import programs
+from tests.e2e.site.network import SYSTEM_PATH, run
+
+PLAN_NAME = "home"
+QUESTION_END = re.compile(r"(\[y/N\]|to\s+confirm:) ?$")
+
+
+def install_wheel(folder):
+    """Builds the wheel, installs it into a new environment with only its declared libraries, and returns the environment's `bin`."""
+    pip, environment = (sys.executable, "-m", "pip", "--disable-pip-version-check"), folder / "environment"
+    run(*pip, "wheel", "--no-deps", "--no-build-isolation", "--no-index", "--wheel-dir", folder, programs.REPOSITORY)
+    run(sys.executable, "-m", "venv", "--without-pip", environment)
+    Path(sysconfig.get_path("purelib", "venv", {"base": environment}), "libraries.pth").write_text(str(programs.dependencies_folder()))
+    run(*pip, "--python", environment / "bin" / "python", "install", "--no-deps", "--no-index", "--no-compile", *folder.glob("*.whl"))
+    return environment / "bin"
+
+
+def _merged(old, change):
+    """`old` with the values of `change`, at any depth."""
+    if isinstance(old, dict) and isinstance(change, dict):
+        return {**old, **{key: _merged(old.get(key), value) for key, value in change.items()}}
+    return change
+
+
+class Operator:
+    def __init__(self, folder, installed, clusters):
+        self.folder, self.home = folder / PLAN_NAME, folder / "user"
+        self.settings = self.home / ".config" / "portkey-migrate" / f"{PLAN_NAME}.yaml"
+        self.folder.mkdir()
+        self.settings.parent.mkdir(parents=True, mode=0o700)
+        self.environment = {
+            "HOME": str(self.home),
+            "KUBECONFIG": ":".join(str(cluster.kubeconfig) for cluster in clusters),
+            "PATH": f"{installed}:{programs.find('kubectl').parent}:{SYSTEM_PATH}",
+            "COLUMNS": "80",
+            "LANG": "C.UTF-8",
+            "NO_COLOR": "1",
+            "TERM": "dumb",
+        }
+
+    def start(self, command, **streams):
+        """Starts `migrate COMMAND` and returns the process. The command and its output are printed if the test fails."""
+        print(f"$ migrate {command}", flush=True)  # noqa: T201 - pytest shows it
+        streams = {"stdin": subprocess.DEVNULL, **streams}
+        return subprocess.Popen(["migrate", *shlex.split(command)], cwd=self.folder, env=self.environment, text=True, **streams)
+
+    def migrate(self, command, *, status=0, answer=None):
+        """Runs `migrate COMMAND`, expects the exit status (None: any), and returns all that it printed, with single spaces between words.
+
+        With `answer`, it runs on a terminal, and `answer(question)` returns what the operator types.
+        """
+        if answer is None:
+            process = self.start(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+            output = "".join(_echoed(process.stdout))
+        else:
+            terminal, device = pty.openpty()
+            process = self.start(command, stdin=device, stdout=device, stderr=device)
+            os.close(device)
+            try:
+                output = _converse(terminal, answer)
+            finally:
+                os.close(terminal)
+        with process:
+            assert status in (process.wait(), None), f"`migrate {command}` exited with {process.returncode}:\n{output[-3000:]}"
+        return " ".join(output.split())
+
+    def json(self, command):
+        """What `migrate COMMAND -o json` prints, whatever its exit status."""
+        with self.start(f"{command} -o json", stdout=subprocess.PIPE) as process:
+            return json.load(process.stdout)
+
+    def edit(self, file, change):
+        """Merges values into a file of the plan, such as "apps.yaml", or into `settings`."""
+        path = self.folder / "phases" / file
+        path.write_text(yaml.safe_dump(_merged(yaml.safe_load(path.read_text()) if path.exists() else {}, change), sort_keys=False))
+
+    def kill_in_downtime(self, command, after_step):
+        """Runs the command, and kills it with SIGKILL once users are down and it reports a step whose name contains `after_step`."""
+        with self.start(f"{command} --events jsonl", stderr=subprocess.PIPE) as process:
+            for line in process.stderr:
+                event = json.loads(line) if line.startswith("{") else {}
+                if "since" in event and after_step in event.get("name", ""):
+                    process.kill()
+                    return
+        raise AssertionError(f"`migrate {command}` ended with {process.returncode} before a step {after_step} in a downtime")
+
+
+def _echoed(texts):
+    for text in texts:
+        print(text, end="", flush=True)  # noqa: T201 - pytest shows it
+        yield text
+
+
+def _converse(terminal, answer):
+    output, answered_up_to = "", 0
+    with contextlib.suppress(OSError):  # reading fails when the command has ended
+        for text in _echoed(iter(lambda: os.read(terminal, 65536).decode(errors="replace"), "")):
+            output += text
+            if QUESTION_END.search(output):
+                question, answered_up_to = " ".join(output[answered_up_to:].split()), len(output)
+                os.write(terminal, f"{answer(question)}\n".encode())
+    return output

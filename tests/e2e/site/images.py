@@ -1,0 +1,178 @@
+"""The images of the Pods, made from this machine's programs, and a registry that has an image for every name.
+
+A name that contains a key of `RECIPES` gets that image, whatever its tag. Any other name gets Debian's shell tools and Python, with the app
+`image_files/web.py`.
+"""
+
+import hashlib
+import io
+import json
+import re
+import shutil
+import subprocess
+import tarfile
+import threading
+from functools import cache
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler
+from pathlib import Path
+
+from tests.e2e import programs
+
+FILES = Path(__file__).parent / "image_files"
+MEDIA_TYPE = "application/vnd.oci.image."
+DEBIAN_TOOLS = (
+    "bash sh basename cat chmod chown cp cut date dd df dirname du env false find grep gzip head id ln ls mkdir mktemp mv printf python3 rm sed "
+    "sha256sum sleep sort sqlite3 stat sync tail tar tee test timeout touch tr true truncate wc xargs"
+)
+POSTGRES_TOOLS = "initdb pg_ctl pg_dump pg_dumpall pg_isready pg_restore postgres psql"
+
+_blobs: dict[str, bytes] = {}
+
+
+def _store(kind, content):
+    """Keeps a blob, and returns its descriptor."""
+    digest = f"sha256:{hashlib.sha256(content).hexdigest()}"
+    _blobs[digest] = content
+    return {"mediaType": MEDIA_TYPE + kind, "digest": digest, "size": len(content)}
+
+
+class Layer:
+    """A layer of an image in which /bin and /lib are links into /usr, as on Debian."""
+
+    def __init__(self):
+        self._entries = {}
+
+    def add(self, path, content=b"", *, kind=tarfile.REGTYPE, mode=0o755, link="", mtime=0):
+        name = re.sub(r"^(bin|sbin|lib|lib64)/", r"usr/\1/", str(path).lstrip("/"))
+        if name not in self._entries:
+            if "/" in name:
+                self.add(name.rpartition("/")[0], kind=tarfile.DIRTYPE)
+            entry = tarfile.TarInfo(name)
+            entry.type, entry.mode, entry.linkname, entry.size, entry.mtime = kind, mode, link, len(content), mtime
+            self._entries[name] = (entry, content)
+
+    def copy(self, *files, to=None):
+        """Adds files of this machine with the libraries that they load. Their times are kept, so that Python's .pyc files stay valid."""
+        linked = []
+        for file in map(Path, files):
+            content = file.read_bytes()
+            self.add(to or file, content, mode=file.stat().st_mode & 0o777, mtime=int(file.stat().st_mtime))
+            linked += [str(file)] if content.startswith(b"\x7fELF") else []
+        if linked:
+            listed = subprocess.run(["ldd", *linked], capture_output=True, text=True, check=False).stdout
+            for library in sorted(set(re.findall(r"(/\S+) \(0x", listed))):
+                self.add(library, Path(library).read_bytes())
+
+    def copy_tree(self, folder, leave_out="^$"):
+        self.copy(*(file for file in sorted(Path(folder).rglob("*")) if file.is_file() and not re.search(leave_out, str(file))))
+
+    def store(self):
+        archive = io.BytesIO()
+        with tarfile.open(fileobj=archive, mode="w") as tar:
+            for entry, content in self._entries.values():
+                tar.addfile(entry, io.BytesIO(content))
+        return _store("layer.v1.tar", archive.getvalue())
+
+
+def _root_layer():
+    layer = Layer()
+    for folder in ("bin", "sbin", "lib", "lib64"):
+        layer.add(f"usr/{folder}", kind=tarfile.DIRTYPE)
+        layer.add(folder, kind=tarfile.SYMTYPE, link=f"usr/{folder}")
+    for folder in ("tmp", "var/tmp"):
+        layer.add(folder, kind=tarfile.DIRTYPE, mode=0o1777)
+    layer.add("etc/passwd", b"root:x:0:0::/tmp:/bin/sh\npostgres:x:999:999::/tmp:/bin/sh\napp:x:1000:1000::/tmp:/bin/sh\n", mode=0o644)
+    layer.add("etc/group", b"root:x:0:\npostgres:x:999:\napp:x:1000:\n", mode=0o644)
+    layer.add("etc/nsswitch.conf", b"hosts: files dns\n", mode=0o644)
+    return layer
+
+
+@cache
+def _busybox():
+    layer = _root_layer()
+    layer.copy("/bin/busybox", "/lib64/ld-linux-x86-64.so.2")  # conda-forge's Traefik needs the loader, although ldd calls it static
+    for applet in subprocess.run(["/bin/busybox", "--list"], capture_output=True, text=True, check=True).stdout.split():
+        layer.add(f"bin/{applet}", kind=tarfile.SYMTYPE, link="busybox")
+    return layer.store()
+
+
+@cache
+def _debian():
+    layer = _root_layer()
+    layer.copy(*(shutil.which(tool, path="/usr/bin:/bin") for tool in DEBIAN_TOOLS.split()))
+    layer.copy_tree(f"/usr/lib/{Path('/usr/bin/python3').resolve().name}", r"/(test|idlelib|lib2to3|ensurepip|tkinter|config-3[^/]*)/")
+    layer.copy_tree("/usr/lib/python3/dist-packages/psycopg2")
+    layer.copy(FILES / "web.py", to="app/web.py")
+    return layer.store()
+
+
+def _manifest(layers, environment=(), **settings):
+    settings["Env"] = ["PATH=/usr/local/bin:/usr/sbin:/usr/bin", *environment]
+    root = {"type": "layers", "diff_ids": [layer["digest"] for layer in layers]}
+    config = _store("config.v1+json", json.dumps({"architecture": "amd64", "os": "linux", "config": settings, "rootfs": root}).encode())
+    manifest = {"schemaVersion": 2, "mediaType": MEDIA_TYPE + "manifest.v1+json", "config": config, "layers": layers}
+    return _store("manifest.v1+json", json.dumps(manifest).encode())["digest"]
+
+
+def _program_image(name):
+    """One program beside BusyBox, as in the images that its makers publish."""
+    layer = Layer()
+    layer.copy(programs.find(name), to=f"usr/bin/{name}")
+    return _manifest([_busybox(), layer.store()], Entrypoint=[f"/usr/bin/{name}"])
+
+
+def _postgres_image(_name):
+    layer, top = Layer(), max(Path("/usr/lib/postgresql").iterdir())
+    layer.copy(*(top / "bin" / tool for tool in POSTGRES_TOOLS.split()), top / "lib/plpgsql.so", top / "lib/dict_snowball.so")
+    layer.copy("/usr/bin/setpriv", "/usr/bin/locale", "/usr/share/zoneinfo/UTC")
+    layer.copy_tree("/usr/share/postgresql", "/man/")
+    for tool in POSTGRES_TOOLS.split():
+        layer.add(f"usr/local/bin/{tool}", kind=tarfile.SYMTYPE, link=str(top / "bin" / tool))
+    layer.add("var/run/postgresql", kind=tarfile.DIRTYPE, mode=0o1777)
+    layer.copy(FILES / "postgres.sh", to="usr/local/bin/docker-entrypoint.sh")
+    return _manifest([_debian(), layer.store()], ["PGDATA=/var/lib/postgresql/data"], Cmd=["docker-entrypoint.sh"], StopSignal="SIGINT")
+
+
+RECIPES = {
+    "pause": lambda _name: _manifest([_busybox()], Entrypoint=["sleep", "inf"]),
+    "busybox": lambda _name: _manifest([_busybox()], Cmd=["sh"]),
+    "postgres": _postgres_image,
+    **dict.fromkeys(("coredns", "kustomize-controller", "local-path-provisioner", "restic", "traefik"), _program_image),
+}
+
+
+@cache
+def _image(key):
+    """The digest of the manifest. An image is made when it is first pulled."""
+    return RECIPES[key](key) if key else _manifest([_debian()], Cmd=["/app/web.py"])
+
+
+def registry():
+    """The handler of a registry that can only be pulled from."""
+    building = threading.Lock()
+
+    class Registry(BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def do_GET(self):
+            request = re.fullmatch(r"/v2/.*?([^/]+)/(?:manifests|blobs)/([^/?]+)(?:\?.*)?", self.path)
+            name, digest = request.groups() if request else ("", "sha256:")
+            if not digest.startswith("sha256:"):
+                with building:
+                    digest = _image(next((key for key in RECIPES if key in name), ""))
+            content = _blobs.get(digest, b"")
+            self.send_response(HTTPStatus.OK if content else HTTPStatus.NOT_FOUND)
+            self.send_header("Content-Type", MEDIA_TYPE + "manifest.v1+json" if "/manifests/" in self.path else "application/octet-stream")
+            self.send_header("Content-Length", str(len(content)))
+            self.send_header("Docker-Content-Digest", digest)
+            self.end_headers()
+            if self.command == "GET":
+                self.wfile.write(content)
+
+        do_HEAD = do_GET  # noqa: N815 - http.server calls this name
+
+        def log_message(self, *_arguments):
+            pass
+
+    return Registry

@@ -1,0 +1,158 @@
+"""A home network: the operator's computer, which is the test process itself, and machines on the same switch. No route leads out of it."""
+
+import os
+import signal
+import socket
+import subprocess
+import threading
+from http.server import ThreadingHTTPServer
+from pathlib import Path
+
+from tests.e2e import programs
+from tests.e2e.site import images
+from tests.e2e.site.waiting import wait_for
+
+COMPUTER = "192.168.1.1"
+DOMAIN = "home.arpa"
+SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
+
+COREFILE = """\
+. {{
+    bind {address}
+    hosts {hosts} {{
+        ttl 1
+        reload 500ms
+        fallthrough
+    }}
+    forward . 127.0.0.1:5353
+}}
+.:5353 {{
+    bind 127.0.0.1
+    template ANY ANY . {{
+        rcode NXDOMAIN
+    }}
+}}
+"""
+
+
+def run(*command, **options):
+    """Runs a command and returns its output. If it fails, the error contains what it printed."""
+    result = subprocess.run([str(word) for word in command], capture_output=True, text=True, check=False, **options)
+    if result.returncode:
+        raise ChildProcessError(f"{' '.join(map(str, command))} exited with {result.returncode}:\n{result.stdout}{result.stderr}")
+    return result.stdout
+
+
+def is_private_network():
+    """Whether this process is in the namespaces that `tests/e2e/run` has made."""
+    return os.getppid() == 1 and [name for _, name in socket.if_nameindex() if name.startswith(("eth", "en", "wl"))] == []
+
+
+class Host:
+    """A computer that runs servers. The output of each is in `logs/`."""
+
+    def __init__(self, name, address, folder, logs):
+        self.name, self.address, self.folder, self.logs = name, address, folder, logs
+        self.enter = []  # the words before a command that run it in this host's network
+        self._processes = {}
+        folder.mkdir(parents=True)
+
+    def start(self, name, command, environment=None):
+        assert not self.runs(name), f"{name} already runs on {self.name}"
+        with (self.logs / f"{self.name}.{name}.log").open("a") as log:
+            self._processes[name] = subprocess.Popen(
+                [*self.enter, *map(str, command)],
+                env={"PATH": SYSTEM_PATH, **(environment or {})},
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+            )
+        return self._processes[name]
+
+    def runs(self, name):
+        return name in self._processes and self._processes[name].poll() is None
+
+    def stop(self, name):
+        """Kills the server, as a power cut would."""
+        if self.runs(name):
+            os.killpg(self._processes[name].pid, signal.SIGKILL)
+            self._processes[name].wait()
+
+    def stop_all(self):
+        for name in reversed(self._processes):
+            self.stop(name)
+
+
+class Machine(Host):
+    """A machine with a network namespace of its own, and one network card `eth0`. The folder `var` is its /var."""
+
+    def __init__(self, name, address, folder, logs):
+        super().__init__(name, address, folder, logs)
+        self.var = folder / "var"
+        self.var.mkdir()
+        self.mac = f"02:00:00:00:00:{int(address.rpartition('.')[2]):02x}"
+        keeper = self.start("network", ["unshare", "--net", "sleep", "infinity"])
+        namespace = Path(f"/proc/{keeper.pid}/ns/net")
+        wait_for(f"the network of {name}", lambda: namespace.readlink() != Path("/proc/self/ns/net").readlink())
+        self.enter = ["nsenter", f"--net={namespace}"]
+        run("ip", "link", "add", name, "type", "veth", "peer", "name", "eth0", "address", self.mac, "netns", keeper.pid)
+        run("ip", "link", "set", name, "master", "lan", "up")
+        commands = f"link set lo up\naddress add {address}/24 dev eth0\nlink set eth0 up\nroute add default via {COMPUTER}\n"
+        run(*self.enter, "ip", "-batch", "-", input=commands)
+
+    def remove(self):
+        run("ip", "link", "delete", self.name)
+        self.stop_all()
+
+
+class Site:
+    """The network with its resolver and its image registry, which both run on the operator's computer."""
+
+    def __init__(self, folder):
+        self.folder, self.logs = folder, folder / "logs"
+        self.logs.mkdir()
+        self.computer = Host("computer", COMPUTER, folder / "computer", self.logs)
+        self._machines, self._servers, self._names = [], [], {}
+        run("ip", "-batch", "-", input=f"link set lo up\nlink add lan type bridge\naddress add {COMPUTER}/24 dev lan\nlink set lan up\n")
+        # A bridge takes the lowest address of its ports unless it has its own, which would change with each new machine.
+        run("ip", "link", "set", "lan", "address", "02:00:00:00:00:01")
+        self._start_resolver()
+        self.serve(5000, images.registry())
+
+    def _start_resolver(self):
+        folder = self.computer.folder
+        (folder / "hosts").touch()
+        (folder / "Corefile").write_text(COREFILE.format(address=COMPUTER, hosts=folder / "hosts"))
+        (folder / "resolv.conf").write_text(f"nameserver {COMPUTER}\n")
+        run("mount", "--bind", folder / "resolv.conf", "/etc/resolv.conf")
+        self.computer.start("resolver", [programs.find("coredns"), "-conf", folder / "Corefile"])
+
+    def set_address(self, host_name, address):
+        """Lets a name lead to an address, as a change in the router's DNS would."""
+        self._names[host_name] = address
+        new = self.computer.folder / "hosts.new"
+        new.write_text("".join(f"{known_address} {name}\n" for name, known_address in self._names.items()))
+        new.replace(self.computer.folder / "hosts")
+        wait_for(f"the name {host_name}", lambda: socket.gethostbyname(host_name) == address)
+
+    def serve(self, port, handler, tls=None):
+        """Serves HTTP on the operator's computer until the site is closed, or until `shutdown` of the returned server."""
+        server = ThreadingHTTPServer((COMPUTER, port), handler)
+        if tls is not None:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self._servers.append(server)
+        return server
+
+    def add_machine(self, name, address):
+        machine = Machine(name, address, self.folder / f"{name}-{len(self._machines)}", self.logs)
+        self._machines.append(machine)
+        return machine
+
+    def close(self):
+        for server in self._servers:
+            server.shutdown()
+            server.server_close()
+        for host in (*self._machines, self.computer):
+            host.stop_all()

@@ -1,0 +1,93 @@
+"""The node of a cluster: the configuration of containerd, the kubelet and kube-proxy, and the command that starts them."""
+
+import json
+from pathlib import Path
+
+from tests.e2e.site.network import COMPUTER
+
+CONTAINERD = """\
+version = 2
+root = "/var/lib/containerd"
+state = "/run/containerd"
+disabled_plugins = ["io.containerd.internal.v1.opt"]
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "registry.k8s.io/pause:3.10"
+disable_cgroup = true
+disable_apparmor = true
+restrict_oom_score_adj = true
+cni = {{ bin_dir = "/usr/lib/cni", conf_dir = "{folder}/cni" }}
+registry = {{ config_path = "{folder}/registries" }}
+[plugins."io.containerd.grpc.v1.cri".containerd]
+snapshotter = "overlayfs"
+default_runtime_name = "crun"
+runtimes.crun = {{ runtime_type = "io.containerd.runc.v2", options = {{ BinaryName = "{folder}/crun" }} }}
+"""
+
+
+def _kubelet_configuration(cluster):
+    return {
+        "apiVersion": "kubelet.config.k8s.io/v1beta1",
+        "kind": "KubeletConfiguration",
+        "authentication": {"anonymous": {"enabled": False}, "x509": {"clientCAFile": str(cluster.folder / "ca.crt")}},
+        "authorization": {"mode": "AlwaysAllow"},
+        "clusterDNS": [cluster.distribution.dns_address],
+        "clusterDomain": "cluster.local",
+        "containerRuntimeEndpoint": "unix:///run/containerd/containerd.sock",
+        "serializeImagePulls": False,
+        # The node cannot change control groups, so limits are not enforced.
+        "cgroupDriver": "cgroupfs",
+        "cgroupsPerQOS": False,
+        "enforceNodeAllocatable": [],
+        "failCgroupV1": False,
+        "failSwapOn": False,
+        "featureGates": {"KubeletInUserNamespace": True},
+        "localStorageCapacityIsolation": False,
+        "oomScoreAdj": 0,
+        # The disk belongs to the computer that runs the tests, and may be nearly full.
+        "evictionHard": {"nodefs.available": "1%", "nodefs.inodesFree": "1%", "imagefs.available": "1%"},
+        "imageGCHighThresholdPercent": 100,
+        "imageGCLowThresholdPercent": 99,
+    }
+
+
+def _proxy_configuration(cluster):
+    return {
+        "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
+        "kind": "KubeProxyConfiguration",
+        "clientConnection": {"kubeconfig": str(cluster.kubeconfig)},
+        "clusterCIDR": f"{cluster.distribution.pod_network}/16",
+        "conntrack": {"maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
+        "mode": "iptables",
+    }
+
+
+def _pod_network(cluster):
+    subnet = f"{cluster.distribution.pod_network}/24"
+    addresses = {"type": "host-local", "dataDir": "/run/cni-addresses", "ranges": [[{"subnet": subnet}]], "routes": [{"dst": "0.0.0.0/0"}]}
+    plugins = [{"type": "ptp", "ipMasq": True, "ipam": addresses}, {"type": "portmap", "capabilities": {"portMappings": True}}]
+    return {"cniVersion": "0.4.0", "name": "pods", "plugins": plugins}
+
+
+def prepare_node(cluster):
+    """Writes the files of the cluster's node, and returns the command that runs it."""
+    machine, distribution, folder = cluster.machine, cluster.distribution, cluster.folder / "node"
+    files = {
+        "containerd.toml": CONTAINERD.format(folder=folder),
+        "crun": '#!/bin/sh\nexec /usr/bin/crun --cgroup-manager=disabled "$@"\n',
+        "cni/10-pods.conflist": json.dumps(_pod_network(cluster)),
+        "registries/_default/hosts.toml": f'[host."http://{COMPUTER}:5000"]\ncapabilities = ["pull", "resolve"]\n',
+        "kubelet.json": json.dumps(_kubelet_configuration(cluster)),
+        "kube-proxy.json": json.dumps(_proxy_configuration(cluster)),
+        "os-release": f'PRETTY_NAME="{distribution.os_name}"\nID=linux\n',
+    }
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+    (folder / "crun").chmod(0o755)
+    for name in ("log", "tmp", "lib/kubelet"):
+        (machine.var / name).mkdir(parents=True, exist_ok=True)
+    if not (machine.var / "run").is_symlink():
+        (machine.var / "run").symlink_to("/run")
+    namespaces = ["unshare", "--mount", "--pid", "--uts", "--ipc", "--fork", "--kill-child", "--mount-proc"]
+    kubelet = [f"--kubeconfig={cluster.kubeconfig}", f"--node-ip={machine.address}", f"--node-labels={distribution.node_label}"]
+    return [*namespaces, Path(__file__).with_name("node.sh"), machine.name, machine.var, folder, machine.logs, *kubelet, *distribution.version_flags]

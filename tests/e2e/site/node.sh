@@ -1,0 +1,40 @@
+#!/bin/bash
+# The first process of a node, in namespaces of its own: node.sh NAME VAR CONFIGURATION LOGS [ARGUMENTS OF THE KUBELET]
+# It mounts the node's files, and keeps containerd, the kubelet and kube-proxy running. All Pods end with it.
+set -eu
+name=$1 var=$2 configuration=$3 logs=$4
+shift 4
+echo "$name" >/proc/sys/kernel/hostname
+mount --make-rshared /
+mount -t tmpfs -o mode=755 tmpfs /run
+mkdir /run/lock /run/netns /run/proc
+mount --bind "$var" /var
+mount --bind "$configuration/os-release" /etc/os-release
+
+# The control groups and the kernel's settings belong to the computer that runs the tests, so the node may only read them. Those of the
+# network are the node's own. crun refuses a mixture of both versions of control groups.
+umount /sys/fs/cgroup/unified 2>/dev/null || true
+for group in /sys/fs/cgroup /sys/fs/cgroup/*/; do
+    ! mountpoint -q "$group" || mount -o remount,bind,ro "$group"
+done
+mount -t proc proc /run/proc
+mount --bind -o ro /proc/sys /proc/sys
+mount --bind /run/proc/sys/net /proc/sys/net
+for setting in kernel/panic=10 kernel/panic_on_oops=1 vm/overcommit_memory=1; do # the kubelet does not start with other values
+    file=/run/$(basename "${setting%=*}")
+    echo "${setting#*=}" >"$file"
+    mount --bind "$file" "/proc/sys/${setting%=*}"
+done
+sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.route_localnet=1
+
+keep_running() {
+    while true; do
+        "$@" >>"$logs/$name.$1.log" 2>&1 || true
+        sleep 1
+    done
+}
+keep_running containerd --config "$configuration/containerd.toml" &
+until [ -S /run/containerd/containerd.sock ]; do sleep 0.1; done
+keep_running kubelet --config "$configuration/kubelet.json" --hostname-override "$name" "$@" &
+keep_running kube-proxy --config "$configuration/kube-proxy.json" --hostname-override "$name" &
+wait

@@ -1,0 +1,60 @@
+"""What K3s brings and what an operator installs on Talos, and a stand-in for K3s' ServiceLB."""
+
+import json
+from pathlib import Path
+from string import Template
+
+from tests.e2e.site.waiting import wait_for
+
+MANIFESTS = Path(__file__).parent / "platform"
+#: Custom resources by component: the API version, whether they have a status, and the kinds. Traefik answers 404 for all its own routes if one
+#: of its kinds is missing.
+CUSTOM_RESOURCES = {
+    "traefik": [
+        ("traefik.io/v1alpha1", False, "IngressRoute IngressRouteTCP IngressRouteUDP Middleware MiddlewareTCP"),
+        ("traefik.io/v1alpha1", False, "ServersTransport ServersTransportTCP TLSOption TLSStore TraefikService"),
+    ],
+    "flux": [("kustomize.toolkit.fluxcd.io/v1", True, "Kustomization"), ("source.toolkit.fluxcd.io/v1", True, "Bucket GitRepository OCIRepository")],
+    "volsync": [("volsync.backube/v1alpha1", True, "ReplicationDestination ReplicationSource")],
+}
+
+
+def definitions(component):
+    """The definitions of a component's custom resources. They accept any content."""
+    for api_version, has_status, kinds in CUSTOM_RESOURCES.get(component, ()):
+        group, version = api_version.split("/")
+        for kind in kinds.split():
+            plural = kind.lower().replace("repository", "repositorie") + "s"
+            schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+            served = {"name": version, "served": True, "storage": True, "schema": schema, "subresources": {"status": {}} if has_status else {}}
+            yield {
+                "apiVersion": "apiextensions.k8s.io/v1",
+                "kind": "CustomResourceDefinition",
+                "metadata": {"name": f"{plural}.{group}"},
+                "spec": {"group": group, "names": {"kind": kind, "plural": plural}, "scope": "Namespaced", "versions": [served]},
+            }
+
+
+def install(cluster, components):
+    """Creates the custom resources and the objects of components in `platform/`."""
+    wanted = [definition for component in components for definition in definitions(component)]
+    if wanted:
+        cluster.kubectl("apply", "--filename=-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": wanted}))
+    for spec in (definition["spec"] for definition in wanted):
+        path = f"/apis/{spec['group']}/{spec['versions'][0]['name']}/{spec['names']['plural']}"
+        wait_for(path, lambda path=path: cluster.get(path))
+    values = {**vars(cluster.distribution), "dns_address": cluster.distribution.dns_address}
+    manifests = [Template((MANIFESTS / f"{component}.yaml").read_text()).safe_substitute(values) for component in components]
+    cluster.kubectl("apply", "--filename=-", stdin="\n---\n".join(manifests))
+
+
+def assign_load_balancers(cluster):
+    """Gives the node's address to each LoadBalancer Service whose ports are free, as ServiceLB does. kube-proxy carries the traffic."""
+    services = [service for service in cluster.get("/api/v1/services")["items"] if service["spec"]["type"] == "LoadBalancer"]
+    taken = set()
+    for service in sorted(services, key=lambda service: not service["status"]["loadBalancer"]):
+        ports = {(port["protocol"], port["port"]) for port in service["spec"]["ports"]}
+        if not ports & taken and not service["status"]["loadBalancer"]:
+            path = "/api/v1/namespaces/{namespace}/services/{name}/status".format_map(service["metadata"])
+            cluster.patch(path, {"status": {"loadBalancer": {"ingress": [{"ip": cluster.machine.address, "ipMode": "VIP"}]}}})
+        taken |= ports

@@ -1,0 +1,35 @@
+"""The judge notices each kind of fault. The faults are made by hand, without `migrate`."""
+
+import math
+import sqlite3
+from contextlib import closing
+
+from tests.e2e.case import CASES
+from tests.e2e.site.waiting import wait_for
+
+
+def test_judge_notices_each_fault(case):
+    case.deploy("notes.yaml")
+    judge, source, target, url = case.judge, case.source, case.target, "http://notes.home.arpa/"
+    assert case.faults() == []
+
+    source.kubectl("create", "quota", "full", "--namespace=notes", "--hard=pods=0")
+    assert "notes/notes gets no Pod on attic" in wait_for("the quota", lambda: list(judge.blocked_pods(source)))[0]
+    source.kubectl("delete", "quota", "full", "--namespace=notes")
+
+    with closing(sqlite3.connect(source.volume_folder("notes", "notes") / "notes.db", timeout=60)) as database, database:
+        database.execute("delete from ids where id = ?", (min(judge.users[url].saved_ids()),))
+    assert "lacks 1 of" in next(judge.lost_writes())
+
+    target.kubectl("apply", f"--filename={CASES / 'notes.yaml'}")
+    wait_for("two copies", lambda: any("on attic" in fault and "on cellar" in fault for fault in judge.two_writers()))
+    source.kubectl("scale", "deployment/notes", "--namespace=notes", "--replicas=2")
+    wait_for("two Pods on one volume", lambda: any(fault.count("on attic") == 2 for fault in judge.two_writers()))
+
+    source.kubectl("delete", "ingress/notes", "--namespace=notes")
+    assert "now answers (404" in wait_for("another answer", lambda: list(judge.changed_answers()))[0]
+    source.kubectl("create", "quota", "full", "--namespace=notes", "--hard=pods=0")
+    wait_for("the quota", lambda: list(judge.blocked_pods(source)))
+    assert {fault.partition(":")[0] for fault in case.faults()} == {"lost writes", "two writers", "failed requests", "changed answer", "blocked Pods"}
+    assert list(judge.failed_requests({"notes": [(0, math.inf)]})) == []
+    assert list(judge.failed_requests({"notes": [(0, 1)], "another": [(0, math.inf)]})) != []

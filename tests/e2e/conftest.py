@@ -8,8 +8,11 @@ import pytest
 
 from tests.e2e.case import Case
 from tests.e2e.operating import install_wheel
+from tests.e2e.site import hardware
 from tests.e2e.site.cluster import K3S, TALOS, Cluster
+from tests.e2e.site.k3s_host import K3sHost
 from tests.e2e.site.network import Site, is_private_network
+from tests.e2e.site.talos_machine import TalosMachine
 
 
 def pytest_collection_modifyitems(items):
@@ -53,3 +56,34 @@ def case(tmp_path, installed, site, clusters):
     case = Case(tmp_path, installed, site, *clusters)
     yield case
     case.clean_up()
+
+
+@pytest.fixture
+def machine(site):
+    """A machine of this test alone, on which nothing runs."""
+    machine = site.add_machine("shed", "192.168.1.30")
+    yield machine
+    machine.remove()
+
+
+@pytest.fixture
+def disks():
+    """The disks of `k3s_host` and `talos`. A test gets other ones with `@pytest.mark.parametrize("disks", …)`."""
+    return [hardware.k3s_disk()]
+
+
+@pytest.fixture
+def k3s_host(machine, disks):
+    """The machine with sshd, and with a unit of K3s that starts no cluster."""
+    host = K3sHost(machine, disks)
+    host.start()
+    yield host
+    host.stop()
+
+
+@pytest.fixture
+def talos(machine, disks):
+    """The machine with the Talos ISO on a USB stick, before `start_from_iso`. Its bootstrap starts no cluster."""
+    talos = TalosMachine(machine, [*disks, hardware.boot_stick("sdz")], kubernetes=False)
+    yield talos
+    talos.stop()

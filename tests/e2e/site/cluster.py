@@ -28,6 +28,7 @@ class Distribution:
     volume_type: str
     pod_security: str
     version_flags: tuple[str, ...] = ()
+    user_volumes: tuple[str, ...] | None = None  # the only folders of /var/mnt that can be written; None: all
 
     @property
     def dns_address(self):
@@ -64,7 +65,8 @@ NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-d
 class Cluster:
     """The cluster of a machine. Its database and its volumes are in the machine's /var, so they outlast `stop`."""
 
-    def __init__(self, machine, distribution):
+    def __init__(self, machine, distribution, *, authority=None, other_addresses=()):
+        """`authority`: the content of ca.crt and ca.key, instead of new ones. `other_addresses`: of the API server, for its certificate."""
         self.machine, self.distribution = machine, distribution
         self.folder = machine.folder / distribution.name
         self.folder.mkdir()
@@ -72,9 +74,9 @@ class Cluster:
         self.kubeconfig = self.folder / "kubeconfig"
         self._token = secrets.token_hex(16)
         self._load_balancer = None
-        self._write_credentials()
+        self._write_credentials(authority, other_addresses)
 
-    def _write_credentials(self):
+    def _write_credentials(self, given_authority, other_addresses):
         def openssl(*arguments):
             run("openssl", *arguments, cwd=self.folder)
 
@@ -93,6 +95,9 @@ class Cluster:
             "-out",
             "ca.crt",
         )
+        names += "".join(f",IP:{address}" for address in other_addresses)
+        for file, content in (given_authority or {}).items():
+            (self.folder / file).write_bytes(content)
         signed = ("-CA", "ca.crt", "-CAkey", "ca.key", "-addext", names, "-addext", "basicConstraints=CA:FALSE")
         openssl("req", "-x509", *NEW_KEY, "-subj", "/CN=kube-apiserver", *signed, "-keyout", "server.key", "-out", "server.crt")
         openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", "accounts.key")
@@ -136,6 +141,7 @@ class Cluster:
             advertise_address=self.machine.address,
             allow_privileged="true",
             authorization_mode="Node,RBAC",
+            client_ca_file=folder / "ca.crt",
             etcd_servers="http://127.0.0.1:2379",
             kubelet_client_certificate=folder / "server.crt",
             kubelet_client_key=folder / "server.key",

@@ -80,6 +80,8 @@ def prepare_node(cluster):
         "kube-proxy.json": json.dumps(_proxy_configuration(cluster)),
         "os-release": f'PRETTY_NAME="{distribution.os_name}"\nID=linux\n',
     }
+    if distribution.user_volumes is not None:
+        files["user-volumes"] = " ".join(distribution.user_volumes)
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)

@@ -1,6 +1,7 @@
 """What K3s brings and what an operator installs on Talos, and a stand-in for K3s' ServiceLB."""
 
 import json
+import re
 from pathlib import Path
 from string import Template
 
@@ -14,6 +15,7 @@ CUSTOM_RESOURCES = {
         ("traefik.io/v1alpha1", False, "IngressRoute IngressRouteTCP IngressRouteUDP Middleware MiddlewareTCP"),
         ("traefik.io/v1alpha1", False, "ServersTransport ServersTransportTCP TLSOption TLSStore TraefikService"),
     ],
+    "cilium": [("cilium.io/v2alpha1", True, "CiliumL2AnnouncementPolicy CiliumLoadBalancerIPPool")],
     "flux": [("kustomize.toolkit.fluxcd.io/v1", True, "Kustomization"), ("source.toolkit.fluxcd.io/v1", True, "Bucket GitRepository OCIRepository")],
     "volsync": [("volsync.backube/v1alpha1", True, "ReplicationDestination ReplicationSource")],
 }
@@ -24,7 +26,7 @@ def definitions(component):
     for api_version, has_status, kinds in CUSTOM_RESOURCES.get(component, ()):
         group, version = api_version.split("/")
         for kind in kinds.split():
-            plural = kind.lower().replace("repository", "repositorie") + "s"
+            plural = re.sub("y$", "ie", kind.lower()) + "s"
             schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
             served = {"name": version, "served": True, "storage": True, "schema": schema, "subresources": {"status": {}} if has_status else {}}
             yield {

@@ -1,0 +1,19 @@
+#!/bin/sh
+# Starts sshd with the files of a K3s host in place of this computer's. Runs in new mount and UTS namespaces.
+# Usage: boot.sh FOLDER VAR NAME
+set -eu
+folder=$1 var=$2
+echo "$3" >/proc/sys/kernel/hostname
+for device in null zero random urandom tty; do
+  touch "$folder/dev/$device"
+  mount --bind "/dev/$device" "$folder/dev/$device"
+done
+mount -t sysfs -o ro sysfs /sys
+mount --bind "$folder/bin" /usr/local/bin
+mount --bind "$folder/bin" /usr/local/sbin
+mount --bind "$folder/boot" /boot
+mount --rbind "$folder/dev" /dev
+mount --bind "$folder/etc" /etc
+mount --bind "$folder/run" /run
+mount --bind "$var" /var
+exec /usr/sbin/sshd -D -e

@@ -1,0 +1,68 @@
+"""The commands for a K3s machine, through a real sshd and shell: as root, and as a user with sudo."""
+
+import pytest
+
+from portkey_migrate.errors import SendRefused
+from portkey_migrate.model import Change, Observation, Ref
+from portkey_migrate.systems.hosts import Hosts, over_ssh
+from portkey_migrate.systems.real import RealRun
+from portkey_migrate.systems.snapshot_copies import SnapshotCopies
+from tests.e2e.site.k3s_host import DATA, UNIT
+
+KEY = "pm-1a2b-3"
+
+
+def connect(host, folder, user, *sudo):
+    words = [*host.ssh(user), *sudo]
+    return Hosts(over_ssh(RealRun(), words), lambda _seconds: None, SnapshotCopies(folder / "snapshots"), words)
+
+
+@pytest.fixture(params=[("root",), ("admin", "sudo")], ids=" with ".join)
+def hosts(request, k3s_host, tmp_path):
+    return connect(k3s_host, tmp_path, *request.param)
+
+
+def name_of(host):
+    return f"{host.machine.name}@{host.machine.address}"
+
+
+def create(hosts, ref, **sent_only):
+    return hosts.send(Change(ref, None, {}, sent_only), Observation(None), "1.1#1")
+
+
+def test_k3s_is_disabled_kept_from_restarting_and_stopped(hosts, k3s_host):
+    unit = Ref("hosts", "Unit", name_of(k3s_host), "k3s.service")
+    assert hosts.read(unit).object == {"enabled": True, "restarts": True, "active": True, "state": "active"}
+    for setting in ("enabled", "restarts", "active"):
+        hosts.send(Change(unit, {setting: True}, {setting: False}), Observation(None), "1.1#1")
+    assert hosts.read(unit).object == {"enabled": False, "restarts": False, "active": False, "state": "inactive"}
+
+
+def test_snapshot_and_token_are_copied_from_a_folder_that_only_root_can_read(hosts, k3s_host, tmp_path):
+    create(hosts, Ref("hosts", "EtcdSnapshot", name_of(k3s_host), KEY))
+    file = create(hosts, Ref("hosts", "SnapshotCopy", name_of(k3s_host), KEY))
+    assert (tmp_path / "snapshots" / file).read_bytes() == k3s_host.path(f"{DATA}/server/db/snapshots/{file}").read_bytes()
+    assert (tmp_path / "snapshots" / f"{file}.token").read_bytes() == k3s_host.path(f"{DATA}/server/token").read_bytes()
+
+
+def test_a_stopped_server_is_told_to_join_through_another_one_than_its_unit_names(hosts, k3s_host):
+    arguments = "server \\\n\t'--server' \\\n\t'https://192.168.1.11:6443'"
+    k3s_host.systemd.install("k3s.service", UNIT.format(name="k3s.service", arguments=arguments), active=True)
+    database = Ref("hosts", "Database", name_of(k3s_host), KEY)
+    join = {"server": "192.168.1.12", "service": hosts.ask("service", machine=name_of(k3s_host), role="server")}
+    with pytest.raises(SendRefused, match="K3s is running"):
+        create(hosts, database, **join)
+    k3s_host.run("systemctl stop k3s.service")
+    create(hosts, database, **join)
+    assert hosts.read(database).object == {"aside": True}
+    assert not k3s_host.path(f"{DATA}/server/db").exists()
+    assert "argv[]=/usr/local/bin/k3s server --server https://192.168.1.12:6443 ;" in k3s_host.run("systemctl show k3s.service --property=ExecStart")
+
+
+@pytest.mark.parametrize(
+    ("login", "reason"),
+    [(("root",), ""), (("admin", "sudo"), ""), (("admin",), "the user has the id 1000"), (("guest", "sudo"), "sudo: a password is required")],
+)
+def test_a_machine_is_reachable_only_with_the_rights_of_root(k3s_host, tmp_path, login, reason):
+    reply = connect(k3s_host, tmp_path, *login).ask("reachable", machine=name_of(k3s_host), timeout=60)
+    assert (reply["reachable"], reply["reason"]) == (not reason, reason)

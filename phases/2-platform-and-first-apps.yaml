@@ -19,12 +19,12 @@ do:
   - - task: install-rook-external # without pools: the operator on K3s configures them
       needs: { task/install-crds: done, task/seed-ceph-access: done }
       run:
+        - [kubectl, --context, "{target}", apply, --server-side, --filename, "{plan}/talos/storage.yaml"] # first, because `done` does not read it
         - [helm, upgrade, --install, rook-ceph, "{repo}/system/rook-ceph", --dependency-update, --namespace, rook-ceph, --create-namespace, --take-ownership, --set-json, "rook-ceph-cluster.cephBlockPools=[]", --set-json, "rook-ceph-cluster.cephObjectStores=[]", --kube-context, "{target}"]
-        - [kubectl, --context, "{target}", apply, --server-side, --filename, "{plan}/talos/storage.yaml"]
       done: [kubectl, --context, "{target}", --namespace=rook-ceph, wait, "--for=jsonpath={.status.phase}=Connected", cephcluster/rook-ceph, --timeout=5s]
       timeout: 15m
-    - task: install-nfs-csi
-      run: [helm, upgrade, --install, nfs-csi, "{repo}/system/nfs-csi", --dependency-update, --namespace, nfs-csi, --create-namespace, --take-ownership, --kube-context, "{target}"]
+    - task: install-nfs-csi # without its snapshot controller, because install-crds has installed one
+      run: [helm, upgrade, --install, nfs-csi, "{repo}/system/nfs-csi", --dependency-update, --namespace, nfs-csi, --create-namespace, --take-ownership, --set, csi-driver-nfs.externalSnapshotter.enabled=false, --kube-context, "{target}"]
       done: [kubectl, --context, "{target}", --namespace=nfs-csi, wait, --for=condition=Available, deployment, --all, --timeout=5s]
   - task: storage-carries-a-write # writes, takes a snapshot, restores it, and removes everything again
     needs: { task/install-rook-external: done }
@@ -34,10 +34,12 @@ do:
     run: [helm, upgrade, --install, external-secrets, "{repo}/platform/external-secrets", --dependency-update, --namespace, external-secrets, --create-namespace, --kube-context, "{target}"]
     done: [kubectl, --context, "{target}", --namespace=external-secrets, wait, --for=condition=Available, deployment, --all, --timeout=5s]
   - task: seed-tls-secrets # before cert-manager, which would request 31 new certificates
-  - - task: install-cert-manager
+  - - task: install-cert-manager # first without the ClusterIssuer, which its webhook has to accept
       needs: { task/install-crds: done, task/seed-tls-secrets: done }
-      run: [helm, upgrade, --install, cert-manager, "{repo}/system/cert-manager", --dependency-update, --namespace, cert-manager, --create-namespace, --take-ownership, --kube-context, "{target}"]
-      done: [kubectl, --context, "{target}", --namespace=cert-manager, wait, --for=condition=Available, deployment, --all, --timeout=5s]
+      run:
+        - [helm, upgrade, --install, cert-manager, cert-manager, --repo, "https://charts.jetstack.io", --version, v1.19.3, --namespace, cert-manager, --create-namespace, --take-ownership, --set, crds.enabled=true, --kube-context, "{target}", --wait]
+        - [helm, upgrade, --install, cert-manager, "{repo}/system/cert-manager", --dependency-update, --namespace, cert-manager, --take-ownership, --kube-context, "{target}", --wait]
+      done: [kubectl, --context, "{target}", get, clusterissuer/letsencrypt-prod] # applied last
     - task: install-ingress-nginx
       run: [helm, upgrade, --install, ingress-nginx, "{repo}/system/ingress-nginx", --dependency-update, --namespace, ingress-nginx, --create-namespace, --kube-context, "{target}"]
       done: [kubectl, --context, "{target}", --namespace=ingress-nginx, wait, --for=condition=Available, deployment, --all, --timeout=5s]
@@ -47,10 +49,12 @@ do:
     - task: install-kured
       run: [helm, upgrade, --install, kured, "{repo}/system/kured", --dependency-update, --namespace, kured, --create-namespace, --take-ownership, --kube-context, "{target}"]
       done: [kubectl, --context, "{target}", --namespace=kured, rollout, status, daemonset/kured, --timeout=5s]
-  - task: install-intel-gpu # its webhook needs a certificate
+  - task: install-intel-gpu # first only the operator, whose webhook needs a certificate and has to accept the GpuDevicePlugin
     needs: { task/install-cert-manager: done }
-    run: [helm, upgrade, --install, intel-gpu, "{repo}/platform/intel-gpu", --dependency-update, --namespace, intel-gpu, --create-namespace, --take-ownership, --kube-context, "{target}"]
-    done: [kubectl, --context, "{target}", --namespace=intel-gpu, wait, --for=condition=Available, deployment, --all, --timeout=5s]
+    run:
+      - [helm, upgrade, --install, intel-gpu, intel-device-plugins-operator, --repo, "https://intel.github.io/helm-charts/", --version, 0.34.1, --namespace, intel-gpu, --create-namespace, --set, manager.devices.gpu=true, --kube-context, "{target}", --wait]
+      - [helm, upgrade, --install, intel-gpu, "{repo}/platform/intel-gpu", --dependency-update, --namespace, intel-gpu, --take-ownership, --kube-context, "{target}"]
+    done: [kubectl, --context, "{target}", --namespace=intel-gpu, wait, --for=condition=Available, deployment/inteldeviceplugins-controller-manager, deployment/intel-gpu-node-feature-discovery-master, --timeout=5s]
   - - task: install-monitoring-system # without a running Alertmanager, which moves later
       run: [helm, upgrade, --install, monitoring-system, "{repo}/system/monitoring-system", --dependency-update, --namespace, monitoring-system, --create-namespace, --take-ownership, --set, kube-prometheus-stack.alertmanager.alertmanagerSpec.replicas=0, --kube-context, "{target}"]
       done: [kubectl, --context, "{target}", --namespace=monitoring-system, wait, --for=condition=Available, deployment, --all, --timeout=5s]
@@ -69,7 +73,6 @@ do:
     done: [kubectl, --context, "{target}", --namespace=argocd, wait, --for=condition=Available, deployment, --all, --timeout=5s]
   - task: list-apps-on-talos
     needs: # what the apps need on Talos
-      task/install-csr-approver: done
       task/install-argocd: done
       task/install-ingress-nginx: done
       task/install-nfs-csi: done

@@ -31,6 +31,7 @@ target:
     disk: 50 # GiB
     gateway: 192.168.0.1
     nameserver: 192.168.0.1
+    patches: [talos/all.yaml]
 
 etcd-snapshots: ~/portkey-etcd-snapshots # on your machine; contains secrets
 database-dumps: ~/portkey-database-dumps # on your machine

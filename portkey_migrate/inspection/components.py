@@ -25,14 +25,17 @@ class Component(NamedTuple):
     definitions: str = ""  # its custom resources, which a chart of the operator can need before it installs them
 
 
+#: The components that create volumes.
+STORAGE = ("local-path-provisioner", "nfs-subdir-external-provisioner", "longhorn")
 _TALOS_PATHS = '[{"node":"DEFAULT_PATH_FOR_NON_LISTED_NODES","paths":["/var/mnt/local-path-provisioner"]}]'
 _LOCAL_PATH_CLASS = "storageClass.provisionerName=rancher.io/local-path,storageClass.defaultClass=true"
 #: In the order in which they are installed.
 COMPONENTS = (
     Component("metrics-server", ("metrics-server",), "https://kubernetes-sigs.github.io/metrics-server/", version="3.12.2",
               options=("--set", "args={--kubelet-insecure-tls}"), why="K3s brought it; the kubelets of Talos sign their certificates themselves"),
-    Component("metallb", ("metallb/",), "https://metallb.github.io/metallb", version="0.15.2", options=("--wait",), privileged=True,
-              why="gives Services an address, as ServiceLB does on K3s"),
+    Component("metallb", ("metallb/",), "https://metallb.github.io/metallb", version="0.15.2", privileged=True,
+              options=("--set", "speaker.ignoreExcludeLB=true", "--wait"),
+              why="gives Services an address, as ServiceLB does on K3s; also from control planes, which Talos excludes by a label"),
     Component("local-path-provisioner", ("local-path-provisioner",), "https://charts.containeroo.ch", version="0.0.35", privileged=True,
               options=("--set-json", f"nodePathMap={_TALOS_PATHS}", "--set", _LOCAL_PATH_CLASS),
               why="K3s brought it; Talos allows to write only below /var"),
@@ -40,7 +43,7 @@ COMPONENTS = (
               "https://kubernetes-sigs.github.io/nfs-subdir-external-provisioner/", version="4.0.18", privileged=True),
     Component("csi-driver-nfs", ("sig-storage/nfsplugin",), "https://raw.githubusercontent.com/kubernetes-csi/csi-driver-nfs/master/charts",
               version="4.13.0", privileged=True),
-    Component("longhorn", ("longhornio/longhorn",), "https://charts.longhorn.io", privileged=True,
+    Component("longhorn", ("longhornio/longhorn",), "https://charts.longhorn.io", version="1.10.2", privileged=True,
               why="needs the Talos extensions iscsi-tools and util-linux-tools"),
     Component("snapshot-controller", ("snapshot-controller",), manifests=(
         "https://github.com/kubernetes-csi/external-snapshotter/client/config/crd?ref=v8.2.0",
@@ -50,13 +53,13 @@ COMPONENTS = (
     Component("cert-manager", ("cert-manager-controller",), "https://charts.jetstack.io", version="v1.19.3", options=("--set", "crds.enabled=true"),
               definitions="https://github.com/cert-manager/cert-manager/releases/download/{version}/cert-manager.crds.yaml"),
     Component("external-secrets", ("external-secrets",), "https://charts.external-secrets.io", version="0.20.4"),
-    Component("sealed-secrets", ("sealed-secrets-controller",), "https://bitnami-labs.github.io/sealed-secrets",
+    Component("sealed-secrets", ("sealed-secrets-controller",), "https://bitnami.github.io/sealed-secrets", version="2.18.5",
               options=("--set", "fullnameOverride=sealed-secrets-controller")),
     Component("traefik", ("traefik:",), "https://traefik.github.io/charts", version="34.2.0", why="K3s brought it"),
     Component("ingress-nginx", ("ingress-nginx/controller",), "https://kubernetes.github.io/ingress-nginx", version="4.14.3"),
     Component("argocd", ("argoproj/argocd",), "https://argoproj.github.io/argo-helm", "argo-cd", "9.4.1",
               why="without Applications, so it deploys nothing yet"),
-    Component("flux-system", ("fluxcd/",), "https://fluxcd-community.github.io/helm-charts", "flux2",
+    Component("flux-system", ("fluxcd/",), "https://fluxcd-community.github.io/helm-charts", "flux2", "2.17.2",
               why="without a GitRepository, so it deploys nothing yet"),
 )  # fmt: skip
 #: Components whose settings are too different for one command.
@@ -101,7 +104,7 @@ def namespace_of(component: Component, source: Contents) -> str:
 
 
 def version_on_source(component: Component, source: Contents) -> str:
-    """The version of the chart from which K3s runs a component, by the label of its objects; else the one that was tried with Talos."""
+    """The version of the chart from which K3s runs a component, by the label of its objects; else the one in `COMPONENTS`."""
     chart = component.chart or component.name
     labels = (value_at(one, "metadata.labels") or {} for one in source.all("Deployment", "DaemonSet") if component_of(one) == component.name)
     wanted = (str(label.get("helm.sh/chart", "")) for label in labels)

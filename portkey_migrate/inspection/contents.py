@@ -107,6 +107,7 @@ KINDS: Mapping[str, Mapping[str, Any]] = {
     },
     "ReplicationSource": {"spec": {"sourcePVC": _ALL, "trigger": {"schedule": _ALL}}},
     "HelmRelease": {"spec": {"suspend": _ALL, "targetNamespace": _ALL, "chart": {"spec": {"chart": _ALL, "version": _ALL}}}},
+    "HelmChartConfig": {},  # its values can contain secrets
     "MariaDB": {"spec": {"replicas": _ALL, "image": _ALL}},
     "AutoscalingRunnerSet": {"spec": {"minRunners": _ALL, "maxRunners": _ALL}},
     "Alertmanager": {"spec": {"replicas": _ALL, "image": _ALL}},

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from portkey_migrate.inspection.addresses import gives_addresses
-from portkey_migrate.inspection.components import COMPONENTS, Component, namespace_of, settings_from_source, version_on_source
+from portkey_migrate.inspection.components import COMPONENTS, STORAGE, Component, namespace_of, settings_from_source, version_on_source
 from portkey_migrate.inspection.contents import Object
 from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.products import LONGHORN
@@ -22,7 +22,8 @@ _NOT_NEEDED = frozenset(
 )
 _LABELLED = r"--for=jsonpath={.metadata.labels.pod-security\.kubernetes\.io/enforce}=privileged"
 _KUBECTL = ("kubectl", "--context", "{target}")
-
+#: The values that the operator has given to the Traefik of K3s.
+TRAEFIK_VALUES = "talos/traefik.yaml"
 
 #: About a file that the next command applies.
 ADDRESSES = "Does {file} contain only addresses that nothing else in your network uses, and that your router gives to no device?"
@@ -50,6 +51,30 @@ def wanted(home: Home) -> list[Component]:
     else:
         names.add("metallb")
     return [one for one in COMPONENTS if one.name in names]
+
+
+def questions(home: Home) -> Iterator[Item]:
+    """What the operator has to prepare for the platform, before a chart is rendered or a machine is converted."""
+    names = {component.name for component in wanted(home)}
+    if has_traefik_values(home):
+        question = f"K3s has a HelmChartConfig for Traefik. Does {TRAEFIK_VALUES} contain its values, and does Talos get the Secrets that they name?"
+        yield Item({"task": "traefik-has-its-values", "ask": question}, "else its certificate resolvers and entry points are missing on Talos")
+    if "local-path-provisioner" in names and not home.converts_machines:
+        question = (
+            "Does the machine configuration of each Talos node have a UserVolumeConfig with `name: local-path-provisioner`, for example with "
+            "`volumeType: directory`?"
+        )
+        yield Item({"task": "local-path-has-its-volume", "ask": question}, "Talos lets Pods write below /var/mnt only in such a volume")
+    if LONGHORN in names:
+        question = "Does the installer image of the Talos machines have the extensions iscsi-tools and util-linux-tools"
+        mount = "" if home.converts_machines else ", and does each kubelet have an `rshared` mount of /var/lib/longhorn (`extraMounts`)"
+        yield Item({"task": "longhorn-works-on-talos", "ask": f"{question}{mount}?"}, "Longhorn needs them")
+
+
+def has_traefik_values(home: Home) -> bool:
+    """Whether the plan installs Traefik from its repository, and the operator has changed the Traefik of K3s."""
+    changed = any(config["metadata"]["name"] == "traefik" for config in home.source.all("HelmChartConfig"))
+    return changed and "traefik" not in home.charts and any(component.name == "traefik" for component in wanted(home))
 
 
 def tasks(home: Home) -> Iterator[Item]:
@@ -93,12 +118,10 @@ def _install(one: Component, home: Home) -> Item:
         return Item({"task": f"install-{one.name}", "run": apply, "done": ready}, one.why)
     chart, namespace = one.chart or one.name, namespace_of(one, home.source)
     folder, version = home.charts.get(chart, ""), version_on_source(one, home.source)
-    where = (
-        [f"{{repo}}/{folder}", "--dependency-update", "--take-ownership"]
-        if folder
-        else [chart, "--repo", one.repository, *(["--version", version] if version else [])]
-    )
+    where = [f"{{repo}}/{folder}", "--dependency-update", "--take-ownership"] if folder else [chart, "--repo", one.repository, "--version", version]
     options = () if folder else (*settings_from_source(one, home.source), *one.options)
+    if one.name == "traefik" and has_traefik_values(home):
+        options = (*options, "--values", f"{{plan}}/{TRAEFIK_VALUES}")
     run: list[Any] = [
         "helm", "upgrade", "--install", one.name, *where, "--namespace", namespace, "--create-namespace", *options, "--kube-context", "{target}"
     ]  # fmt: skip
@@ -126,8 +149,9 @@ def _storage(home: Home) -> Iterator[Item]:
         question = "Can Pods on Talos use volumes of your Ceph cluster, through ceph-csi or Rook, with the same StorageClass as on K3s?"
         yield Item({"task": "ceph-works-on-talos", "ask": question})
         yield Item({"task": "storage-carries-a-write"}, "writes, takes a snapshot, restores it, and removes everything again")
-    if home.target is None and target.volumes == LONGHORN:
-        yield Item({"task": "longhorn-works-on-talos", "ask": "Do the Talos machines have the extensions and the mount that Longhorn needs?"})
+    copies = any(proposal.method == "copy" for proposal in home.proposals.values())
+    if copies or any(component.name in STORAGE for component in wanted(home)):
+        yield Item({"task": "storage-keeps-a-write"}, "writes to a new volume of each storage, reads it, and removes everything again")
 
 
 def _gitops(home: Home, *, installs: bool) -> Iterator[Item]:

@@ -17,7 +17,7 @@ from portkey_migrate.systems.placement import quantity
 TALOS_RUNS = "talos-runs"
 _APPS_IN_A_ROW = 4
 _KUBECTL = ("kubectl", "--context", "{target}")
-_CILIUM = "1.17.4"
+_CILIUM = "1.18.10"  # facts/platform-components#cilium-on-talos
 
 Row = Item | list[Item]
 
@@ -89,6 +89,9 @@ def _preparation(home: Home) -> Iterator[Row]:
             {"task": TALOS_RUNS, "ask": question},
             "then delete phases/ and talos/, and run `migrate init --target-context NAME`, which sees what Talos has",
         )
+    yield from installs.questions(home)
+    if home.converts_machines or installs.wanted(home):
+        yield Item({"task": "download-charts"}, "and renders them, so that no installation depends on a chart repository")
     if home.converts_machines and any(machine.vm for machine in home.machines):
         yield Item({"task": "vm-snapshots"}, "one snapshot of each VM")
 
@@ -114,18 +117,6 @@ def _network(home: Home, first: str) -> Iterator[Row]:
     yield Item({"task": "addresses-are-free", "ask": installs.ADDRESSES.format(file="talos/load-balancer.yaml")})
     done = [*_KUBECTL, "get", "ciliumloadbalancerippool/talos", "ciliuml2announcementpolicy/all"]
     yield Item({"task": "install-cilium", "run": [cilium, pool], "done": done, "timeout": "15m"}, "nodes become ready only with a network")
-    approver = [
-        "helm",
-        "upgrade",
-        "--install",
-        "kubelet-csr-approver",
-        "kubelet-csr-approver",
-        "--repo",
-        "https://postfinance.github.io/kubelet-csr-approver",
-    ]
-    approver += ["--set", "bypassDnsResolution=true", "--namespace", "kubelet-csr-approver", "--create-namespace", "--kube-context", "{target}"]
-    ready = [*_KUBECTL, "--namespace=kubelet-csr-approver", "wait", "--for=condition=Available", "deployment", "--all", "--timeout=5s"]
-    yield Item({"task": "install-csr-approver", "run": approver, "done": ready}, "needed for kubectl logs and exec")
 
 
 def _joined(machines: Sequence[str]) -> list[Row]:

@@ -13,7 +13,7 @@ from pathlib import Path
 from portkey_migrate.errors import UnsafeFile
 
 #: How the names of the files in state/ begin.
-_OWN_FILES = ("journal.db", "hmac.key", "lock", "log.jsonl", "undo", "runs", "lab", "guard", "seen", "home")
+_OWN_FILES = ("journal.db", "hmac.key", "lock", "log.jsonl", "undo", "runs", "charts", "lab", "guard", "seen", "home")
 
 
 def refuse_linked_folder(folder: Path) -> None:

@@ -10,7 +10,7 @@ from portkey_migrate.kinds import Kind
 from portkey_migrate.model import AppInventory, Entry, Plan, Task
 from portkey_migrate.platforms import clusters_of
 from portkey_migrate.state_machines import Lifecycle
-from portkey_migrate.steps import Step, seed
+from portkey_migrate.steps import Step, seed, storage_test
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import FENCE, calls_name
 from portkey_migrate.tasks import FREE_K3S_DISKS, CopiedObjects
@@ -31,13 +31,16 @@ class Tasks(Kind):
         task = known if known is not None and known.method == method else Task(name, method, text)
         machines = plan.nodes.values()
         nodes = tuple(node.name for node in machines if node.new is None)
-        return replace(task, vms=tuple(node.vm for node in machines if node.vm), nodes=nodes, apps=tuple(plan.apps))
+        runs = tuple((other.name, other.commands.run) for other in plan.tasks.values() if other.commands.run)
+        return replace(task, vms=tuple(node.vm for node in machines if node.vm), nodes=nodes, apps=tuple(plan.apps), runs=runs)
 
     def discover(self, entry: Entry, context: Context, data: str) -> CopiedObjects | None:
         if not isinstance(entry, Task):
             return None
         if entry.method == FREE_K3S_DISKS:
             return CopiedObjects(tuple(_temporary_objects(entry, context)))
+        if entry.method == storage_test.KEEPS_A_WRITE:
+            return storage_test.classes_to_test(context)
         return seed.find(entry.method, context)
 
     def restore(self, recorded: Mapping[str, Any]) -> CopiedObjects | None:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Protocol
 
-from portkey_migrate.tasks import STOPPED_NODE, Commands
+from portkey_migrate.tasks import STOPPED_NODE, Commands, Words
 
 #: The method of a node that does not exist yet.
 NEW_NODE = "create"
@@ -145,6 +145,7 @@ class Task:
     soak: float = 0.0
     window: Window | None = None
     commands: Commands = field(default_factory=Commands)  # of a task that runs the operator's own
+    runs: tuple[tuple[str, tuple[Words, ...]], ...] = ()  # the name and the `run` of each task in the plan that has one, set by the engine
 
 
 @dataclass(frozen=True)

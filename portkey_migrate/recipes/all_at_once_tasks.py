@@ -5,6 +5,7 @@ from __future__ import annotations
 from portkey_migrate.items import Check, Confirm, Recipe
 from portkey_migrate.model import Task
 from portkey_migrate.recipes import Method
+from portkey_migrate.steps.chart import downloads
 from portkey_migrate.steps.export import ExportObjects
 
 
@@ -15,7 +16,7 @@ def _begin(task: Task, inventory: None) -> Recipe:
     )
     # What would stop the first machine is found while all apps still run.
     before = ("exports-are-elsewhere", "talosctl-has-the-machines-version", "talos-configuration-is-valid", "etcd-snapshot-is-fresh")
-    return {"done": [*map(Check, before), Check("downtime-is-within-limit"), Confirm(question, typed=True)]}
+    return {"done": [*map(Check, before), *downloads(task), Check("downtime-is-within-limit"), Confirm(question, typed=True)]}
 
 
 def _export(task: Task, inventory: None) -> Recipe:

@@ -1,6 +1,7 @@
 """Runs the commands that the plan defines. Their output is shown, and kept in `state/runs/` without secrets.
 
 Each command inherits a lock of its task. If `migrate` is killed, the lock shows that the command is still running, so it is not started again.
+Downloaded charts are kept in `state/charts/`. A command that installs one of them gets that file in place of the repository.
 """
 
 from __future__ import annotations
@@ -8,12 +9,13 @@ from __future__ import annotations
 import fcntl
 import os
 import re
+import tempfile
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TextIO
+from typing import Any, NamedTuple, TextIO
 
 from portkey_migrate.engine.transition_runner import EventHandler
 from portkey_migrate.errors import Blocked, Interrupted, NoReply, NoTarget, SendRefused, UnknownName, Usage
@@ -22,6 +24,8 @@ from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.plan import secrets
 from portkey_migrate.ports import TIMED_OUT, Attended, Ports
 from portkey_migrate.quoting import shell_line, shell_word, visible
+from portkey_migrate.steps.chart import CHART
+from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.masking import masked_text
 from portkey_migrate.systems.settings import KubeContext, Settings
 from portkey_migrate.tasks import PLACEHOLDER
@@ -39,6 +43,7 @@ _REPEATABLE = (("kubectl", "apply"), ("helm", "upgrade"))
 #: What they report if a connection fails (facts/platform-components#connections-that-fail).
 _CONNECTION_FAILED = re.compile(
     r"connection (to the server \S+ was )?refused|connection reset|no route to host|i/o timeout|TLS handshake timeout|deadline exceeded|EOF$"
+    r"|no endpoints available for service|connect: operation not permitted"
 )
 
 
@@ -49,6 +54,16 @@ class CommandFailed(SendRefused):
         super().__init__(status, "", message)
         self.args = (message,)
         self.connection_failed = connection_failed
+
+
+class _Run(NamedTuple):
+    """What the commands of one attempt share."""
+
+    task: str
+    ends: float  # the time at which the current command is stopped
+    lock: int
+    log: TextIO
+    path: Path  # of the log
 
 
 @dataclass
@@ -79,14 +94,18 @@ class Commands:
         return [self._filled(words) for words in change.sent_only.get("run", ())]
 
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        """`exit` (task, words): runs a command that changes nothing, and returns its exit status and its last line."""
-        if question != "exit":
+        """Runs a command that changes nothing (task, words).
+
+        `exit` returns its exit status and its last line. `release`, for a `helm history`, also the status of the release; "": there is none.
+        """
+        if question not in ("exit", "release"):
             raise UnknownName(f"unknown question for commands: {question!r}")
-        lines: deque[str] = deque(maxlen=1)
+        lines: deque[str] = deque(maxlen=_LAST_LINES)
         attended = self._attended(lambda line: lines.append(line) if line.strip() else None)
         ran = self.ports.run(self._filled(values["words"]), _DONE_TIMEOUT, "", attended)
         self._raise_if_stopped(ran.code, values["task"])
-        return {"code": ran.code, "last-line": self._masked(lines[0] if lines else ran.stderr.strip())}
+        ended = {"code": ran.code, "last-line": self._masked(lines[-1] if lines else ran.stderr.strip())}
+        return ended if question == "exit" else {**ended, "status": helm.status_in_history(lines)}
 
     def send(self, change: Change, seen: Observation, token: str) -> str:
         """Runs the commands in order. `timeout` is for all of them together.
@@ -95,24 +114,54 @@ class Commands:
         """
         task, ends = change.ref.name, self.ports.clock.monotonic() + float(change.sent_only["timeout"])
         with self._lock(task) as lock, self._log(task) as (log, path):
+            run = _Run(task, ends, lock, log, path)
+            if change.ref.kind == CHART:
+                self._download_and_render(run, change.sent_only["chart"], change.sent_only["kubernetes"])
+                return ""
             commands = change.sent_only["run"]
             for words in commands:
                 try:
-                    self._run(task, words, ends, lock, log, path)
+                    self._run(run, self._with_downloaded_chart(words))
                 except CommandFailed as error:
                     if error.connection_failed and all(map(_is_repeatable, commands)):
                         raise NoReply(error.message) from None
                     raise
         return ""
 
+    # ---- charts ----
+
+    def _download_and_render(self, run: _Run, command: Sequence[str], kubernetes: str) -> None:
+        """Helm keeps the dependencies of the operator's own chart in its folder, and the installation finds them there."""
+        (installation,) = helm.installations([command])
+        state_files.make_folder(self._charts)
+        archive = self._charts / installation.archive
+        with tempfile.TemporaryDirectory(dir=self._charts) as scratch:
+            if installation.has_repository and not state_files.is_there(archive):
+                self._run(run, installation.pull(scratch))
+                for file in Path(scratch).glob("*.tgz"):
+                    state_files.replace(archive, file.read_bytes())
+        # The objects can contain secrets, so they go neither to the screen nor to the log.
+        self._run(run, installation.template(str(archive) if installation.has_repository else installation.chart, kubernetes), until="---")
+
+    def _with_downloaded_chart(self, command: Sequence[str]) -> Sequence[str]:
+        installation = helm.installation(command)
+        if installation is None or not installation.has_repository or not state_files.is_there(self._charts / installation.archive):
+            return command
+        return installation.from_archive(str(self._charts / installation.archive))
+
     # ---- one command ----
 
-    def _run(self, task: str, words: Sequence[str], ends: float, lock: int, log: TextIO, path: Path) -> None:
+    def _run(self, run: _Run, words: Sequence[str], until: str = "") -> None:
+        """`until`: the line from which on the output is dropped."""
+        task, ends, lock, log, path = run
         clock, program = self.ports.clock, os.path.basename(words[0])  # noqa: PTH119 (a word of a command, not a path of ours)
-        began, last, hosts = clock.monotonic(), deque[str](maxlen=_LAST_LINES), False
+        began, last, hosts, dropping = clock.monotonic(), deque[str](maxlen=_LAST_LINES), False, False
 
         def output(line: str) -> None:
-            nonlocal hosts
+            nonlocal hosts, dropping
+            dropping = dropping or bool(until and line == until)
+            if line and dropping:
+                return
             if line:
                 hosts = hosts or bool(_HOST_IN_RECAP.match(line))
                 last.append(self._masked(line))
@@ -139,7 +188,7 @@ class Commands:
             if any(_RELEASE_IS_PENDING in line for line in lines):
                 problem += ", because an earlier installation was interrupted. If none is running, remove the release with `helm uninstall`"
             connection_failed = any(_CONNECTION_FAILED.search(line) for line in lines)
-            raise CommandFailed(ran.code, f"{problem}{f': {lines[-1]}' if lines else ''}", connection_failed=connection_failed)
+            raise CommandFailed(ran.code, f"{problem}{f': {_reason(lines)}' if lines else ''}", connection_failed=connection_failed)
 
     def _raise_if_stopped(self, code: int, task: str) -> None:
         if code and self.stopping():
@@ -186,6 +235,10 @@ class Commands:
     # ---- files ----
 
     @property
+    def _charts(self) -> Path:
+        return self.state / "charts"
+
+    @property
     def _runs(self) -> Path:
         return self.state / "runs"
 
@@ -213,6 +266,11 @@ class Commands:
         path = self._runs / f"{task}-{max((int(one[1]) for one in known if one), default=0) + 1}.log"
         with os.fdopen(state_files.opened(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL), "w", encoding="utf-8", buffering=1) as file:
             yield file, path
+
+
+def _reason(lines: Sequence[str]) -> str:
+    """The last line, without the advice that Helm adds to an error in a template."""
+    return next((line for line in reversed(lines) if not line.startswith("Use --debug flag")), lines[-1])
 
 
 def _is_repeatable(words: Sequence[str]) -> bool:

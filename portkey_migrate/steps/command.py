@@ -1,7 +1,8 @@
 """Runs the operator's own commands, such as `helm upgrade --install`.
 
 A command cannot be sent under a version, and its exit status does not show whether it reached its goal. So `done` decides: it is evaluated before
-the first attempt, after the commands have ended, and after an interruption, when nobody knows how far they came.
+the first attempt, after the commands have ended, and after an interruption, when nobody knows how far they came. It does not overrule
+a command that has failed, and a Helm release that the commands install must be deployed as well.
 """
 
 from __future__ import annotations
@@ -16,11 +17,13 @@ from portkey_migrate.ports import NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.results import CheckResult, not_yet, ok, unknown
 from portkey_migrate.steps import Step
+from portkey_migrate.systems import helm
 from portkey_migrate.systems.context import RETRY_AFTER, Context
 from portkey_migrate.tasks import MOVE, OwnCommand, Words, own_commands
 
 SYSTEM, UNDO = "commands", "Undo"
 _NOT_STARTED = (NOT_EXECUTABLE, NOT_FOUND)
+_NO_RELEASE = "release: not found"
 _PAUSE = 5.0  # seconds between two evaluations of `done`
 
 
@@ -57,7 +60,7 @@ class RunCommands(Step):
         context.get(ref)  # raises an error while a process of an earlier attempt is running
         if ref.kind == UNDO and not attempted:
             return Observation({"undone": False})  # also if the task is not done, because its commands may have done a part
-        answer = self._evaluate(context)
+        answer = self._evaluate(context) if ref.kind == UNDO else self._evaluate_with_releases(context, attempted=attempted)
         if attempted and not answer.passes:
             self._refuse_unknown_outcome(ref, answer, context)
         if answer.values.get("exit") in _NOT_STARTED:
@@ -97,13 +100,28 @@ class RunCommands(Step):
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.ref.kind == UNDO:
             return ok("undone")
-        answer = self._evaluate(context)
+        answer = self._evaluate_with_releases(context, attempted=not change.is_noop)
         if answer.passes:
             return ok("was already done, nothing was run" if change.is_noop else answer.message)
         return not_yet(f"the commands have ended, but the task is not done: {answer.message}").changed(values={RETRY_AFTER: _PAUSE})
 
     def _exit(self, context: Context) -> Mapping[str, Any]:
         return context.ask(SYSTEM, "exit", task=self.task, words=self.done)
+
+    def _evaluate_with_releases(self, context: Context, *, attempted: bool) -> CheckResult:
+        """The Pods of a release also start if Helm has failed at a later object (facts/platform-components#helm).
+
+        Before the first attempt a release may be missing: the operator has then installed the component in another way.
+        """
+        answer = self._evaluate(context)
+        for command in dict.fromkeys(installation.history() for installation in helm.installations(self.run)) if answer.passes else ():
+            found = context.ask(SYSTEM, "release", task=self.task, words=command)
+            if found["status"] == helm.DEPLOYED or (not attempted and _NO_RELEASE in found["last-line"]):
+                continue
+            if found["status"]:
+                return not_yet(f"its Helm release is {found['status']}")
+            return _unsuccessful(command, found)
+        return answer
 
     def _evaluate(self, context: Context) -> CheckResult:
         """The result of `done`. `unknown`: it could not be evaluated."""
@@ -115,11 +133,13 @@ class RunCommands(Step):
             except (Unreachable, NotServed) as error:
                 return unknown(error.what)
         ended = self._exit(context)
-        code, line = int(ended["code"]), shell_line(self.done[:1])
-        if code == 0:
-            return ok(f"{line} confirms it")
-        message = f"{line}: {ended['last-line'] or f'exit status {code}'}"
-        return unknown(message, exit=code) if code in (*_NOT_STARTED, TIMED_OUT) or code < 0 else not_yet(message, exit=code)
+        return _unsuccessful(self.done, ended) if ended["code"] else ok(f"{shell_line(self.done[:1])} confirms it")
+
+
+def _unsuccessful(command: Words, ended: Mapping[str, Any]) -> CheckResult:
+    code = int(ended["code"])
+    message = f"{shell_line(command[:1])}: {ended['last-line'] or f'exit status {code}'}"
+    return unknown(message, exit=code) if code in (*_NOT_STARTED, TIMED_OUT) or code < 0 else not_yet(message, exit=code)
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""Objects that show that the storage of the target works: a Pod writes to a volume, and another one reads it from a restored snapshot.
+"""Objects that show that the storage of the target works: a Pod writes to a volume, and another one reads it, or a restored snapshot of it.
 
 They are in a Namespace of their own, and are removed after the test.
 """
@@ -9,16 +9,35 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, flatten, value_at
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import MADE_BY_FIELD
+from portkey_migrate.tasks import CopiedObjects
 
 NAMESPACE = "pm-storage-test"
+#: The task that tests each storage of the target without a snapshot.
+KEEPS_A_WRITE = "storage-keeps-a-write"
 _IMAGE = "docker.io/library/busybox:1.37.0"
 _SNAPSHOTS = "snapshot.storage.k8s.io"
+_IS_DEFAULT = r"metadata.annotations.storageclass\.kubernetes\.io/is-default-class"
+#: How the names of provisioners end that create no volumes.
+_WITHOUT_VOLUMES = ("/no-provisioner", "/bucket")
+
+
+def classes_to_test(context: Context) -> CopiedObjects:
+    """One StorageClass for each provisioner of the target: the default one, or the first by name."""
+    classes = sorted(context.list("target", "StorageClass"), key=lambda found: (value_at(found, _IS_DEFAULT) != "true", found["metadata"]["name"]))
+    chosen: dict[str, str] = {}
+    for storage_class in classes:
+        if not storage_class["provisioner"].endswith(_WITHOUT_VOLUMES):
+            chosen.setdefault(storage_class["provisioner"], storage_class["metadata"]["name"])
+    if not chosen:
+        raise Blocked("Talos has no StorageClass that creates volumes", why="install its storage first")
+    return CopiedObjects(tuple(f"StorageClass//{name}" for name in chosen.values()))
 
 
 def _claim(source: Mapping[str, Any]) -> dict[str, Any]:
@@ -31,8 +50,18 @@ def _pod(claim: str, command: str) -> dict[str, Any]:
     return {"restartPolicy": "Never", "terminationGracePeriodSeconds": 0, "containers": [container], "volumes": [volume]}
 
 
-def _objects(key: str) -> Mapping[str, tuple[str, dict[str, Any]]]:
-    """The kind and the spec of each object by name, in the order in which they are created. `key`: the text that is written."""
+def _objects(key: str, storage_class: str = "") -> Mapping[str, tuple[str, dict[str, Any]]]:
+    """The kind and the spec of each object by name, in the order in which they are created.
+
+    `key`: the text that is written. Without `storage_class`, the default class is tested with a snapshot.
+    """
+    if storage_class:
+        claim = f"written-{storage_class}"
+        return {
+            claim: ("PersistentVolumeClaim", _claim({"storageClassName": storage_class})),
+            f"writer-{storage_class}": ("Pod", _pod(claim, f"echo {key} > /data/test; sync")),
+            f"reader-{storage_class}": ("Pod", _pod(claim, f"grep -x {key} /data/test")),
+        }
     restored = {"dataSource": {"apiGroup": _SNAPSHOTS, "kind": "VolumeSnapshot", "name": "snapshot"}}
     return {
         "written": ("PersistentVolumeClaim", _claim({})),
@@ -51,19 +80,20 @@ class MakeTestObject(Step):
     timeout: ClassVar[float] = 300.0  # a node may have to pull the image
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     object: str
+    storage_class: str = ""
 
     @property
     def name(self) -> str:
         return f"storage-test:{self.object}"
 
     def ref(self, context: Context) -> Ref:
-        return Ref("target", _objects("")[self.object][0], NAMESPACE, self.object)
+        return Ref("target", _objects("", self.storage_class)[self.object][0], NAMESPACE, self.object)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        return flatten(_objects(context.key)[self.object][1], "spec")  # not compared, because the API server adds defaults to it
+        return flatten(_objects(context.key, self.storage_class)[self.object][1], "spec")  # not compared, because the API server adds defaults to it
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         seen = context.get(change.ref)
@@ -75,11 +105,19 @@ class MakeTestObject(Step):
                 return block(
                     f"{self.object}: the Pod has failed", shell_line(["kubectl", "--context", "TARGET", "-n", NAMESPACE, "logs", self.object])
                 )
-            return ok("the Pod has succeeded") if status.get("phase") == "Succeeded" else not_yet(f"the Pod is {status.get('phase')}", watch=watch)
+            if status.get("phase") == "Succeeded":
+                return ok("the Pod has succeeded")
+            return not_yet(self._missing_volume(context) or f"the Pod is {status.get('phase')}", watch=watch)
         if change.ref.kind == "VolumeSnapshot":
             why = value_at(status, "error.message") or "the snapshot is not ready"
             return ok("the snapshot is ready") if status.get("readyToUse") else not_yet(str(why), watch=watch)
         return ok("created")  # a claim can wait for its Pod
+
+    def _missing_volume(self, context: Context) -> str:
+        claim = context.get(MakeTestObject(object_names(self.storage_class)[0], self.storage_class).ref(context)).object
+        if value_at(claim, "spec.volumeName"):
+            return ""
+        return f"{f'StorageClass {self.storage_class}' if self.storage_class else 'the default StorageClass'} has created no volume"
 
 
 @dataclass(frozen=True)
@@ -115,13 +153,14 @@ class RemoveTestObject(Step):
     timeout: ClassVar[float] = 300.0
     verbs: ClassVar[tuple[str, ...]] = ("get", "delete")
     object: str = ""
+    storage_class: str = ""
 
     @property
     def name(self) -> str:
         return f"remove-storage-test:{self.object or 'namespace'}"
 
     def ref(self, context: Context) -> Ref:
-        return MakeTestObject(self.object).ref(context) if self.object else Ref("target", "Namespace", "", NAMESPACE)
+        return MakeTestObject(self.object, self.storage_class).ref(context) if self.object else Ref("target", "Namespace", "", NAMESPACE)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         ours = observed.object is None or value_at(observed.object, MADE_BY_FIELD) == context.key
@@ -138,4 +177,5 @@ class RemoveTestObject(Step):
         return ok("deleted" if change.after is None else "it belongs to somebody else and stays")
 
 
-OBJECTS = tuple(_objects(""))
+def object_names(storage_class: str = "") -> tuple[str, ...]:
+    return tuple(_objects("", storage_class))

@@ -15,7 +15,7 @@ _BACKUP = 145.0  # until these have a backup on Talos. The next apps wait for th
 _VM, _MACHINE = 240.0, 200.0  # until one has Talos
 _CLUSTER = 50.0  # until the new API server answers
 _COMMANDS = 18.0  # for the commands of one task
-_LONG_TASKS = {"storage-carries-a-write": 90.0}
+_LONG_TASKS = {"storage-carries-a-write": 90.0, "storage-keeps-a-write": 30.0}
 _RESTORE = 2.0  # times the duration of a backup: a restore writes the files, and reads them again to compare them. So does the last export
 
 

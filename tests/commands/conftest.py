@@ -23,7 +23,7 @@ from portkey_migrate.tasks import Commands as OwnCommands
 from tests.engine.test_interrupted_moves import Ids
 from tests.engine.toy_system import Killed, ToyClock
 
-INSTALL = ("helm", "upgrade", "--install", "cilium", "--values", "{repo}/cilium.yaml", "--kube-context", "{target}")
+INSTALL = ("helm", "upgrade", "--install", "cilium", "{repo}/cilium", "--values", "{repo}/cilium.yaml", "--kube-context", "{target}")
 UNINSTALL = ("helm", "uninstall", "cilium")
 DONE = ("kubectl", "--context", "{target}", "rollout", "status", "deployment/cilium-operator")
 TASK = Task("install-cilium", "run", commands=OwnCommands((INSTALL,), DONE, (UNINSTALL,), 60.0))
@@ -37,6 +37,7 @@ class Machine:
     clock: ToyClock
     events: list[str] = field(default_factory=list)
     installed: bool = False
+    release: str = ""  # the status of the release, or "missing"; "": deployed if it is installed
     answers: bool = True  # whether the cluster answers kubectl
     refuses: bool = False  # whether it refuses connections
     done_output: str = ""
@@ -52,18 +53,24 @@ class Machine:
         if argv[0] == "kubectl":
             attended.output(self.done_output)
             return CommandResult(0 if self.installed and self.answers and not self.refuses else 1 if self.answers else 124, "", "")
+        if argv[1] == "history":
+            status = self.release or ("deployed" if self.installed else "")
+            attended.output("WARNING: Kubernetes configuration file is group-readable")
+            attended.output(json.dumps([{"revision": 1, "status": status}]) if status not in ("", "missing") else "Error: release: not found")
+            return CommandResult(int(status in ("", "missing")), "", "")
         self.before_run()
         self.ran.append(list(argv))
         event = self.events.pop(0) if self.events else ""
         if event == "killed before":
             raise Killed
-        attended.output(self.failure if event == "disconnected" else self.output)
+        attended.output(self.failure if event.startswith("disconnected") else self.output)
         self.clock.at += timeout if event == "time-out" else 5.0
+        self.release = {"failed late": "failed", "killed late": "pending-install"}.get(event, "")
         if event not in ("failed", "useless", "time-out", "killed during", "disconnected"):
             self.installed = "uninstall" not in argv
         if event.startswith("killed"):
             raise Killed
-        return CommandResult({"failed": 1, "disconnected": 1, "time-out": 124, "time-out, but done": 124}.get(event, 0), "", "")
+        return CommandResult(124 if event.startswith("time-out") else int(event.startswith(("failed", "disconnected"))), "", "")
 
     def ask(self, question: str) -> Mapping[str, Any]:
         """As the API server of the cluster."""

@@ -27,7 +27,7 @@ def test_new_commands_are_shown_and_confirmed_once(real: Console) -> None:
     real.operator.answers = ["yes"]
     assert isinstance(real.advance(), Outcome)
     shown = "\n".join(line for event in real.events for line in Progress().lines(event) if event["event"] == "commands")
-    assert "install-cilium, run: helm upgrade --install cilium --values '{repo}/cilium.yaml' --kube-context '{target}'" in shown
+    assert "install-cilium, run: helm upgrade --install cilium '{repo}/cilium' --values '{repo}/cilium.yaml' --kube-context '{target}'" in shown
     assert "install-cilium, undo: helm uninstall cilium" in shown
     assert isinstance(real.rollback(), Outcome)
     assert isinstance(real.advance(), Outcome)

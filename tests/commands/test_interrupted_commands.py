@@ -20,7 +20,9 @@ def done(result: Outcome | MigrateError | None) -> bool:
 def test_command_runs_once_with_the_values_of_its_placeholders(console: Console) -> None:
     assert done(console.advance())
     assert done(console.advance())
-    assert console.machine.ran == [["helm", "upgrade", "--install", "cilium", "--values", "/repo/cilium.yaml", "--kube-context", "talos"]]
+    assert console.machine.ran == [
+        ["helm", "upgrade", "--install", "cilium", "/repo/cilium", "--values", "/repo/cilium.yaml", "--kube-context", "talos"]
+    ]
     assert console.machine.attended[0].environment["KUBECONFIG"].endswith("/kubeconfig")
 
 
@@ -52,15 +54,30 @@ def test_next_command_continues_after_a_kill(console: Console, event: str, runs:
     assert len(console.machine.ran) == runs
 
 
-@pytest.mark.parametrize(("event", "runs"), [("failed", 2), ("useless", 2), ("time-out", 2), ("time-out, but done", 1)])
-def test_failed_command_waits_for_the_operator(console: Console, event: str, runs: int) -> None:
-    """Also one that exits with 0 while the task is not done. It is neither repeated nor undone automatically."""
+@pytest.mark.parametrize("event", ["failed", "useless", "time-out", "failed late"])
+def test_failed_command_waits_for_the_operator(console: Console, event: str) -> None:
+    """Also one that exits with 0 while the task is not done. The next `advance` runs it again, whatever `done` says."""
     console.machine.events = [event]
     failed = console.advance()
     assert isinstance(failed, NeedsOperator)
     assert len(console.machine.ran) == 1
     assert done(console.advance())
+    assert len(console.machine.ran) == 2
+
+
+@pytest.mark.parametrize(("release", "runs"), [("failed", 1), ("pending-install", 1), ("deployed", 0), ("missing", 0)])
+def test_task_whose_pods_run_is_not_done_with_an_unfinished_release(console, release, runs):
+    """Without any release, the component was installed in another way."""
+    console.machine.installed, console.machine.release = True, release
+    assert done(console.advance())
     assert len(console.machine.ran) == runs
+
+
+def test_release_of_a_killed_installation_is_not_done(console):
+    console.machine.events = ["killed late"]
+    assert console.advance() is None
+    assert done(console.advance())
+    assert len(console.machine.ran) == 2
 
 
 @pytest.mark.parametrize(
@@ -70,6 +87,8 @@ def test_failed_command_waits_for_the_operator(console: Console, event: str, run
         "Error: Kubernetes cluster unreachable: Get https://192.168.0.99:6443/version: dial tcp 192.168.0.99:6443: connect: connection refused",
         "Unable to connect to the server: EOF",
         "error: rpc error: code = DeadlineExceeded desc = context deadline exceeded",
+        'Error: failed calling webhook "webhook.cert-manager.io": dial tcp 10.43.0.7:443: connect: operation not permitted',
+        'Error: failed calling webhook "webhook.cert-manager.io": no endpoints available for service "cert-manager-webhook"',
     ],
 )
 def test_command_runs_again_after_a_failed_connection(console: Console, failure: str) -> None:

@@ -124,3 +124,30 @@ def test_interrupted_storage_test_is_completed(console: Console, target: Cluster
     result = console.advance() or console.advance()
     assert isinstance(result, Outcome)
     assert (result.state, target.objects, target.images) == ("done", {}, set())
+
+
+def with_classes(console, target, **provisioners):
+    console.task = Task("storage-keeps-a-write", "storage-keeps-a-write")
+    for name, provisioner in provisioners.items():
+        target.put("StorageClass", "", name, provisioner=provisioner)
+
+
+def test_one_class_of_each_storage_is_tested_without_a_snapshot(console, target):
+    with_classes(
+        console, target, local="rancher.io/local-path", slow="rancher.io/local-path", nfs="nfs.csi.k8s.io", own="kubernetes.io/no-provisioner"
+    )
+    assert console.advance().state == "done"
+    assert set(target.content) == {"written-local", "written-nfs"}
+    assert ({ref.kind for ref in target.objects}, target.images) == ({"StorageClass"}, set())
+
+
+def test_storage_that_loses_a_write_fails_the_test_and_leaves_nothing(console, target):
+    with_classes(console, target, local="rancher.io/local-path")
+    target.failing = {"reader-local"}
+    assert "reader-local: the Pod has failed" in console.advance().what
+    assert ({ref.kind for ref in target.objects}, target.images) == ({"StorageClass"}, set())
+
+
+def test_cluster_without_storage_fails_the_test(console, target):
+    with_classes(console, target)
+    assert "no StorageClass" in console.advance().what

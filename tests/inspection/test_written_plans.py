@@ -13,13 +13,14 @@ import yaml
 
 from portkey_migrate.errors import PlanInvalid
 from portkey_migrate.inspection.addresses import free_range
-from portkey_migrate.inspection.contents import Contents
+from portkey_migrate.inspection.contents import Contents, cleaned
 from portkey_migrate.inspection.files import files
 from portkey_migrate.inspection.home import Home, warnings
 from portkey_migrate.inspection.installs import wanted
 from portkey_migrate.plan.document import UNDECIDED
 from portkey_migrate.plan.secrets import HIDDEN
 from portkey_migrate.session.plan_files import load_plan
+from portkey_migrate.systems import helm
 from tests.inspection.conftest import answer, load
 
 HomeOf = Callable[[str], Home]
@@ -234,3 +235,53 @@ def test_charts_of_the_operator_can_contain_what_is_there_already(home_of: HomeO
     run = load(folder).tasks["install-cert-manager"].commands.run
     assert run[0][-1].endswith("/v1.19.3/cert-manager.crds.yaml")
     assert {"{repo}/system/cert-manager", "--take-ownership"} < set(run[1])
+
+
+def order_of(plan):
+    return [item.subject.partition("/")[2] for phase in plan.phases for row in phase.items for item in row]
+
+
+def with_components(*images):
+    def change(objects):
+        for image in images:
+            deployment = copy.deepcopy(objects["Deployment"][0])
+            deployment["metadata"] = {"name": image.rpartition("/")[2], "namespace": image.partition("/")[0]}
+            deployment["spec"]["template"]["spec"]["containers"] = [{"name": "main", "image": f"{image}:1"}]
+            objects["Deployment"].append(deployment)
+
+    return change
+
+
+def test_each_chart_has_a_version_and_is_downloaded_before_anything_stops(home_of, tmp_path):
+    home = changed(home_of("solo"), with_components("longhornio/longhorn-manager", "bitnami/sealed-secrets-controller"))
+    folder = write(replace(home, all_at_once=True), tmp_path)
+    answer(folder)
+    plan = load(folder)
+    charts = {found.chart: found.version for task in plan.tasks.values() for found in helm.installations(task.commands.run)}
+    assert {"cilium", "longhorn", "sealed-secrets", "flux2"} <= charts.keys()
+    assert all(charts.values())
+    assert "kubelet-csr-approver" not in charts
+    assert "https://bitnami.github.io/sealed-secrets" in plan.tasks["install-sealed-secrets"].commands.run[0]
+    order = order_of(plan)
+    assert order.index("longhorn-works-on-talos") < order.index("download-charts") < order.index("begin-downtime")
+    assert order.index("install-longhorn") < order.index("storage-keeps-a-write") < order.index("names-lead-to-talos")
+    (patch,) = plan.nodes["solo"].machine.patches
+    assert yaml.safe_load((folder / patch).read_text())["machine"]["kubelet"]["extraMounts"][0]["source"] == "/var/lib/longhorn"
+
+
+def test_cluster_of_the_operator_is_prepared_for_local_path_and_metallb(home_of, tmp_path):
+    """`migrate` does not write its machine configuration, and it may have only control planes."""
+    plan = load(write(changed(home_of("attic"), lambda _: None), tmp_path))
+    order = order_of(plan)
+    assert order.index("local-path-has-its-volume") < order.index("install-local-path-provisioner") < order.index("storage-keeps-a-write")
+    assert "speaker.ignoreExcludeLB=true" in plan.tasks["install-metallb"].commands.run[0]
+
+
+def test_values_of_the_traefik_of_k3s_are_asked_for_and_not_copied(home_of, tmp_path):
+    config = {"metadata": {"name": "traefik", "namespace": "kube-system"}, "spec": {"valuesContent": "token: hunter2"}}
+    folder = write(changed(home_of("attic"), lambda objects: objects.update(HelmChartConfig=[cleaned("HelmChartConfig", config, {})])), tmp_path)
+    plan = load(folder)
+    assert order_of(plan).index("traefik-has-its-values") < order_of(plan).index("download-charts")
+    assert "{plan}/talos/traefik.yaml" in plan.tasks["install-traefik"].commands.run[0]
+    text = (folder / "talos" / "traefik.yaml").read_text()
+    assert ("get helmchartconfig traefik" in text, "hunter2" in text) == (True, False)

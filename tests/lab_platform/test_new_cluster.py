@@ -79,11 +79,9 @@ def test_ingress_gets_its_address_from_the_pool(ready: Cluster) -> None:
     assert environment_of(ready.world).ingresses["target"].address(ready.world) == "192.168.0.160"
 
 
-def test_logs_need_an_approved_certificate(ready: Cluster) -> None:
+def test_logs_need_no_approved_certificate(ready: Cluster) -> None:
+    """The kubelets of Talos sign their serving certificates themselves."""
     pod = ready.kubectl("get", "pods", "-n", "kube-system", "-l", "k8s-app=cilium", "-o", "jsonpath={.items[0].metadata.name}")
-    assert "remote error: tls: internal error" in ready.error("kubectl", "--context", "target", "logs", "-n", "kube-system", pod)
-    ready.installed("kubelet-csr-approver")
-    ready.wait(10)
     assert ready.kubectl("logs", "-n", "kube-system", pod)
 
 

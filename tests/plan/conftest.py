@@ -81,6 +81,7 @@ SHIPPED = Names(
             "seed-tls-secrets",
             "settle-load-balancer-pool",
             "storage-carries-a-write",
+            "download-charts",
             "talos-etcd-snapshot",
             "vm-snapshots",
         ]

@@ -17,7 +17,7 @@ Write = Callable[[Files], Path]
 LoadPlan = Callable[[Files], Plan]
 
 REPOSITORY = Path(__file__).parents[2]
-#: The folders of https://github.com/fahdr/portkey that are applications.
+#: The folders of https://github.com/fahdr/portkey that are applications, without kubelet-csr-approver: no kubelet requests a certificate.
 APPLICATIONS = [
     "actions-runner-controller",
     "cert-manager",
@@ -27,7 +27,6 @@ APPLICATIONS = [
     "ingress-nginx",
     "intel-gpu",
     "kured",
-    "kubelet-csr-approver",
     "metrics-server",
     "nfs-csi",
     "rook-ceph",
@@ -64,7 +63,7 @@ APPLICATIONS = [
     "nextcloud",
     "ollama",
 ]
-OTHER_TASK_NAMES = {"kubelet-csr-approver": "install-csr-approver", "rook-ceph": "install-rook-external"}
+OTHER_TASK_NAMES = {"rook-ceph": "install-rook-external"}
 
 
 def test_shipped_plan_has_these_phases(shipped: Plan) -> None:

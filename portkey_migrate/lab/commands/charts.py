@@ -67,11 +67,20 @@ class Chart:
 def load(arguments: Arguments, stdin: str, release: str, reference: str) -> Chart:
     """The chart that a command line names. Raises `HelmError`."""
     namespace, given = arguments.get("namespace", "default"), _given_values(arguments, stdin)
+    if reference.endswith(".tgz") and Path(reference).is_file():
+        name, version = json.loads(Path(reference).read_text(encoding="utf-8"))
+        return Chart(name, version, (Release(release, namespace, name, version, given),))
     if reference.startswith(("/", "./", "../", "~")):
         return _from_folder(Path(reference).expanduser(), release, namespace, given, updates=arguments.on("dependency-update"))
     component = _from_repository(arguments.get("repo"), reference)
     version = arguments.get("version") or "1.0.0"
     return Chart(component.chart, version, (Release(release, namespace, component.chart, version, given),))
+
+
+def pull(arguments: Arguments, reference: str) -> None:
+    """Writes a file in place of the archive. It has only the name and the version of the chart."""
+    name, version = _from_repository(arguments.get("repo"), reference).chart, arguments.get("version") or "1.0.0"
+    Path(arguments.get("destination"), f"{name}-{version}.tgz").write_text(json.dumps([name, version]), encoding="utf-8")
 
 
 def _from_repository(repository: str, chart: str) -> Component:

@@ -1,4 +1,4 @@
-"""`helm upgrade --install | status | list | uninstall`. A release is a Secret of its namespace, as with the real program.
+"""`helm upgrade --install | pull | template | status | history | list | uninstall`. A release is a Secret of its namespace.
 
 Reproduces facts/platform-components#helm and facts/platform-components#custom-resource-definitions.
 """
@@ -32,6 +32,12 @@ _OPTIONS: dict[str, dict[str, str]] = {
         "timeout": VALUE, "create-namespace": FLAG, "atomic": FLAG, "take-ownership": FLAG, "dependency-update": FLAG, "dry-run": FLAG,
         "reset-values": FLAG, "reuse-values": FLAG, "skip-crds": FLAG, "output": VALUE,
     },
+    "pull": {"repo": VALUE, "version": VALUE, "destination": VALUE},
+    "template": {
+        "values": VALUE, "set": VALUE, "set-string": VALUE, "set-json": VALUE, "dependency-update": FLAG, "kube-version": VALUE,
+        "api-versions": VALUE,
+    },
+    "history": {"output": VALUE, "max": VALUE},
     "status": {"output": VALUE},
     "version": {"short": FLAG},
     "list": {"output": VALUE, "all": FLAG, "all-namespaces": FLAG, "pending": FLAG, "filter": VALUE},
@@ -57,6 +63,8 @@ def helm(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
         name, arguments = _parse(words)
         if name == "version":
             return {"code": 0, "stdout": f"{VERSION}\n", "stderr": "", "takes": takes}
+        if name in ("pull", "template"):
+            return {"code": 0, "stdout": _without_cluster(name, arguments, stdin), "stderr": "", "takes": takes}
         command = _Command(world, _cluster(world, arguments), arguments, stdin)
         if _CONTINUES in argv:
             return {"code": 0, "stderr": "", "takes": 0.0, **command.finish_upgrade(list(argv))}
@@ -75,6 +83,13 @@ def _parse(words: list[str]) -> tuple[str, Arguments]:
     arguments = options.parse(words, _COMMON | _OPTIONS[name], _SHORT)
     arguments.words = arguments.words[1:]
     return name, arguments
+
+
+def _without_cluster(name: str, arguments: Arguments, stdin: str) -> str:
+    if name == "pull":
+        charts.pull(arguments, *arguments.words)
+        return ""
+    return f"---\n# Source: {charts.load(arguments, stdin, *arguments.words).name}\n"
 
 
 def _cluster(world: Simulation, arguments: Arguments) -> str:
@@ -224,6 +239,14 @@ class _Command:
             text = json.dumps({"name": labels["name"], "info": info, "version": int(labels["version"]), "namespace": self.namespace})
             return {"stdout": text + "\n"}
         return {"stdout": self._summary(latest)}
+
+    def run_history(self, argv: list[str]) -> Result:
+        del argv
+        labels = [secret["metadata"]["labels"] for secret in self._revisions(self.namespace, self.arguments.words[0])]
+        if not labels:
+            raise HelmError("release: not found")
+        rows = [{"revision": int(label["version"]), "status": label["status"]} for label in labels[-int(self.arguments.get("max", "256")) :]]
+        return {"stdout": json.dumps(rows, separators=(",", ":")) + "\n"}
 
     def run_list(self, argv: list[str]) -> Result:
         del argv

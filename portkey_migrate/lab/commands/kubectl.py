@@ -1,6 +1,6 @@
 """`kubectl apply | get | wait | rollout status | logs | exec`, as far as plans use them.
 
-Reproduces facts/platform-components#kubectl and facts/talos#serving-certificates.
+Reproduces facts/platform-components#kubectl.
 """
 
 from __future__ import annotations
@@ -21,7 +21,6 @@ from portkey_migrate.lab.commands.access import Api, NoContextError, Unreachable
 from portkey_migrate.lab.controllers import is_ready
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.objects.kinds import KINDS, Kind
-from portkey_migrate.lab.platform.controllers import has_serving_certificate
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -281,7 +280,6 @@ class _Command:
     def logs(self) -> Result:
         pod = next((one for one in self.arguments.words), "")
         found = self._pod(pod, 'error: error from server (NotFound): pods "{}" not found in namespace "{}"')
-        self._reach_kubelet(found, f"containerLogs/{self.namespace}/{pod}/{found['spec']['containers'][0]['name']}")
         return {"stdout": f"{pod} is running\n" if is_ready(found) else ""}
 
     def exec(self) -> Result:
@@ -294,7 +292,6 @@ class _Command:
         name = self.arguments.get("container", next(iter(containers)))
         if name not in containers:
             raise KubectlError(f"Error from server (BadRequest): container {name} is not valid for pod {found['metadata']['name']}")
-        self._reach_kubelet(found, f"exec/{self.namespace}/{found['metadata']['name']}/{name}")
         if found["status"].get("phase") != "Running" or not environment_of(self.world).runs_containers(self.api.cluster, found["spec"]["nodeName"]):
             raise KubectlError(f'error: Internal error occurred: unable to upgrade connection: container not found ("{name}")')
         script = command[2] if command[:2] in (["sh", "-c"], ["bash", "-c"]) else shlex.join(command)
@@ -306,13 +303,6 @@ class _Command:
         if found is None:
             raise KubectlError(missing.format(name, self.namespace))
         return found
-
-    def _reach_kubelet(self, pod: Object, path: str) -> None:
-        """The API server forwards these requests to the node, whose certificate somebody must have approved."""
-        node = pod["spec"].get("nodeName", "")
-        if not has_serving_certificate(self.world, self.api.cluster, node):
-            url = f"https://{pod['status'].get('hostIP', node)}:10250/{path}"
-            raise KubectlError(f'Error from server: Get "{url}": remote error: tls: internal error')
 
 
 def _all(kind: Kind) -> str:

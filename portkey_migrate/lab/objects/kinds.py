@@ -101,6 +101,7 @@ _TABLE = (
     Kind("AutoscalingRunnerSet", "actions.github.com", "v1alpha1", "autoscalingrunnersets", _S, crd=True),
     # K3s' own parts, Traefik and MetalLB. K3s' HelmChart is meant: Flux has a kind of the same name
     Kind("HelmChart", "helm.cattle.io", "v1", "helmcharts", _S, crd=True),
+    Kind("HelmChartConfig", "helm.cattle.io", "v1", "helmchartconfigs", _S, crd=True),
     Kind("IngressRoute", "traefik.io", "v1alpha1", "ingressroutes", crd=True),
     Kind("Middleware", "traefik.io", "v1alpha1", "middlewares", crd=True),
     Kind("ServersTransport", "traefik.io", "v1alpha1", "serverstransports", crd=True),

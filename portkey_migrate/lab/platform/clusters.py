@@ -36,7 +36,7 @@ from portkey_migrate.lab.network.public_dns import ExternalDns
 from portkey_migrate.lab.network.users import UserObserver
 from portkey_migrate.lab.objects.store import Writer, timestamp
 from portkey_migrate.lab.platform.components import Components
-from portkey_migrate.lab.platform.controllers import Definitions, NodeNetwork, ServingCertificates
+from portkey_migrate.lab.platform.controllers import Definitions, NodeNetwork
 from portkey_migrate.lab.platform.daemonsets import DaemonSets
 from portkey_migrate.lab.platform.storage import Programs
 
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 CORE = (
     Namespaces, GarbageCollector, Protection, Deployments, ReplicaSets, StatefulSets, DaemonSets, CronJobs, Jobs, DisruptionBudgets, Quotas, Binder,
     Attachments, Kubelets, VolumeReports, EndpointSlices, NodeLifecycle, ExternalDns, UserObserver, Definitions,
-    NodeNetwork, ServingCertificates, Components, Programs, Containers,
+    NodeNetwork, Components, Programs, Containers,
 )  # fmt: skip
 _NETWORK_MISSING = (
     "container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady message:Network plugin returns error: "

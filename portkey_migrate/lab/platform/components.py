@@ -29,7 +29,7 @@ from portkey_migrate.lab.flux.source import GitRepositories
 from portkey_migrate.lab.initial_objects import secret_value
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.platform.addresses import MetalLB
-from portkey_migrate.lab.platform.controllers import CertificateApprover, CertManager, GpuDevices, ServiceAddresses, StoredSecrets
+from portkey_migrate.lab.platform.controllers import CertManager, GpuDevices, ServiceAddresses, StoredSecrets
 from portkey_migrate.lab.platform.home_charts import local_path_objects, monitoring_objects, nfs_objects, traefik_objects
 from portkey_migrate.lab.platform.operators import MariaDBs, PrometheusOperator, RunnerSets
 from portkey_migrate.lab.platform.storage import CephClusters, Snapshots
@@ -148,8 +148,7 @@ COMPONENTS: dict[str, Component] = {one.chart: one for one in (
         (Workload("DaemonSet", "cilium", host=True, label=("k8s-app", "cilium")), Workload("Deployment", "cilium-operator", host=True)),
         defines=("CiliumLoadBalancerIPPool", "CiliumL2AnnouncementPolicy"), defined_in="operator", controllers=(ServiceAddresses,),
     ),
-    Component("kubelet-csr-approver", "https://postfinance.github.io/kubelet-csr-approver", (Workload("Deployment", "{name}"),),
-              controllers=(CertificateApprover,)),
+    Component("kubelet-csr-approver", "https://postfinance.github.io/kubelet-csr-approver", (Workload("Deployment", "{name}"),)),
     Component("rook-ceph", _ROOK, (Workload("Deployment", "rook-ceph-operator"),), defines=("CephCluster",), defined_in="templates",
               switch=("crds.enabled", True), controllers=(CephClusters,)),
     Component("rook-ceph-cluster", _ROOK, (Workload("DaemonSet", "csi-rbdplugin", host=True),), uses=("CephCluster",), objects=_rook_objects),

@@ -1,6 +1,6 @@
 """Controllers of a new cluster: those of Kubernetes that an older one does not need any more, and those that components bring along.
 
-Reproduces facts/kubernetes#custom-resources, facts/talos#without-a-network-plugin, facts/talos#serving-certificates,
+Reproduces facts/kubernetes#custom-resources, facts/talos#without-a-network-plugin,
 facts/platform-components#addresses-of-services, facts/platform-components#devices, facts/certificates-and-secrets#certificates and
 facts/certificates-and-secrets#generated-passwords.
 """
@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, is_ready, items_at, key_of, new_or_old, owner_name, updated_conditions
 from portkey_migrate.lab.controllers.external_secrets import ExternalSecrets
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import certificate, secret_value
 from portkey_migrate.lab.objects.store import timestamp
 
@@ -25,7 +24,6 @@ NETWORK_PLUGIN = ("k8s-app", "cilium")
 GPU_PLUGIN = ("app", "intel-gpu-plugin")
 GPU = "gpu.intel.com/i915"
 _INTEGRATED_GPU = "00:02"  # the PCI address of Intel's integrated GPUs
-SERVING = "kubernetes.io/kubelet-serving"
 #: The Secret from which External Secrets reads all values of this cluster: namespace and name.
 GLOBAL_SECRETS = ("global-secrets", "global-secrets")
 _CERTIFICATES_PER_WEEK = 5
@@ -76,53 +74,6 @@ class NodeNetwork(Controller):
             return None
         ready = {"type": "Ready", "status": "True", "reason": "KubeletReady", "message": "kubelet is posting ready status"}
         self.replace(world, {**node, "status": {**node["status"], "conditions": updated_conditions(node, ready, time=timestamp(now))}})
-        return None
-
-
-class ServingCertificates(Controller):
-    """Each kubelet requests a certificate for its own API. `kubectl logs` and `exec` fail until somebody approves it."""
-
-    name = "kubelet-certificates"
-    kinds = frozenset({"Node"})
-
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del world, kind
-        if old is None and new is not None:
-            yield (new["metadata"]["name"],), 1.0
-
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now
-        name = f"csr-{world.rng(f'{self.cluster}/certificates').getrandbits(24):06x}"
-        spec = {"signerName": SERVING, "username": f"system:node:{key[0]}", "usages": ["digital signature", "server auth"]}
-        self.create(world, "CertificateSigningRequest", {"metadata": {"name": name}, "spec": spec, "status": {}})
-        return None
-
-
-def has_serving_certificate(world: Simulation, cluster: str, node: str) -> bool:
-    """Whether the kubelet of a node can serve logs. K3s signs these certificates itself, and a home that exists has them."""
-    if cluster not in world.store.needs_definitions or "products" in environment_of(world).facts["clusters"][cluster]:
-        return True
-    requests = world.store.list(cluster, "CertificateSigningRequest")
-    return any(one["spec"]["username"] == f"system:node:{node}" and one.get("status", {}).get("certificate") for one in requests)
-
-
-class CertificateApprover(Controller):
-    """kubelet-csr-approver."""
-
-    name = "kubelet-csr-approver"
-    kinds = frozenset({"CertificateSigningRequest"})
-
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del kind, old
-        if new is not None and not new.get("status", {}).get("conditions"):
-            yield key_of(new), world.rng(f"{self.cluster}/approver").uniform(0.1, 2.0)
-
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        request = self.get(world, "CertificateSigningRequest", *key)
-        if request is not None and request["spec"]["signerName"] == SERVING:
-            approved = {"type": "Approved", "status": "True", "reason": "AutoApproved", "lastUpdateTime": timestamp(now)}
-            status = {"conditions": [approved], "certificate": certificate(world, request["spec"]["username"])}
-            self.replace(world, {**request, "status": status})
         return None
 
 

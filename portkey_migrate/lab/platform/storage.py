@@ -111,9 +111,10 @@ class Programs(Controller):
 
     def _files(self, world: Simulation, namespace: str, claim: str) -> dict[str, str]:
         """The files of a claim's volume. One that was restored from a snapshot begins with those of the snapshot."""
-        image, files = image_of(world, volume_of(world, self.cluster, namespace, claim)), files_of(world)
+        volume, files = volume_of(world, self.cluster, namespace, claim), files_of(world)
+        image = image_of(world, volume)
         if image is None:
-            return {}
+            return {} if volume is None else files.setdefault(volume["metadata"]["name"], {})
         if image.name not in files:
             spec = (self.get(world, "PersistentVolumeClaim", namespace, claim) or {"spec": {}})["spec"]
             source = spec.get("dataSource") or spec.get("dataSourceRef") or {}
@@ -123,6 +124,6 @@ class Programs(Controller):
 
 
 def files_of(world: Simulation) -> dict[str, dict[str, str]]:
-    """The part `files` of the simulation: image or content of a snapshot → path → text."""
+    """The part `files` of the simulation: image, other volume or content of a snapshot → path → text."""
     files: dict[str, dict[str, str]] = world.parts.setdefault("files", {})
     return files

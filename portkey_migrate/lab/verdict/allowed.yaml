@@ -30,12 +30,6 @@
   field: metadata.annotations.etcd.k3s.cattle.io/node-name
   of: node
   reason: K3s gives a server that joins again a new member name
-- object: target/CertificateSigningRequest/csr-199b48
-  of: node
-  reason: a new node requests its certificate; Kubernetes deletes the request later
-- object: target/CertificateSigningRequest/csr-37698b
-  of: node
-  reason: a new node requests its certificate; Kubernetes deletes the request later
 - object: source/Service/ingress-nginx/ingress-nginx-controller
   field: metadata.annotations.lbipam.cilium.io/ips
   of: node

@@ -82,6 +82,7 @@ KINDS: dict[str, Kind] = {
     "HelmRepository": Kind("source.toolkit.fluxcd.io", "v1", "helmrepositories", installed_by="Flux"),
     "Kustomization": Kind("kustomize.toolkit.fluxcd.io", "v1", "kustomizations", installed_by="Flux"),
     "HelmRelease": Kind("helm.toolkit.fluxcd.io", "v2", "helmreleases", installed_by="Flux"),
+    "HelmChartConfig": Kind("helm.cattle.io", "v1", "helmchartconfigs", installed_by="K3s"),
     "Certificate": Kind("cert-manager.io", "v1", "certificates", installed_by="cert-manager"),
     "ExternalSecret": Kind("external-secrets.io", "v1", "externalsecrets", installed_by="External Secrets"),
     "MariaDB": Kind("k8s.mariadb.com", "v1alpha1", "mariadbs", installed_by="the MariaDB operator"),

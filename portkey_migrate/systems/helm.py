@@ -1,0 +1,155 @@
+"""Recognizes the commands of a plan that install a Helm chart, and derives those that download it, render it, and ask for its release."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+
+from portkey_migrate.tasks import Words
+
+#: The status of a release whose last installation has ended without an error.
+DEPLOYED = "deployed"
+
+_SHORT = {"-n": "--namespace", "-f": "--values", "-o": "--output", "-l": "--labels"}
+# The options that take a value, by what they are for (facts/platform-components#helm).
+_OF_REPOSITORY = (
+    "--repo",
+    "--version",
+    "--username",
+    "--password",
+    "--ca-file",
+    "--cert-file",
+    "--key-file",
+    "--keyring",
+    "--registry-config",
+    "--repository-config",
+    "--repository-cache",
+)
+_OF_VALUES = ("--values", "--set", "--set-string", "--set-json", "--set-file", "--set-literal")
+_OF_CLUSTER = (
+    "--namespace",
+    "--kube-context",
+    "--kubeconfig",
+    "--kube-apiserver",
+    "--kube-token",
+    "--kube-ca-file",
+    "--kube-as-user",
+    "--kube-as-group",
+    "--kube-tls-server-name",
+)
+_OTHERS = (
+    "--timeout",
+    "--description",
+    "--history-max",
+    "--labels",
+    "--output",
+    "--post-renderer",
+    "--post-renderer-args",
+    "--server-side",
+    "--burst-limit",
+    "--qps",
+    "--color",
+    "--content-cache",
+)
+_WITH_VALUE = frozenset((*_OF_REPOSITORY, *_OF_VALUES, *_OF_CLUSTER, *_OTHERS))
+_DOWNLOAD = (*_OF_REPOSITORY, "--devel", "--verify", "--plain-http", "--pass-credentials", "--insecure-skip-tls-verify")
+_RENDER = (*_OF_VALUES, "--namespace", "--dependency-update", "--skip-schema-validation")
+#: Some charts refuse to render a ServiceMonitor or a Certificate for a cluster without its API, and Talos may not exist yet.
+_USUAL_APIS = (
+    "monitoring.coreos.com/v1",
+    "monitoring.coreos.com/v1/ServiceMonitor",
+    "monitoring.coreos.com/v1/PodMonitor",
+    "monitoring.coreos.com/v1/PrometheusRule",
+    "cert-manager.io/v1",
+    "gateway.networking.k8s.io/v1",
+    "snapshot.storage.k8s.io/v1",
+)
+_OWN_FOLDER = ("{repo}", "{plan}", "/", ".")
+
+
+@dataclass(frozen=True)
+class Installation:
+    """A command `helm upgrade` or `helm install`. Its words can contain placeholders."""
+
+    program: str
+    verb: str
+    release: str
+    chart: str
+    options: tuple[Words, ...]  # each option with its value, as it was written
+
+    @property
+    def has_repository(self) -> bool:
+        """False: the chart is a folder or an archive of the operator."""
+        return bool(self._options(["--repo"])) or ("/" in self.chart and not self.chart.startswith(_OWN_FOLDER))
+
+    @property
+    def version(self) -> str:
+        """The version that the command asks for; "": the newest."""
+        return "".join(self._options(["--version"])[-1:]).removeprefix("--version=")
+
+    @property
+    def archive(self) -> str:
+        """The name of the downloaded file. It changes with the repository and with the version."""
+        origin = json.dumps([self.chart, *self._options(["--repo", "--version", "--devel"])])
+        name = re.sub(r"[^\w.+-]", "_", "-".join(filter(None, (PurePosixPath(self.chart).name, self.version))))
+        return f"{name}-{hashlib.sha256(origin.encode()).hexdigest()[:12]}.tgz"
+
+    def pull(self, folder: str) -> Words:
+        return (self.program, "pull", self.chart, *self._options(_DOWNLOAD), "--destination", folder)
+
+    def template(self, chart: str, kubernetes: str) -> Words:
+        """Renders `chart` with the values of the installation, without a cluster. `kubernetes`: its version, or ""."""
+        capabilities = ("--api-versions", ",".join(_USUAL_APIS), *(("--kube-version", kubernetes) if kubernetes else ()))
+        options = (word.replace("{target}", "target") for word in self._options(_RENDER))  # that context may not exist yet
+        return (self.program, "template", self.release, chart, *options, *capabilities)
+
+    def from_archive(self, path: str) -> Words:
+        """The same installation without a request to the repository."""
+        options = (word for option in self.options if _name(option) not in _DOWNLOAD for word in option)
+        return (self.program, self.verb, self.release, path, *options)
+
+    def history(self) -> Words:
+        """Prints the newest revision of the release. `helm status` would also print its values, which can be secret."""
+        return (self.program, "history", self.release, "--max", "1", "--output", "json", *self._options(_OF_CLUSTER))
+
+    def _options(self, names: Collection[str]) -> Words:
+        return tuple(word for option in self.options if _name(option) in names for word in option)
+
+
+def installation(command: Sequence[str]) -> Installation | None:
+    """None: the command installs no chart, or runs Helm through another program."""
+    if not command or PurePosixPath(command[0]).name != "helm":
+        return None
+    arguments, options, rest = list[str](), list[Words](), iter(command[1:])
+    for word in rest:
+        if not word.startswith("-"):
+            arguments.append(word)
+        else:
+            options.append((word, next(rest, "")) if _SHORT.get(word, word) in _WITH_VALUE else (word,))
+    match arguments:
+        case [("upgrade" | "install") as verb, release, chart] if all(_name(option) != "--dry-run" for option in options):
+            return Installation(command[0], verb, release, chart, tuple(options))
+    return None
+
+
+def installations(commands: Iterable[Sequence[str]]) -> list[Installation]:
+    return [found for command in commands if (found := installation(command)) is not None]
+
+
+def status_in_history(lines: Iterable[str]) -> str:
+    """The status in the output of `Installation.history`, which can also contain warnings. "": there is none."""
+    for line in lines:
+        try:
+            return str(json.loads(line)[-1]["status"])
+        except (ValueError, LookupError, TypeError):
+            continue
+    return ""
+
+
+def _name(option: Words) -> str:
+    word = option[0]
+    return word.partition("=")[0] if word.startswith("--") else _SHORT.get(word[:2], word)

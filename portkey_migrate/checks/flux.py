@@ -25,6 +25,8 @@ def flux_stays_paused(context: Context) -> CheckResult:
             if side == "source" and (step is None or context.rolling_back):
                 continue  # not paused by this move, or resumed by an operator who follows the rollback runbook
             found = context.get(Ref(side, kind, namespace, short)).object
+            if found is None and context.rolling_back:
+                continue  # what was deleted cannot start the app again
             if value_at(found, _SUSPEND) is not True:
                 return block(f"{kind} {short} on the {side} is not suspended any more", value=value_at(found, _SUSPEND), threshold=True, cluster=side)
             if step is not None and step.before is not None and step.before[_SUSPEND] is False:

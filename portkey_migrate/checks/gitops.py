@@ -105,7 +105,7 @@ def gitops_stays_paused(context: Context) -> CheckResult:
         return ok("this move has paused no sync", cluster="both")
     for side, name in paused:
         application = _applications(context, side)[name]
-        if application is None:
+        if application is None and not context.rolling_back:  # what was deleted cannot start the app again
             return block(f"Application {name} does not exist on the {side} any more", cluster=side)
         automated = value_at(application, AUTOMATED)
         if automated is not None:

@@ -13,7 +13,7 @@ from portkey_migrate.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.systems.context import Context, is_finished
 from portkey_migrate.systems.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.systems.volsync import mover_of
-from portkey_migrate.systems.workloads import BUILT_IN, is_on, pod_spec
+from portkey_migrate.systems.workloads import BUILT_IN, is_on, owner_of, pod_spec
 
 _KINDS = (*BUILT_IN, "DaemonSet")
 #: These kinds are listed in all namespaces of both clusters.
@@ -71,19 +71,9 @@ def _running(context: Context, side: str) -> Iterator[tuple[str, str, str, Mappi
     for pod in context.list(side, "Pod"):
         place = pod["metadata"]["namespace"], pod["metadata"]["name"]
         # The others were started by a person, a script or an operator, or by a workload that was switched off since.
-        if not is_finished(pod) and place not in own and _workload_of(pod) not in known:
+        owner_kind, owner = owner_of(pod)
+        if not is_finished(pod) and place not in own and (owner_kind, place[0], owner) not in known:
             yield "Pod", *place, pod["spec"]
-
-
-def _workload_of(pod: Mapping[str, Any]) -> tuple[str, str, str]:
-    """Kind, namespace and name of the workload that has created a Pod. The objects that it creates in between have its name and a suffix."""
-    owner = next(iter(value_at(pod, "metadata.ownerReferences") or ()), {"kind": "", "name": ""})
-    kind, (name, _, suffix) = owner["kind"], str(owner["name"]).rpartition("-")
-    if kind == "ReplicaSet":
-        return "Deployment", pod["metadata"]["namespace"], name
-    if kind == "Job" and suffix.isdigit():
-        return "CronJob", pod["metadata"]["namespace"], name
-    return kind, pod["metadata"]["namespace"], str(owner["name"])
 
 
 def _claimed_shares(context: Context, side: str) -> dict[tuple[str, str], str]:

@@ -18,6 +18,7 @@ _STEP = 5  # seconds; one measurement does not allow a more precise estimate
 _ROLLBACK_KEEPS = {
     "kept": "keeps all writes until K3s ends or the image changes",
     "none": "is possible until K3s ends",
+    "lost": "loses what was written on Talos",
     "unknown": "may lose what was written on Talos",
 }
 

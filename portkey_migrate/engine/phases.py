@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate import checks, kinds
 from portkey_migrate.engine import own_commands
-from portkey_migrate.engine.rollback_question import question_about_all
+from portkey_migrate.engine.rollback_question import lost_writes_warning, question_about_all
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.engine.unfinished import unfinished
-from portkey_migrate.errors import SAFE_UNCHANGED, Blocked, Interrupted, MigrateError, NotBuilt, Refused, Usage
+from portkey_migrate.errors import SAFE_UNCHANGED, Blocked, Interrupted, MigrateError, NotBuilt, Refused
 from portkey_migrate.kinds.phase import CLOSED, OPEN, PENDING, SOAKING
 from portkey_migrate.model import Need, Task
 from portkey_migrate.quoting import listed
@@ -263,11 +263,9 @@ class Phases:
             if step := self.subjects.step_without_undo(subject, first):
                 raise Refused(f"{subject.id} cannot be rolled back, because {step} has no undo", hint="migrate status")
             undone.update({transition.id: transition for transition, _ in self.subjects.started_rows(subject, first)})
-        question, operator = question_about_all([subject.id for subject in subjects], [*undone.values()]), self.subjects.ports.operator
-        if not operator.can_answer(severe=False):
-            raise Usage(f"there is no terminal to ask on: {question}", hint=f"migrate rollback {what} -y")
-        if not operator.confirm(question):
-            raise Refused("the answer was no", hint="migrate status")
+        warning = lost_writes_warning(self.subjects)
+        question = question_about_all([subject.id for subject in subjects], [*undone.values()], warning)
+        self.transitions.preconditions.ask(question, f"migrate rollback {what}", typed=bool(warning))
 
 
 def _refuse_another(only: str | None, next_: str) -> None:

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from itertools import takewhile
 
 from portkey_migrate import checks, kinds
 from portkey_migrate.engine import written
+from portkey_migrate.engine.deleted_objects import deleted_objects
 from portkey_migrate.engine.estimates import fill_in
-from portkey_migrate.engine.rollback_question import data_loss_warning, rollback_question
+from portkey_migrate.engine.rollback_question import data_loss_warning, lost_writes_warning, rollback_question
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transition_runner import EventHandler
 from portkey_migrate.engine.unfinished import unfinished
@@ -85,6 +87,7 @@ class Preconditions:
         if not self.subjects.full_lifecycle(subject).rests(subject.state):
             return  # its users may be down, so the move is completed whatever the plan says now
         self._refuse_removed(subject)
+        self._refuse_deleted_objects(subject)
         for need in self.subjects.entry(subject).needs:
             if not self.subjects.reached(need.subject, need.state):
                 state = self.subjects.find(need.subject).state
@@ -167,24 +170,25 @@ class Preconditions:
         if method.outage_states:
             self._ask_before_rollback(subject, method, to_state, context, result.message)
 
+    def ask(self, question: str, command: str, *, typed: bool = False, otherwise: str = "migrate status") -> None:
+        """Raises an error if the answer is not yes. `typed`: data can be lost, so `-y` is not enough."""
+        operator, plan = self.subjects.ports.operator, self.subjects.plan.name
+        if not operator.can_answer(severe=typed, name=plan):
+            raise Usage(f"there is no terminal to ask on: {question}", hint=f"{command} --confirm {plan}" if typed else f"{command} -y")
+        if not (operator.confirm_typed(question, plan) if typed else operator.confirm(question)):
+            raise Refused("the answer was no", hint=otherwise)
+
     def _ask_before_rollback_of_machine(self, subject: Subject, method: Method) -> None:
-        question, operator = f"{subject.id}: {method.words['back']}. Continue?", self.subjects.ports.operator
-        if not operator.can_answer(severe=False):
-            raise Usage(f"there is no terminal to ask on: {question}", hint=f"migrate rollback {subject.id} -y")
-        if not operator.confirm(question):
-            raise Refused("the answer was no", hint="migrate status")
+        warning = lost_writes_warning(self.subjects)
+        self.ask(f"{warning} {subject.id}: {method.words['back']}. Continue?".lstrip(), f"migrate rollback {subject.id}", typed=bool(warning))
 
     def _ask_before_rollback(self, subject: Subject, method: Method, to_state: str, context: Context, possible: str) -> None:
         """Raises an error if the answer is not yes. `possible`: what the check `rollback-is-possible` has found."""
         transitions, started_rows = self.subjects.journal.transitions(subject.id), self.subjects.started_rows(subject, to_state)
-        warning, operator, plan = data_loss_warning(subject, context, self.subjects), self.subjects.ports.operator, self.subjects.plan.name
+        warning, command = data_loss_warning(subject, context, self.subjects), f"migrate rollback {subject.id}"
         amount = self._measure_written(subject, context)
         question = " ".join(filter(None, (warning, rollback_question(subject, amount, transitions, started_rows, method, possible))))
-        if not operator.can_answer(severe=bool(warning), name=plan):
-            command = f"migrate rollback {subject.id}"
-            raise Usage(f"there is no terminal to ask on: {question}", hint=f"{command} --confirm {plan}" if warning else f"{command} -y")
-        if not (operator.confirm_typed(question, plan) if warning else operator.confirm(question)):
-            raise Refused("the answer was no", hint=f"migrate rollback {subject.id}")
+        self.ask(question, command, typed=bool(warning), otherwise=command)
 
     def _measure_written(self, subject: Subject, context: Context) -> str:
         """How much was written since the switchover. It is also recorded for `migrate status`. "": the app has no data."""
@@ -212,6 +216,18 @@ class Preconditions:
             raise Refused(
                 f"{subject.id} cannot be rolled back while other apps need it: {', '.join(f'{app.id} ({app.state})' for app in dependents)}",
                 hint=f"migrate rollback {dependents[0].id} --to {self.subjects.full_lifecycle(dependents[0]).first}",
+            )
+
+    def _refuse_deleted_objects(self, subject: Subject) -> None:
+        """Refuses a move whose objects the last rollback did not find on Talos. It would fail only in its downtime."""
+        life, journal = self.subjects.full_lifecycle(subject), self.subjects.journal
+        if subject.state != life.prepared:
+            return
+        rollbacks = takewhile(lambda transition: transition.reaches == life.prepared, reversed(journal.transitions(subject.id)))
+        deleted = [ref for transition in rollbacks for ref in deleted_objects(journal.rows(transition.id))]
+        if missing := [str(ref) for ref in deleted if self.subjects.connect()[0][ref.system].read(ref).object is None]:
+            raise Refused(
+                f"{subject.id} has to be prepared again: Talos lacks {', '.join(missing)}", hint=f"migrate rollback {subject.id} --to {life.first}"
             )
 
     def _refuse_removed(self, subject: Subject) -> None:

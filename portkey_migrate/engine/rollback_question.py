@@ -27,6 +27,7 @@ _IMAGES_CHECK = "images-are-equal"
 #: What the rollback does with them, by the guarantee of the method.
 _WRITES = {
     "kept": "The rollback keeps these writes{}.",
+    "lost": "K3s continues with its own files, so these writes are lost.",
     "unknown": "It is not known whether the rollback keeps them.",
 }
 
@@ -82,10 +83,17 @@ def new_images(subject: Subject, context: Context, subjects: Subjects) -> list[s
     return sorted(digest(image) or image for image in images - on_source if digest(image) not in before)
 
 
-def question_about_all(subjects: Sequence[str], transitions: Sequence[Transition]) -> str:
+def lost_writes_warning(subjects: Subjects) -> str:
+    """What is lost when the machines leave Talos; "" if nothing. The rollback of each app comes too late to ask."""
+    begun = [subjects.find(subject.id) for subject in subjects.journal.subjects() if subjects.recorded_method(subject)]
+    names = [app.name for app in begun if subjects.method(app).guarantee.writes == "lost" and subjects.switchover_attempted(app)]
+    return f"Warning: what was written on Talos is lost for {', '.join(names)}: K3s continues with its own, older files." if names else ""
+
+
+def question_about_all(subjects: Sequence[str], transitions: Sequence[Transition], warning: str = "") -> str:
     """The question before several subjects are rolled back, in this order. `transitions`: the transitions that are undone."""
     took = sum((transition.ended - transition.begun).total_seconds() for transition in transitions if transition.ended is not None)
     return (
-        f"These are rolled back to K3s, one after the other: {', '.join(subjects)}. Their moves took {rounded(took)}, so expect about the same. "
-        "Before each app with downtime, `migrate` asks again and says whether new data is kept. Continue?"
-    )
+        f"{warning} These are rolled back to K3s, one after the other: {', '.join(subjects)}. Their moves took {rounded(took)}, so expect about "
+        "the same. Before each app with downtime, `migrate` asks again and says whether new data is kept. Continue?"
+    ).lstrip()

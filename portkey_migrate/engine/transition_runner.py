@@ -10,10 +10,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate import checks, items
 from portkey_migrate.engine import own_commands, ownership
+from portkey_migrate.engine.deleted_objects import result_if_deleted
 from portkey_migrate.engine.waiting import POLL_INTERVAL, RETRY_INTERVAL, repeat_until_final
 from portkey_migrate.errors import (
     Conflict,
@@ -50,7 +52,7 @@ REPORT_INTERVAL = 0.5
 
 
 class AppliedChange(NamedTuple):
-    """A change that is in place. `kept`: why a rollback has left the object in place, if it did."""
+    """A change that is in place. `kept`: why a rollback has not changed the object, if it has not."""
 
     row: Row
     change: Change
@@ -71,6 +73,7 @@ class TransitionRunner:
     def __post_init__(self) -> None:
         self._confirmed = False
         self._failure = ""  # why the latest command of the plan has to run again
+        self._sent_ahead: dict[int, AppliedChange] = {}  # by the number of their row: changes that are in place, and not verified yet
 
     def run(self) -> None:
         """Returns when every row is done. Raises a `MigrateError` if a row cannot be completed."""
@@ -118,16 +121,15 @@ class TransitionRunner:
         if isinstance(item, Step) and self._is_on_missing_cluster(item):
             result = ok("the new cluster does not exist, so there is nothing to roll back")
         elif isinstance(item, (Step, Undo)):
-            applied = self._apply(row, item)
+            applied = self._sent_ahead.pop(row.n, None) or self._apply_together(row, item)
             row, change = applied.row, applied.change
             step = step_of(item)
             timeout = step.timeout if isinstance(item, Step) else step.send_timeout or step.timeout
             result = applied.kept or self._wait_for(row, lambda: step.verify(applied.change, self.context), timeout)
             self.context.results = {**self.context.results, row.name: result}
-            if isinstance(item, Step):
-                self.context.changes = {**self.context.changes, row.name: change}
-                if result.passes:
-                    ownership.record_created_uids(self.journal, row, self.context)
+            self._remember(item, applied)
+            if isinstance(item, Step) and result.passes:
+                ownership.record_created_uids(self.journal, row, self.context)
         elif isinstance(item, Check):
             check = checks.by_id(item.check)
             result = self._wait_for(row, lambda: check.run(self.context), item.timeout or check.timeout)
@@ -224,6 +226,24 @@ class TransitionRunner:
 
     # ---- one change ----
 
+    def _apply_together(self, row: Row, item: Step | Undo) -> AppliedChange:
+        """Applies a change. If it starts a workload, the workloads of the next rows start too: one may only get ready when another one runs."""
+        applied, effect = self._apply(row, item), items.effect_of(item)
+        if not effect.startswith("starts:"):
+            return applied
+        self._remember(item, applied)
+        for later in takewhile(lambda other: other.item.get("effect") == effect, self.journal.rows(row.transition)[row.n :]):
+            start = items.from_data(later.item)
+            if later.done_at is None and later.n not in self._sent_ahead and isinstance(start, (Step, Undo)) and step_of(start).starts_together:
+                self._sent_ahead[later.n] = self._apply(later, start)
+                self._remember(start, self._sent_ahead[later.n])
+        return applied
+
+    def _remember(self, item: Step | Undo, applied: AppliedChange) -> None:
+        """Shows a change to the checks and steps that follow it."""
+        if isinstance(item, Step):
+            self.context.changes = {**self.context.changes, applied.row.name: applied.change}
+
     def _apply(self, row: Row, item: Step | Undo) -> AppliedChange:
         """Reads the object and sends the change until it is in place. Each attempt is one commit and one call."""
         step = step_of(item)
@@ -232,8 +252,9 @@ class TransitionRunner:
         while True:
             seen = self._read_object(row, step, deadline)
             change = self._change_to_send(row, item, seen)
-            if not row.attempt and isinstance(item, Step) and change.is_noop:
-                return AppliedChange(row, change)
+            deleted = result_if_deleted(row, item, change.ref, seen) if self.context.rolling_back else None
+            if deleted is not None or (not row.attempt and isinstance(item, Step) and change.is_noop):
+                return AppliedChange(row, change, deleted)
             sending, state = change, change.compare(seen)
             if state == "elsewhere":
                 return self._changed_externally(row, item, change, seen)
@@ -306,6 +327,8 @@ class TransitionRunner:
         assert row.change is not None  # noqa: S101 (the row of an undo is created with its change)
         if row.change.call == "delete":
             return ownership.delete_with_uid(self.journal, row, row.change, seen)
+        if item.step.undoes_any_value and seen.object is not None and row.change.compare(seen) == "elsewhere":
+            return replace(row.change, before=seen.fields(list(row.change.after or ())))
         return self._expect_later_values(row.change, item.over) if item.over is not None else row.change
 
     def _send(self, row: Row, item: Step | Undo, sending: Change, change: Change, undo: tuple[Change, ...], seen: Observation) -> Row:

@@ -31,7 +31,7 @@ class Step:
     verbs: ClassVar[tuple[str, ...]] = ("get", "patch")  # verbs that it and its undo need, for the check `permissions-suffice`
     repeats: ClassVar[bool] = False  # one call does only a part, for example evicts one Pod: it is repeated until the object has the wanted values
     one_way: ClassVar[bool] = False  # it has no undo, for example a removed etcd member: after its first attempt the subject can only continue
-
+    starts_together: ClassVar[bool] = False  # it starts Pods without waiting for those of the steps directly before it
     stays: ClassVar[bool] = False  # a rollback leaves its result in place, and says so. A repeated move finds it done
 
     def __init_subclass__(cls) -> None:
@@ -57,6 +57,11 @@ class Step:
     def effect(self) -> str:
         """What it changes for the users or the data of an app (`effects.py`). "": nothing."""
         return ""
+
+    @property
+    def undoes_any_value(self) -> bool:
+        """Whether its undo also replaces a value that somebody else has set since."""
+        return False
 
     def ref(self, context: Context) -> Ref:
         raise NotImplementedError

@@ -21,6 +21,7 @@ class Scale(Step):
 
     kind: ClassVar[str] = "scale"
     timeout: ClassVar[float] = 300.0
+    starts_together: ClassVar[bool] = True
     side: Side
     workload: str  # a kind with replicas
     namespace: str
@@ -36,6 +37,11 @@ class Scale(Step):
     @property
     def effect(self) -> str:
         return f"{'starts' if self.to else 'stops'}:{self.side}"
+
+    @property
+    def undoes_any_value(self) -> bool:
+        """An autoscaler or a person may have scaled the app while it ran on Talos."""
+        return self.side == "target" and self.to > 0
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, self.workload, self.namespace, self.member)
@@ -111,12 +117,14 @@ def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
 
 
 def scale(side: Side, inventory: AppInventory, *, up: bool, required_checks: tuple[str, ...] = (), switchover: bool = False) -> list[Scale | Suspend]:
-    """One step for each member of an app. Starting uses the start order, stopping the reverse.
+    """One step for each member of an app. Databases start first and stop last; the others start in their order and stop in the reverse.
 
     `switchover`: new data is on this side as soon as the app runs here, without a route that leads users to it.
     """
     out: list[Scale | Suspend] = []
-    for member in inventory.members if up else inventory.members[::-1]:
+    databases = {(database.namespace, database.member) for database in inventory.databases}
+    members = sorted(inventory.members, key=lambda member: (member.namespace, member.name) not in databases)
+    for member in members if up else members[::-1]:
         place = side, member.kind, member.namespace, member.name
         if WORKLOADS[member.kind].has_replicas:
             out.append(Scale(*place, member.replicas if up else 0, required_checks, switchover))

@@ -14,7 +14,7 @@ from typing import Any
 from portkey_migrate.model import App, AppInventory, Change, Inventory, Node, NodeInventory, Observation, Plan, Ref, Task, value_at
 from portkey_migrate.ports import Clock, CommandResult, HttpReply, System
 from portkey_migrate.results import CheckResult, unknown
-from portkey_migrate.systems.workloads import pod_labels
+from portkey_migrate.systems.workloads import BUILT_IN, OWNERS, is_pod_of, pod_labels
 from portkey_migrate.tasks import CopiedObjects
 
 #: A value of a `not-yet` result: the check is repeated after this many seconds, even if the watched objects do not change.
@@ -58,7 +58,7 @@ class Context:
     copies: CopiedObjects | None = None  # of a task that copies objects
     changing: Ref | None = None  # the object that is changed next, for a check that runs immediately before
     _lists: dict[tuple[str, str, str], tuple[Sequence[Mapping[str, Any]], str]] = field(default_factory=dict)
-    #: Not cleared by `refresh`, because the selector of an apps/v1 workload cannot be changed (kubernetes.io, "Label selector updates").
+    #: Not cleared by `refresh`, because Pods can outlive their workload.
     _selectors: dict[Ref, list[Mapping[str, str]]] = field(default_factory=dict)
 
     def now(self) -> datetime:
@@ -125,31 +125,23 @@ class Context:
         return self.runner(argv, timeout)
 
     def pods(self, workload: Ref, *, ended: bool = False) -> Sequence[Mapping[str, Any]]:
-        """The Pods of a workload, including Terminating ones, which can still write. `ended`: also those of a CronJob's earlier runs.
+        """The Pods that a workload owns and that can write, also Terminating ones. `ended`: also those of a CronJob's earlier runs.
 
-        Pods are also found after their workload was deleted or replaced: selectors that were read earlier are kept.
+        Pods are also found after their workload was deleted or replaced.
         """
+        labels = () if workload.kind in OWNERS else self._pod_labels(workload)
+        is_known = bool(labels) or workload.kind in BUILT_IN
+        pods = [pod for pod in self.list(workload.system, "Pod", workload.namespace) if is_pod_of(workload, labels, pod)] if is_known else []
+        return [pod for pod in pods if (ended and workload.kind == "CronJob") or not is_finished(pod)]
+
+    def _pod_labels(self, workload: Ref) -> Sequence[Mapping[str, str]]:
+        """The labels of a workload's Pods, as read now and earlier."""
         selectors = self._selectors.setdefault(workload, [])
         if not selectors or (workload.system, workload.kind, workload.namespace) in self._lists:
-            for one in self.list(workload.system, workload.kind, workload.namespace):
-                if one["metadata"]["name"] == workload.name and (labels := pod_labels(workload.kind, one)) and labels not in selectors:
+            for found in self.list(workload.system, workload.kind, workload.namespace):
+                if found["metadata"]["name"] == workload.name and (labels := pod_labels(workload.kind, found)) and labels not in selectors:
                     selectors.append(labels)
-        pods = self.list(workload.system, "Pod", workload.namespace) if selectors or workload.kind == "CronJob" else ()
-        found = [pod for pod in pods if any(labels.items() <= pod["metadata"].get("labels", {}).items() for labels in selectors)]
-        if workload.kind != "CronJob":
-            return found
-        # Its Pods can have no labels, or those of a Deployment. A Job that was started by hand can have any name.
-        runs = [pod for pod in pods if any(_is_run(workload.name, job) for job in _jobs(pod)) or (_jobs(pod) and pod in found)]
-        return [pod for pod in runs if ended or not is_finished(pod)]
-
-
-def _jobs(pod: Mapping[str, Any]) -> list[str]:
-    return [str(one["name"]) for one in pod["metadata"].get("ownerReferences") or [] if one["kind"] == "Job"]
-
-
-def _is_run(cron_job: str, job: str) -> bool:
-    """Whether a CronJob has started a Job at its time. Kubernetes names it NAME-NUMBER."""
-    return job.startswith(f"{cron_job}-") and job.removeprefix(f"{cron_job}-").isdigit()
+        return selectors
 
 
 def is_ready(pod: Mapping[str, Any]) -> bool:

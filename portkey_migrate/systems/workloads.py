@@ -6,11 +6,11 @@ Some workloads are run by an operator, which would restart them if only their Po
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from portkey_migrate.model import Fields, value_at
+from portkey_migrate.model import Fields, Ref, value_at
 
 REPLICAS = "spec.replicas"
 
@@ -40,6 +40,8 @@ WORKLOADS: Mapping[str, WorkloadKind] = {
 }
 #: The kinds of Kubernetes itself. An app without `members` in the plan has all of them.
 BUILT_IN = ("Deployment", "StatefulSet", "CronJob")
+#: The kinds whose Pods name them as their owner, whatever labels they have.
+OWNERS = ("Deployment", "StatefulSet")
 OPERATED = tuple(kind for kind in WORKLOADS if kind not in BUILT_IN)
 #: Places of a node that contain devices, sockets, logs or settings of the node, and no data of an app.
 _DEVICE_FOLDERS = (
@@ -98,8 +100,36 @@ def is_selected(kind: str, workload: Mapping[str, Any], service: Mapping[str, An
     return bool(selector) and selector <= pod_template_labels(kind, workload).items()
 
 
+def owner_of(pod: Mapping[str, Any]) -> tuple[str, str]:
+    """Kind and name of the workload that has created a Pod; empty if it has none. The objects in between have its name and a suffix."""
+    owners = value_at(pod, "metadata.ownerReferences") or [{"kind": "", "name": ""}]
+    owner = next((reference for reference in owners if reference.get("controller")), owners[0])
+    kind, (name, _, suffix) = str(owner["kind"]), str(owner["name"]).rpartition("-")
+    if kind == "ReplicaSet":
+        return "Deployment", name
+    if kind == "Job" and suffix.isdigit():
+        return "CronJob", name
+    return kind, str(owner["name"])
+
+
+def is_pod_of(workload: Ref, selectors: Sequence[Mapping[str, str]], pod: Mapping[str, Any]) -> bool:
+    """Whether a Pod belongs to a workload. `selectors`: from `pod_labels`. A chart often gives its hooks the labels of its Deployment."""
+    (kind, name), labels = owner_of(pod), pod["metadata"].get("labels") or {}
+    if (kind, name) == (workload.kind, workload.name):
+        return True
+    if workload.kind in OWNERS:
+        # `kubectl delete --cascade=orphan` leaves Pods without an owner, which keep their names and this label.
+        suffixes = 1 if workload.kind == "StatefulSet" else 2
+        was_owned = ("statefulset.kubernetes.io/pod-name" if workload.kind == "StatefulSet" else "pod-template-hash") in labels
+        return not kind and was_owned and str(pod["metadata"]["name"]).rsplit("-", suffixes)[0] == workload.name
+    has_labels = any(selector.items() <= labels.items() for selector in selectors)
+    if workload.kind == "CronJob":
+        return has_labels and kind in ("Job", "CronJob")  # a Job that was started by hand can have any name
+    return has_labels and kind not in ("Job", "CronJob")
+
+
 def pod_labels(kind: str, workload: Mapping[str, Any]) -> Mapping[str, str]:
-    """Labels that all Pods of a workload have, and no others; empty if they are not known."""
+    """Labels that all Pods of a workload have; empty if they are not known. Other Pods can have them too."""
     if label := WORKLOADS[kind].pod_label:
         return {label: str(workload["metadata"]["name"])}
     if kind == "CronJob":

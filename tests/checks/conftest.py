@@ -54,6 +54,7 @@ def make_object(
 def pod(name: str, *, ready: bool = True) -> dict[str, Any]:
     obj = make_object("Pod", name, spec={"containers": [{"name": "c", "ports": [{"name": "http", "containerPort": 8080}]}]})
     obj["metadata"]["labels"] = {"app": "speedtest"}
+    obj["metadata"]["ownerReferences"] = [{"kind": "ReplicaSet", "name": "speedtest-5d8f7", "controller": True}]
     obj["status"] = {"conditions": [{"type": "Ready", "status": "True" if ready else "False"}]}
     return obj
 

@@ -20,7 +20,12 @@ WITH_DATABASE = replace(FOUND, databases=(Database("photos", "photos", "postgres
 STEP = RestorePoint("ceph-block", "csi-vol-1", "t0")
 SNAPSHOT = {STEP.name: Change(Ref("ceph", "Snapshot", "ceph-block", "csi-vol-1@pm-8f2c-3-t0"), None, {"name": "pm-8f2c-3-t0"})}
 POD = {
-    "metadata": {"name": "photos-1", "namespace": "photos", "labels": {"app": "photos"}},
+    "metadata": {
+        "ownerReferences": [{"kind": "ReplicaSet", "name": "photos-5d8f7"}],
+        "name": "photos-1",
+        "namespace": "photos",
+        "labels": {"app": "photos"},
+    },
     "status": {"conditions": [{"type": "Ready", "status": "True"}]},
 }
 DEPLOYMENT = {"metadata": {"name": "photos", "namespace": "photos"}, "spec": {"selector": {"matchLabels": {"app": "photos"}}}}

@@ -39,7 +39,8 @@ def pod(name: str, node: str, *, claim: str = NAME, ready: bool = True, selected
     spec = {"nodeName": node, "containers": [{"name": "main"}], "volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": claim}}]}
     statuses = [{"name": "main", "imageID": f"ghcr.io/dani-garcia/vaultwarden@{DIGEST}"}]
     status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True" if ready else "False"}], "containerStatuses": statuses}
-    return make_object("Pod", name, meta={"labels": {"app": NAME} if selected else {}}, spec=spec, status=status)
+    of_the_app = {"labels": {"app": NAME}, "ownerReferences": [{"kind": "ReplicaSet", "name": f"{NAME}-5d8f7", "controller": True}]}
+    return make_object("Pod", name, meta=of_the_app if selected else {"labels": {}}, spec=spec, status=status)
 
 
 def lease(node: str, renewed: str = "2026-01-10T13:29:55.000000Z") -> dict[str, Any]:

@@ -93,7 +93,9 @@ def _outdated_leases(side: str) -> Fault:
 
 
 def _terminating_pod(c: Clusters) -> None:
-    c.source.put(make_object("Pod", "vaultwarden-2", meta={"labels": {"app": NAME}, "deletionTimestamp": LATER}, spec={"nodeName": "metal0"}))
+    ending = pod("vaultwarden-2", "metal0", claim="other")
+    ending["metadata"]["deletionTimestamp"] = LATER
+    c.source.put(ending)
 
 
 def _unready_pod(c: Clusters) -> None:

@@ -67,6 +67,20 @@ def test_rollback_starts_everything_on_k3s_again(evening: Path, tmp_path: Path) 
     assert all(one["allowed_by"] for one in document["differences"])
 
 
+def test_copied_apps_return_to_their_older_files_after_a_warning(tmp_path: Path) -> None:
+    home, world = tmp_path / "home", tmp_path / "vm.yaml"
+    shutil.copytree(SOLO, home)
+    migration, ready = home / "phases" / "migration.yaml", home / "phases" / "0-ready.yaml"
+    machines = "iso: local:iso/talos-v1.12.3-nocloud-amd64.iso\n    storage: local-lvm\n    disk: 50\n    gateway:"
+    text = migration.read_text().replace('mac: "bc:24:11:6b:5f:35"', "vm: 100").replace("metal-installer", "nocloud-installer")
+    migration.write_text(text.replace("gateway:", machines))
+    ready.write_text(f"{ready.read_text()}  - task: vm-snapshots\n")
+    world.write_text("like: solo\nproxmox: {100: {name: solo, host: pve}}\n")
+    document = rehearse("all", seed=2, world=str(world), home=home, rollback_at=EVENING, folder=tmp_path / "run")
+    assert serves(document) == dict.fromkeys(("blog", "feeds", "notes", "photos"), "source")
+    assert {app["name"] for app in document["apps"] if app["lost_writes"]} == {"notes", "photos"}
+
+
 @pytest.mark.parametrize("state", ["prepared", "quiesced", "transferred"])
 def test_app_can_be_rolled_back_before_its_machine_is_touched(state: str, tmp_path: Path) -> None:
     assert serves(rehearse("app/notes", seed=4, world="solo", home=SOLO, rollback_at=state, folder=tmp_path)) == {"notes": "source"}

@@ -112,14 +112,14 @@ class Users:
         """The acknowledged records, whichever side stored them."""
         return union(*self._records((client.name for client in self.clients_of(app) if client.writes), start, end))
 
-    def records_of(self, name: str, start: float, end: float) -> Records:
-        """The acknowledged records of one client."""
-        return union(*self._records((name,), start, end))
+    def records_of(self, name: str, start: float, end: float, side: str = "") -> Records:
+        """The acknowledged records of one client. `side`: only those that this cluster has acknowledged."""
+        return union(*self._records((name,), start, end, side=side))
 
-    def _records(self, names: Iterable[str], start: float, end: float, data: str = "") -> Iterator[Records]:
+    def _records(self, names: Iterable[str], start: float, end: float, data: str = "", side: str = "") -> Iterator[Records]:
         for name in names:
             for one in self.series[name]:
-                if one.answered_by not in ("none", "idle") and (not data or data in one.data):
+                if one.answered_by not in ("none", "idle") and (not data or data in one.data) and side in ("", one.answered_by):
                     low, high = one.records(start, end, self.origin)
                     yield ((low + self.clients[name].first, high + self.clients[name].first),)
 

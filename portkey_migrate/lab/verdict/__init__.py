@@ -155,8 +155,10 @@ def _judge_app(world: Simulation, app: Mapping[str, Any], since: float, reasons:
     on_both = _seconds_on_both_clusters(world, name, since)
     if on_both > _EPSILON:
         reasons.append(f"both clusters ran {name} for {on_both:.1f} s, but only one may")
-    if lost:
-        reasons.append(f"{name} has lost {lost} acknowledged writes: the volume in use does not contain them")
+    # After a move of everything at once, K3s returns with its own files. The writes of Talos are lost, as `migrate` says before.
+    returned_without_copy = app.get("method") == "copy-at-once" and app.get("state") in _SOURCE_STATES
+    if unexpected := write_audit.lost_writes(world, name, since, "source") if returned_without_copy else lost:
+        reasons.append(f"{name} has lost {unexpected} acknowledged writes: the volume in use does not contain them")
     if unfinished := write_audit.unfinished_copies(world, name):
         reasons.append(f"{name} uses volumes with an unfinished copy: {unfinished}")
     if sum(two_writers) > _EPSILON:

@@ -28,12 +28,15 @@ class TwoWriterSeconds(NamedTuple):
     split_brain: float
 
 
-def lost(world: Simulation, app: str, since: float) -> Records:
-    """Acknowledged writes that are missing in a volume in use. An app with several volumes needs each write in all of them."""
+def lost(world: Simulation, app: str, since: float, side: str = "") -> Records:
+    """Acknowledged writes that are missing in a volume in use. An app with several volumes needs each write in all of them.
+
+    `side`: only the writes that this cluster has acknowledged.
+    """
     users, out = environment_of(world).users, []
     for client in users.clients_of(app):
         if client.writes:
-            written = users.records_of(client.name, since, world.now)
+            written = users.records_of(client.name, since, world.now, side)
             out += [minus(written, _content(world, data)) for data in _in_use(world, client.name)] or [written]
     return union(*out)
 
@@ -57,8 +60,8 @@ def _content(world: Simulation, data: str) -> Records:
     return ceph(world).content(world, image) if image is not None else ()
 
 
-def lost_writes(world: Simulation, app: str, since: float) -> int:
-    return count(lost(world, app, since))
+def lost_writes(world: Simulation, app: str, since: float, side: str = "") -> int:
+    return count(lost(world, app, since, side))
 
 
 def two_writer_seconds(world: Simulation, app: str, since: float) -> TwoWriterSeconds:

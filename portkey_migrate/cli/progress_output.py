@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC
 from typing import Any
 
+from portkey_migrate import aliases
 from portkey_migrate.cli import interrupts, printing
 from portkey_migrate.report.progress import Progress
 
@@ -32,7 +33,7 @@ class ProgressPrinter:
         if lines:
             lines, self._pending = [*self._pending, *lines], []
         if self._events == "jsonl":
-            printing.event(event)
+            printing.event(aliases.with_earlier_keys(dict(event)))
         elif lines:
             printing.progress(lines)
 

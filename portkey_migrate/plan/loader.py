@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from portkey_migrate import aliases
 from portkey_migrate.errors import NoPlan, PlanInvalid
 from portkey_migrate.model import EXPORTED, AllAtOnce, App, Cluster, CountedLines, MachineSettings, Need, Node, Phase, PhaseItem, Plan, Task
 from portkey_migrate.plan import commands, document, home, rules
@@ -243,7 +244,8 @@ class _Loader:
         for n, row in enumerate(file.do):
             if not row and isinstance(doc.value["do"][n], list):
                 self.faults.append(doc.fault(("do", n), "empty list; add an item or remove the list"))
-        for n, check in enumerate(file.done_when):
+        done_when = tuple(aliases.CHECKS.get(check, check) for check in file.done_when)
+        for n, check in enumerate(done_when):
             self._check(check, doc, ("done-when", n))
         for rule in file.accept:
             if rule not in rules.RULES:
@@ -253,7 +255,7 @@ class _Loader:
             goal=file.goal,
             items=tuple(row for row in rows if row),
             needs=order.read_needs(f"phase/{name}", file.needs, doc, (), self.faults),
-            done_when=tuple(file.done_when),
+            done_when=done_when,
             soak=file.soak,
             accept=dict(file.accept),
             where=f"{doc.file}:1",
@@ -269,7 +271,7 @@ class _Loader:
             return None
         kind, name = given[0], getattr(entry, given[0])
         inline = kind not in ("app", "node")  # defined by this item, and not in another file
-        for key in (*_TASK_KEYS, "needs"):
+        for key in (*_TASK_KEYS, *aliases.ITEM_KEYS, "needs"):
             if getattr(entry, key) and (not inline or (key != "needs" and kind != "task")):
                 self.faults.append(doc.fault((*loc, key, KEY), _why_not_here(key, kind), repr(key)))
         if not inline and name not in order.known[kind]:
@@ -293,22 +295,26 @@ class _Loader:
         return PhaseItem(subject, to, _where(doc, (*loc, kind)))
 
     def _task(self, name: str, entry: ItemEntry, doc: Document, loc: Loc, order: Order) -> None:
-        kind, text = name, ""
+        kind, text = aliases.TASKS.get(name, name), ""
+        entry, spelled = self._without_aliases(entry, doc, loc)
         given = [key for key in _TASK_KEYS if getattr(entry, key) is not None]
         if entry.ask is not None:
             kind, text = "ask", entry.ask
-            self.faults += [doc.fault((*loc, key, KEY), f"a task cannot have both ask and {key}", repr(key)) for key in given if key != "ask"]
+            others = [spelled.get(key, key) for key in given if key != "ask"]
+            self.faults += [doc.fault((*loc, key, KEY), f"a task cannot have both ask and {key}", repr(key)) for key in others]
         elif entry.run is None and {"undo", "timeout"}.intersection(given):
             self.faults += [doc.fault((*loc, key, KEY), "needs `run`", repr(key)) for key in given if key != "done"]
         elif entry.run is not None and entry.done is None:
             self.faults.append(doc.fault((*loc, "run", KEY), "needs `done`, a check or a command that decides whether it was successful"))
+        elif entry.run is None and isinstance(entry.done, str) and entry.done in aliases.CHECKS_THAT_ARE_TASKS:
+            kind = entry.done
         elif given:
             kind, text = ("check", entry.done) if entry.run is None and isinstance(entry.done, str) else ("run", "")
-            if isinstance(entry.done, str) and not self._check(entry.done, doc, (*loc, "done")):
+            if isinstance(entry.done, str) and not self._check(entry.done, doc, (*loc, spelled.get("done", "done"))):
                 self.not_built.add(f"task/{name}")
         elif name in self.names.not_built_tasks:
             self.not_built.add(f"task/{name}")
-        elif name not in self.names.tasks:
+        elif kind not in self.names.tasks:
             close = did_you_mean(name, [*self.names.tasks, *self.names.not_built_tasks])
             self.faults.append(doc.fault((*loc, "task"), f"unknown task{close} (your own tasks need ask, run or done)", repr(name)))
         needs = order.read_needs(f"task/{name}", entry.needs, doc, loc, self.faults)
@@ -318,6 +324,18 @@ class _Loader:
         own = Commands(run, done, undo, timeout)
         window = self.strategy.window if self.strategy is not None else None
         self.tasks[name] = Task(name, kind, text, needs, _where(doc, (*loc, "task")), commands=own, window=window)
+
+    def _without_aliases(self, entry: ItemEntry, doc: Document, loc: Loc) -> tuple[ItemEntry, dict[str, str]]:
+        """The item with today's keys and today's name of its check, and how each replaced key is spelled in the file."""
+        spelled = {}
+        for alias, key in aliases.ITEM_KEYS.items():
+            if getattr(entry, alias) is not None and getattr(entry, key) is not None:
+                self.faults.append(doc.fault((*loc, alias, KEY), f"is an alias of {key}; remove one of them", repr(alias)))
+            elif getattr(entry, alias) is not None:
+                entry, spelled[key] = entry.model_copy(update={key: getattr(entry, alias)}), alias
+        if isinstance(entry.done, str) and entry.done in aliases.CHECKS:
+            entry = entry.model_copy(update={"done": aliases.CHECKS[entry.done]})
+        return entry, spelled
 
     def _other(self, subject: str, entry: ItemEntry, doc: Document, loc: Loc, order: Order) -> None:
         """A subject of a kind that is defined only by its item. The default is the first method of its kind."""

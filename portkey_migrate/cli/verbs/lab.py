@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from portkey_migrate import aliases
 from portkey_migrate.cli import options, paths, printing, run_command, subjects
 from portkey_migrate.errors import Usage
 from portkey_migrate.quoting import shell_line
@@ -75,7 +76,7 @@ def break_(fault: str, subject: tuple[str, ...]) -> int:
     wanted = subjects.parse(subject)
     from portkey_migrate.rehearsal import lab_session
 
-    printing.result(Lines((lab_session.break_(fault, wanted.partition("/")[2] if wanted else ""),)))
+    printing.result(Lines((lab_session.break_(aliases.scenario_or_fault(fault), wanted.partition("/")[2] if wanted else ""),)))
     return 0
 
 

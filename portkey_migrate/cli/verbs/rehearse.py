@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from portkey_migrate import aliases
 from portkey_migrate.cli import options, printing, run_command, subjects
 from portkey_migrate.report.rehearsal import Rehearsal
 
@@ -22,7 +23,7 @@ from portkey_migrate.report.rehearsal import Rehearsal
 @click.option("--to", metavar="STATE", help="Stop at this state. Default: committed, after the soak.")
 @click.option("--rollback-at", metavar="STATE", help="Roll back from this state.")
 @click.option("--kill", metavar="all|POINT", help="Kill `migrate` at every crash point, or at one.")
-@click.option("--scenario", metavar="NAME", help="Start with a scenario: a problem that a check has to find.")
+@click.option("--scenario", *aliases.OPTIONS["--scenario"], metavar="NAME", help="Start with a scenario: a problem that a check has to find.")
 @click.option("--fault", metavar="KIND@N|KIND@all", help="A fault at the Nth mutating call, or at each one in turn.")
 @options.output("table", "json", "yaml")
 @options.folders
@@ -35,7 +36,8 @@ def command(subject: tuple[str, ...], **values: Any) -> int:
 
     shared = run_command.shared_options(values)
     wanted = run_command.known_subject(shared, subjects.parse(subject, everything=True))
-    chosen = {name: values[name] for name in ("seed", "world", "to", "rollback_at", "kill", "scenario", "fault")}
+    chosen = {name: values[name] for name in ("seed", "world", "to", "rollback_at", "kill")}
+    chosen |= {name: values[name] and aliases.scenario_or_fault(values[name]) for name in ("scenario", "fault")}
     page = Rehearsal(rehearse(wanted, **chosen, home=shared.plan_folder, home_state=shared.state_folder))
     printing.result(page, shared.output)
     return page.exit

@@ -16,6 +16,7 @@ from typing import Any
 
 import yaml
 
+from portkey_migrate import aliases
 from portkey_migrate.lab.objects.store import merge_patch
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.builder import build_world
@@ -37,7 +38,7 @@ def facts(name_or_file: str) -> dict[str, Any]:
         text = path.read_text()
     else:
         raise KeyError(f"no world is named {name_or_file}; there are {', '.join(names())}, or a file")
-    content: dict[str, Any] = yaml.safe_load(text)
+    content = aliases.world(yaml.safe_load(text))
     base_name, apps_name = content.pop("like", None), content.pop("apps-of", None)
     base = facts(base_name) if base_name else {}
     if apps_name:

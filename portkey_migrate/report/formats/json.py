@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 
+from portkey_migrate import aliases
 from portkey_migrate.report.pages import Page
 from portkey_migrate.report.terminal import Terminal
 
 
 def render(page: Page, terminal: Terminal) -> str:
-    return json.dumps(page.document(), indent=2)
+    return json.dumps(aliases.with_earlier_keys(page.document()), indent=2)

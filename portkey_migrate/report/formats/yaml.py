@@ -8,12 +8,13 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from portkey_migrate import aliases
 from portkey_migrate.report.pages import Page
 from portkey_migrate.report.terminal import Terminal
 
 
 def render(page: Page, terminal: Terminal) -> str:
-    return "\n".join(_lines(page.document(), 0))
+    return "\n".join(_lines(aliases.with_earlier_keys(page.document()), 0))
 
 
 def _lines(value: Any, depth: int) -> list[str]:

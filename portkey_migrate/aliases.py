@@ -1,0 +1,124 @@
+"""Names that an earlier release offered, each with the name that it has today. Plans, scripts and journals may use them, so none is ever removed.
+
+All of them are from release 90853d10. This module imports nothing of the package, so that every other one can use it.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+# ---- the plan, and the journal ----
+
+#: Keys of an item in `do`.
+ITEM_KEYS: Final = {"seen": "done"}
+
+CHECKS: Final = {
+    "answers-503": "route-is-closed",
+    "applicationsets-tolerate-a-hold": "applicationsets-tolerate-a-pause",
+    "hold-holds": "gitops-stays-paused",
+    "hold-is-tolerated": "gitops-pause-is-tolerated",
+    "image-has-no-watcher": "volume-has-no-writer",
+    "node-answered": "node-is-responsive",
+    "nothing-drifts-when-released": "no-drift-before-release",
+    "one-watcher": "single-writer",
+    "probe-answers": "app-answers-on-target",
+    "seen-at-the-source": "source-answers-publicly",
+    "seen-from-outside": "app-answers-publicly",
+    "source-has-the-one-watcher": "source-has-single-writer",
+    "target-is-held": "target-gitops-is-paused",
+    "target-node-answered": "target-node-is-responsive",
+    "way-back-is-walkable": "rollback-is-possible",
+}
+
+#: The task keeps its name in the plan and in the journal, and does what the built-in task does.
+TASKS: Final = {
+    "k3s-etcd-snapshot-before-metal1": "k3s-etcd-snapshot",
+    "k3s-etcd-snapshot-offsite": "k3s-etcd-snapshot",
+    "k3s-reboots-held": "pause-k3s-reboots",
+    "talos-etcd-snapshot-before-metal1": "talos-etcd-snapshot",
+    "talos-etcd-snapshot-offsite": "talos-etcd-snapshot",
+}
+
+#: Tasks that a plan could name, but that no release has run by their name alone. Each needs `run` and `done` before its turn comes.
+TASKS_WITHOUT_COMMANDS: Final = frozenset(
+    {
+        "argocd-under-its-own-name",
+        "install-actions-runner-controller",
+        "install-argocd",
+        "install-cert-manager",
+        "install-cilium",
+        "install-crds",
+        "install-csr-approver",
+        "install-external-secrets",
+        "install-ingress-nginx",
+        "install-intel-gpu",
+        "install-kured",
+        "install-mariadb-operator",
+        "install-metrics-server",
+        "install-monitoring-system",
+        "install-nfs-csi",
+        "install-rook-external",
+        "install-volsync",
+        "prepare-zigbee-mapping",
+        "retire-k3s-kubeconfig",
+        "retire-vip-100",
+        "settle-load-balancer-pool",
+    }
+)
+
+#: Checks that a plan could name, but that no release has run. A task that waits for one of them runs the built-in task of the same name.
+CHECKS_THAT_ARE_TASKS: Final = frozenset({"storage-carries-a-write"})
+
+# ---- the lab ----
+
+#: Of `migrate rehearse`: today's option → its earlier spellings.
+OPTIONS: Final = {"--scenario": ("--with",)}
+
+SCENARIOS: Final = {
+    "hold-not-tolerated": "pause-not-tolerated",
+    "hold-reverted": "pause-reverted",
+    "target-not-held": "target-not-paused",
+    "way-back-blocked": "rollback-blocked",
+}
+
+FAULTS: Final = {"late-twin": "delayed-duplicate"}
+
+#: Keys of a world's file, at its top and in each app.
+WORLD_KEYS: Final = {"people": "operator"}
+WORLD_APP_KEYS: Final = {"people": "users"}
+
+
+def scenario_or_fault(text: str) -> str:
+    """Today's spelling of a scenario, or of a fault as `KIND@N`."""
+    kind, at, position = text.partition("@")
+    return FAULTS.get(kind, kind) + at + position if at else SCENARIOS.get(text, text)
+
+
+def world(content: dict[str, Any]) -> dict[str, Any]:
+    """The content of a world's file with today's keys."""
+    current = _renamed(content, WORLD_KEYS)
+    revisions = current.get("git")
+    for apps in (current.get("apps"), *(revisions.values() if isinstance(revisions, dict) else ())):
+        if isinstance(apps, dict):
+            apps.update({name: _renamed(app, WORLD_APP_KEYS) for name, app in apps.items() if isinstance(app, dict)})
+    return current
+
+
+def _renamed(values: dict[str, Any], keys: dict[str, str]) -> dict[str, Any]:
+    return {keys.get(key, key): value for key, value in values.items()}
+
+
+# ---- output ----
+
+
+def with_earlier_keys(document: dict[str, Any]) -> dict[str, Any]:
+    """A document of `-o json` or `-o yaml`, or an event of `--events jsonl`, with its earlier keys beside today's."""
+    if document.get("kind") == "MigrationPlan":
+        steps = [{**step, "pivot": step["switchover"]} for step in document["steps"]]
+        proved = {"proved": "same RBD image"} if document["method"] == "handover" else {}
+        return {**document, "steps": steps, "words": {**document["words"], **proved}}
+    if document.get("kind") == "Rehearsal" and "scenario" in document.get("request", ()):
+        return {**document, "request": {**document["request"], "with": document["request"]["scenario"]}}
+    if document.get("event") == "begin":
+        return {**document, "pivot": (document["direction"], document["reaches"]) == ("forward", "routed")}
+    return document

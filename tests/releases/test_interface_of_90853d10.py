@@ -1,0 +1,122 @@
+"""What was written against release 90853d10 keeps working: its plans, settings, options and names. `tests/moves` compares its output."""
+
+import json
+import shutil
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+import yaml
+
+from portkey_migrate import aliases, checks, errors, recipes
+from portkey_migrate.cli import main
+from portkey_migrate.lab import faults, scenarios, worlds
+from portkey_migrate.plan import rules
+from portkey_migrate.session.plan_files import load_plan
+from portkey_migrate.systems.settings import load_settings
+from tests.releases import interface
+
+RELEASE = Path(__file__).parent / "90853d10"
+OFFERED = json.loads((RELEASE / "interface.json").read_text())
+
+
+def plan_with(folder, *, do, apps=None, **phase):
+    (folder / "phases").mkdir()
+    shutil.copy(RELEASE / "shipped/phases/migration.yaml", folder / "phases")
+    (folder / "phases/apps.yaml").write_text(yaml.safe_dump({"apps": apps or {}}))
+    (folder / "phases/1-all.yaml").write_text(yaml.safe_dump({"goal": "Everything is named", "do": do, **phase}))
+    return load_plan(folder)
+
+
+def test_commands_and_options_exist():
+    assert set(OFFERED["commands"]) - set(interface.command_lines()) == set()
+
+
+def test_plan_keys_exist():
+    assert set(OFFERED["plan keys"]) - interface.plan_keys() == set()
+
+
+def test_errors_keep_their_codes_and_exit_statuses():
+    today = {f"{error.code} {error.exit}" for error in vars(errors).values() if isinstance(error, type) and hasattr(error, "code")}
+    assert set(OFFERED["errors"]) - today == set()
+
+
+def test_shipped_plan_has_no_faults(capsys):
+    assert main(["lint", "-C", str(RELEASE / "shipped")]) == 0
+    assert "no faults" in capsys.readouterr().out
+
+
+def test_seen_runs_the_check_of_today():
+    task = load_plan(RELEASE / "shipped").tasks["source-tolerates-a-hold"]
+    assert (task.method, task.text) == ("check", "applicationsets-tolerate-a-pause")
+
+
+def test_each_check_can_be_named_in_a_task_and_in_done_when(tmp_path):
+    names = [name for name in OFFERED["checks"] if name not in aliases.CHECKS_THAT_ARE_TASKS]
+    plan = plan_with(tmp_path, do=[{"task": name, "seen": name} for name in names], **{"done-when": names})
+    assert {task.text for task in plan.tasks.values()} == set(plan.phases[0].done_when) <= set(checks.registry())
+    assert plan.not_built == frozenset()
+
+
+def test_check_that_became_a_task_runs_that_task(tmp_path):
+    plan = plan_with(tmp_path, do=[{"task": "storage-works", "seen": "storage-carries-a-write"}])
+    assert plan.tasks["storage-works"].method == "storage-carries-a-write"
+
+
+def test_each_task_is_built_in_or_waits_for_its_commands(tmp_path):
+    plan = plan_with(tmp_path, do=[{"task": name} for name in OFFERED["tasks"]])
+    waiting = {name for name, task in plan.tasks.items() if task.method not in recipes.methods()}
+    assert waiting == aliases.TASKS_WITHOUT_COMMANDS == {subject.removeprefix("task/") for subject in plan.not_built}
+    assert plan.tasks["k3s-reboots-held"].method == "pause-k3s-reboots"
+
+
+def test_task_without_commands_runs_once_it_has_them(tmp_path):
+    plan = plan_with(tmp_path, do=[{"task": "install-cilium", "run": ["helm", "version"], "done": ["true"]}])
+    assert (plan.tasks["install-cilium"].method, plan.not_built) == ("run", frozenset())
+
+
+def test_each_method_and_warning_can_be_named(tmp_path):
+    apps = {name: {"method": name} for name in OFFERED["methods"]}
+    assert plan_with(tmp_path, do=[{"app": name} for name in apps], apps=apps).not_built == frozenset()
+    assert set(OFFERED["warnings"]) <= set(rules.RULES)
+
+
+@pytest.mark.parametrize(
+    ("item", "fault"),
+    [
+        ({"task": "a", "seen": "source-is-frozen", "done": "source-is-frozen"}, "do.0.seen: is an alias of done; remove one of them"),
+        ({"task": "a", "seen": "source-is-frozen", "ask": "Is it?"}, "do.0.seen: a task cannot have both ask and seen"),
+        ({"task": "a", "seen": "source-is-frosen"}, "do.0.seen: unknown check, did you mean source-is-frozen?"),
+        ({"node": "metal0", "seen": "source-is-frozen"}, "do.0.seen: only a task can have this key"),
+    ],
+)
+def test_fault_names_the_key_as_it_is_written(tmp_path, item, fault):
+    with pytest.raises(errors.PlanInvalid) as raised:
+        plan_with(tmp_path, do=[item])
+    (reported,) = raised.value.data["faults"]
+    assert fault in reported
+
+
+def test_each_settings_key_is_read(tmp_path):
+    values = {
+        "source": {"kubeconfig": "k3s.yaml", "context": "k3s"},
+        "target": {"kubeconfig": "talos.yaml", "context": "talos"},
+        "proxmox": {"url": "https://pve.invalid:8006", "token": "cmd:pass", "fingerprint": "AB:CD"},
+        "ceph": {"rbd": ["ssh", "shire", "rbd"], "ceph": ["ssh", "shire", "ceph"]},
+    }
+    assert {f"{section}.{key}" for section in values for key in values[section]} == set(OFFERED["settings"])
+    (tmp_path / "settings.yaml").write_text(yaml.safe_dump(values))
+    settings = load_settings("portkey", SimpleNamespace(source_context="", target_context="", kubeconfig=""), tmp_path / "settings.yaml")
+    assert settings.proxmox(lambda *_: SimpleNamespace(code=0, stdout="token")).fingerprint == "AB:CD"
+    assert [list(settings.command(program)) for program in values["ceph"]] == list(values["ceph"].values())
+
+
+def test_scenarios_faults_and_worlds_exist():
+    assert {aliases.scenario_or_fault(name) for name in OFFERED["scenarios"]} <= set(scenarios.names())
+    assert len(faults.parse_faults([aliases.scenario_or_fault(f"{name}@all") for name in OFFERED["faults"]])) == len(OFFERED["faults"])
+    assert set(OFFERED["worlds"]) <= set(worlds.names())
+
+
+def test_file_of_a_world_keeps_its_users_and_its_operator():
+    facts = worlds.facts(str(RELEASE / "world.yaml"))
+    assert (facts["apps"]["alpha"]["users"], facts["operator"]) == ({"period": 2.0, "path": "/"}, {"approves": True, "types": True})

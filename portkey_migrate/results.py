@@ -12,6 +12,9 @@ from portkey_migrate.records import Record
 if TYPE_CHECKING:
     from portkey_migrate.model import Ref
 
+#: A value of a result: a sentence that `migrate` repeats when it asks the operator to confirm the move.
+FOR_THE_QUESTION = "for_the_question"
+
 Verdict = Literal["ok", "warn", "block", "skip", "unknown", "not-yet"]
 
 

@@ -16,6 +16,7 @@ from portkey_migrate.model import value_at
 from portkey_migrate.platforms.discovery import Workload, claims_of, selects
 from portkey_migrate.systems.calls import find_calls
 from portkey_migrate.systems.databases import engine_of
+from portkey_migrate.systems.machine_data import MachineData
 from portkey_migrate.systems.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.systems.workloads import BUILT_IN, OPERATED, is_on, node_folders
 
@@ -50,6 +51,7 @@ class Claim:
     node: str = ""  # the only node that has the data
     deletes: bool = False  # the data is deleted with the claim
     backed_up: bool = False
+    share: str = ""  # its NFS folder
 
 
 @dataclass(frozen=True)
@@ -76,6 +78,7 @@ class FoundApp:
     single: str  # why only one cluster may run it; "": both may
     nodes: tuple[str, ...]  # a node selector: the only nodes that can run it; (): any
     addresses: tuple[str, ...] = ()  # of its Services of type LoadBalancer
+    served_by_k3s: tuple[str, ...] = ()  # those of its NFS folders that a machine of K3s serves
 
     @property
     def namespaces(self) -> tuple[str, ...]:
@@ -169,12 +172,14 @@ def _app(group: Sequence[Workload], names: Mapping[str, str], callers: Mapping[s
         if one["metadata"]["namespace"] in {member.namespace for member in group} and not _owners(one)
     ]
     single += [f"its Job {job} would run on both clusters" for job in jobs]
+    claims, shares, machine_data = tuple(_claims(group, contents)), tuple(_shares(group, contents)), MachineData(contents)
+    on_nfs = dict.fromkeys((*shares, *(claim.share for claim in claims if claim.share)))
     return FoundApp(
         name=name,
         workloads=tuple(group),
         members=_members(name, group, contents),
-        claims=tuple(_claims(group, contents)),
-        shares=tuple(_shares(group, contents)),
+        claims=claims,
+        shares=shares,
         folders=tuple(sorted(folders)),
         hosts=tuple(_hosts(group, contents)),
         databases=tuple(dict.fromkeys(engine for engine in engines if engine)),
@@ -182,6 +187,7 @@ def _app(group: Sequence[Workload], names: Mapping[str, str], callers: Mapping[s
         single=single[0] if single else "it runs at fixed times" if all(one.kind == "CronJob" for one in group) else "",
         nodes=_nodes(group, contents),
         addresses=tuple(dict.fromkeys(_addresses(group, contents))),
+        served_by_k3s=tuple(share for share in on_nfs if machine_data.nfs_machines(share)),
     )
 
 
@@ -219,7 +225,7 @@ def _claims(group: Sequence[Workload], contents: Contents) -> Iterator[Claim]:
             storage = storage_of(volume)
             deletes = value_at(volume, "spec.persistentVolumeReclaimPolicy") == "Delete"
             node = _node_of(volume) if storage == LOCAL_PATH else ""
-            yield Claim(*place, storage, str(value_at(volume, "spec.capacity.storage") or ""), node, deletes, place in backed_up)
+            yield Claim(*place, storage, str(value_at(volume, "spec.capacity.storage") or ""), node, deletes, place in backed_up, share_of(volume))
 
 
 def _node_of(volume: Object) -> str:

@@ -20,6 +20,10 @@ def propose(app: FoundApp, source: Products, target: Products) -> Proposal:
     if not app.claims and not app.shares:
         return _without_volumes(app)
     down = f"{_title(app)} is not available for"
+    if app.served_by_k3s:
+        direct = [share for share in app.served_by_k3s if share not in {claim.share for claim in app.claims}]
+        advice = f". Only claims are copied, so put the files of {', '.join(direct)} into one" if direct else ""
+        return Proposal("copy", f"its NFS server ends with K3s{advice}", f"{down} some minutes.")
     storages = {one.storage for one in app.claims} | ({NFS} if app.shares else set())
     usable = {CEPH_RBD: set(SHARED_STORAGE), NFS: {NFS}}.get(target.volumes, set()) if source.volumes == target.volumes else set[str]()
     if storages - usable:

@@ -156,7 +156,7 @@ def verdict() -> dict[str, Any]:
         if app is not None:
             apps.append({"name": app.name, "method": app.method, "state": entries[subject].state, "outage_budget_seconds": app.outage})
     machines = any(subject.startswith("node/") for subject in entries)
-    result = ask("verdict", request={"apps": apps, "machines": machines})
+    result = ask("verdict", request={"apps": apps, "machines": machines, "leave_behind": dict(plan.leave_behind)})
     stats = ask("stats")
     return {
         "apiVersion": API_VERSION,

@@ -335,6 +335,7 @@ def result_document(rehearsal: RunningRehearsal, start: float, *, crashes: dict[
         "differences": differences,
         "blocked": bool(rehearsal.blocked_by),
         "machines": moves_machines(subject),
+        "leave_behind": dict(rehearsal.plan.leave_behind),
     }
     judgement = rehearsal.lab.ask("verdict", request={**request, "machines": moves_machines(subject)})
     for app, app_with_state in zip(judgement["apps"], apps, strict=True):

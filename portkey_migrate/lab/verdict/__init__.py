@@ -19,7 +19,7 @@ from portkey_migrate.lab.network.single_apps import single_apps
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.platform.secret_generator import changed_passwords
 from portkey_migrate.lab.storage.records import count
-from portkey_migrate.lab.verdict import backup_audit, control_plane_audit, other_objects, write_audit
+from portkey_migrate.lab.verdict import backup_audit, control_plane_audit, disk_audit, other_objects, write_audit
 from portkey_migrate.lab.worlds.chart import is_part_of
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
 
     request: `apps`: `[{name, method, state, outage_budget_seconds?}]`; `expected`: {subject: state}; `since`: time of the first command;
     `differences`: from `fingerprint.differences`, if the run was rolled back or interrupted; `blocked`: whether a check refused the run;
-    `machines`: whether machines were converted.
+    `machines`: whether machines were converted; `leave_behind`: as in the plan.
     """
     since = float(request.get("since") or world.started)
     reasons: list[str] = []
@@ -63,6 +63,7 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
         f"unexpected difference: {one['object']} {one['field']}".rstrip() for one in request.get("differences") or () if not one["allowed_by"]
     ]
     reasons += control_plane_audit.reasons(world)
+    reasons += disk_audit.lost_data(world, request.get("leave_behind") or {})
     reasons += [f"a password was generated anew: {one}" for one in changed_passwords(world)]
     reasons += [f"external-dns on the {cluster} deleted the name {name}" for time, name, cluster in zone(world).deleted if time >= since]
     objects_left = leftovers(world)

@@ -78,6 +78,13 @@ class Flux(NoGitOps):
         if context.get(Ref("target", source["kind"], source.get("namespace", namespace), source["name"])).object is None:
             raise Blocked(f"{source['kind']} {source['name']} is not on the target", why="flux bootstrap, with the same repository")
 
+    def create_backup(self, inventory: AppInventory) -> list[Item]:
+        """Flux would set the repository on the target back to the one in Git, which K3s uses."""
+        if inventory.deployed_by:
+            why = "commit: take the app's ReplicationSource out of Git until the app has moved"
+            raise Blocked("the VolSync backup of an app that Flux deploys cannot be moved", why=why)
+        return super().create_backup(inventory)
+
     def pause(self, inventory: AppInventory) -> list[Item]:
         claims = [KeepClaim(one.namespace, one.claim) for one in inventory.volumes] if self.side == "source" and inventory.deployed_by else []
         return [*claims, *(SuspendFlux(self.side, *name.split("/")) for name in inventory.deployed_by)]

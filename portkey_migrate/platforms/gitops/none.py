@@ -9,6 +9,7 @@ from portkey_migrate.errors import Blocked
 from portkey_migrate.items import Item
 from portkey_migrate.model import App, AppInventory, value_at
 from portkey_migrate.platforms import GitOps, clusters_of
+from portkey_migrate.steps.copied_backup import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.steps.copied_object import CopyLabelledSecret, CopyObject
 from portkey_migrate.systems.calls import config_maps_of
 from portkey_migrate.systems.context import Context
@@ -51,10 +52,10 @@ class NoGitOps(GitOps):
                 out.append(CopyLabelledSecret(namespace, name))
             else:
                 out.append(CopyObject(kind, namespace, name, target if kind == "Ingress" and source != target else ""))
-        return out
+        return [*out, *(CopyBackupRepository(*backup.split("/")) for backup in inventory.backups)]
 
     def create_backup(self, inventory: AppInventory) -> list[Item]:
-        raise Blocked("a backup with VolSync cannot be created on a cluster without Argo CD", why="phases/migration.yaml: target: {gitops: argocd}")
+        return [CopyBackupSchedule("ReplicationSource", *backup.split("/")) for backup in inventory.backups]
 
     def pause(self, inventory: AppInventory) -> list[Item]:
         return []

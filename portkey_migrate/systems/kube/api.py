@@ -212,15 +212,16 @@ class Kube:
         """The fields to send. For a Secret, the HMACs are replaced with the values."""
         fields = {**change.sent_only, **(change.after or {})}
         copy_of = str(fields.pop("copy-of", ""))
+        suffixes = fields.pop("copy-with-suffix", {})
         if change.ref.kind != "Secret":
             return fields
         wanted = {path: value for path, value in fields.items() if path == "data" or path.startswith("data.")}
         plain = {path: value for path, value in fields.items() if path not in wanted}
         data = {key: value for key, value in unflatten(wanted).get("data", {}).items() if value is not None}
-        if data:
+        if data or suffixes:
             side, namespace, name = copy_of.split("/") if copy_of else (self.side, change.ref.namespace, change.ref.name)
             original = {**self._peers, self.side: self}[side].raw("Secret", namespace, name)
-            plain["data"] = secret.filled(self._key, data, original, copy_of)
+            plain["data"] = secret.filled(self._key, data, original, copy_of) | secret.with_suffixes(suffixes, original, copy_of)
         return plain
 
     def _new_object(self, change: Change) -> dict[str, Any]:

@@ -37,6 +37,15 @@ def filled(key: bytes, wanted: Mapping[str, Any], original: Mapping[str, Any] | 
     return {name: values[name] for name in wanted}
 
 
+def with_suffixes(suffixes: Mapping[str, str], original: Mapping[str, Any] | None, copy_of: str) -> dict[str, str]:
+    """The original's value of each key in `suffixes`, which is a path, with the suffix added to its last part."""
+    values = (original or {}).get("data") or {}
+    if missing := sorted(set(suffixes) - set(values)):
+        raise SendRefused(0, "SecretChanged", f"{copy_of}: key {missing[0]} is gone since the change was recorded")
+    paths = {name: base64.b64decode(values[name]).strip().rstrip(b"/") + suffix.encode() for name, suffix in suffixes.items()}
+    return {name: base64.b64encode(path).decode() for name, path in paths.items()}
+
+
 def _mac(key: bytes, value: str | None) -> str:
     try:
         raw = base64.b64decode(value or "", validate=True)

@@ -1,0 +1,75 @@
+"""Gives an app its VolSync backup on a target where no GitOps engine creates it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import ClassVar
+
+from portkey_migrate.errors import Blocked
+from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key, value_at
+from portkey_migrate.steps import Step
+from portkey_migrate.steps.copied_object import CopyObject
+from portkey_migrate.steps.volsync import MANUAL
+from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.names import MADE_BY_FIELD
+
+_REPOSITORY = "RESTIC_REPOSITORY"
+_SUFFIX = "-talos"
+
+
+@dataclass(frozen=True)
+class CopyBackupRepository(Step):
+    """Copies the Secret that names the repository of a backup, with `-talos` added to the repository's path.
+
+    In one repository, each cluster would delete the backups of the other (facts/volsync#one-writer-per-repository). A Secret that the operator
+    has created on the target is used as it is.
+    """
+
+    kind: ClassVar[str] = "backup-repository"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    namespace: str
+    replication_source: str
+
+    @property
+    def name(self) -> str:
+        return f"backup-repository:target/{self.namespace}/{self.replication_source}"
+
+    def ref(self, context: Context) -> Ref:
+        backup = context.get(Ref("source", "ReplicationSource", self.namespace, self.replication_source)).object
+        if not (secret := value_at(backup, "spec.restic.repository")):
+            raise Blocked(f"ReplicationSource {self.namespace}/{self.replication_source} on K3s names no restic repository")
+        return Ref("target", "Secret", self.namespace, str(secret))
+
+    def possible_calls(self, context: Context) -> list[tuple[str, Ref]]:
+        return [(verb, Ref("target", "Secret", self.namespace, "")) for verb in self.verbs]
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        if observed.object is not None:
+            return {}
+        name = self.ref(context).name
+        values = value_at(context.get(Ref("source", "Secret", self.namespace, name)).object, "data") or {}
+        if _REPOSITORY not in values:
+            raise Blocked(f"Secret {self.namespace}/{name} on K3s does not exist, or has no key {_REPOSITORY}")
+        return {**{f"data.{escape_key(key)}": value for key, value in values.items() if key != _REPOSITORY}, MADE_BY_FIELD: context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        return {"copy-of": f"source/{self.namespace}/{self.ref(context).name}", "copy-with-suffix": {_REPOSITORY: _SUFFIX}}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """Deletes a created Secret, also if the operator has put another repository into it since."""
+        return (change.inverse,) if change.before is not None else (Change(change.ref, before={MADE_BY_FIELD: context.key}, after=None),)
+
+
+@dataclass(frozen=True)
+class CopyBackupSchedule(CopyObject):
+    """Creates the target's ReplicationSource. It comes last because it starts a backup at once (facts/volsync#first-sync)."""
+
+    kind: ClassVar[str] = "backup-schedule"
+
+    @property
+    def effect(self) -> str:
+        return "backs-up:target"
+
+    def _content(self, context: Context) -> Fields:
+        """Leaves out the trigger of the safety backup, which would switch the schedule off (facts/volsync#manual-trigger)."""
+        return {path: value for path, value in super()._content(context).items() if not (path == MANUAL and str(value).startswith("pm-"))}

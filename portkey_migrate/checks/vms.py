@@ -20,25 +20,26 @@ def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
     """When the newest snapshot of each existing VM was created, or a check result if this is not known."""
     if context.plan is None:
         return unknown("the plan's VMs are not known here")
-    if not any(node.vm for node in context.plan.nodes.values()):
+    if not context.plan.vms:
         return skip("no machine of the plan is a VM of Proxmox")
     try:
         vms = {vm["metadata"]["name"]: vm for vm in context.list("proxmox", "VM")}
     except Usage as error:  # Proxmox is not configured, which is reported like a failed check
         return unknown(error.what, error.why, cluster="proxmox")
     out: dict[str, datetime | None] = {}
-    for node in context.plan.nodes.values():
-        is_needed = node.new is None or context.node is None  # the conversion of a node needs only snapshots of K3s
-        if str(node.vm) in vms and is_needed:
+    new_nodes = {name for name, node in context.plan.nodes.items() if node.new is not None}
+    for name, vm in context.plan.vms.items():
+        is_needed = name not in new_nodes or context.node is None  # the conversion of a node needs only snapshots of K3s
+        if str(vm) in vms and is_needed:
             made = [
                 snapshot
-                for snapshot in context.list("proxmox", "Snapshot", str(node.vm))
+                for snapshot in context.list("proxmox", "Snapshot", str(vm))
                 if own_snapshots([snapshot["name"]]) and not snapshot.get("snapstate")
             ]
             times = [datetime.fromtimestamp(int(snapshot["snaptime"]), tz=UTC) for snapshot in made]
-            out[f"{node.name} (VM {node.vm})"] = max(times, default=None)
-    if not out and context.plan.nodes:
-        values = {"value": 0, "threshold": len(context.plan.nodes), "cluster": "proxmox"}
+            out[f"{name} (VM {vm})"] = max(times, default=None)
+    if not out:
+        values = {"value": 0, "threshold": len(context.plan.vms), "cluster": "proxmox"}
         return unknown("Proxmox shows none of the plan's VMs", "give the token VM.Audit on /vms", **values)
     return out
 

@@ -47,6 +47,8 @@ def migration(home: Home) -> str:
     for side, kind, products in (("source", "k3s", source), ("target", "talos", target)):
         lines += [f"{side}:", f"  kind: {kind}", f"  gitops: {products.gitops}"]
         lines += [f"  {entry(role, getattr(products, role) or decide(_CHOICES[role]))}" for role in _CHOICES]
+        if side == "source" and not home.converts_machines and (vms := {machine.name: machine.vm for machine in home.machines if machine.vm}):
+            lines += [f"  {entry('vms', vms, 'in Proxmox; each needs a snapshot before data moves')}"]
         if side == "target" and home.converts_machines:
             lines += [f"  {line}" for line in _new_cluster(home)]
         lines.append("")

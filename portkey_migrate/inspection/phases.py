@@ -92,7 +92,7 @@ def _preparation(home: Home) -> Iterator[Row]:
     yield from installs.questions(home)
     if home.converts_machines or installs.wanted(home):
         yield Item({"task": "download-charts"}, "and renders them, so that no installation depends on a chart repository")
-    if home.converts_machines and any(machine.vm for machine in home.machines):
+    if any(machine.vm for machine in home.machines):
         yield Item({"task": "vm-snapshots"}, "one snapshot of each VM")
 
 

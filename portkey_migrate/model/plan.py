@@ -180,6 +180,7 @@ class Cluster:
     uid: str = ""  # "": only the pin in the journal counts
     facts: Mapping[str, str] = field(default_factory=dict)  # vip, pods, services, versions
     products: Mapping[str, str] = field(default_factory=dict)  # `gitops`, `ingress` and `volumes`, see `platforms/`
+    vms: Mapping[str, int] = field(default_factory=dict)  # the VM ids of its machines that are not among the plan's nodes
 
 
 @dataclass(frozen=True)
@@ -221,6 +222,11 @@ class Plan:
             out.update((item.subject, None) for row in phase.items for item in row)
         out.update((id_, None) for id_ in self._entries)
         return list(out)
+
+    @property
+    def vms(self) -> dict[str, int]:
+        """The id in Proxmox of each machine that is a VM, whether it is converted or not."""
+        return {**self.source.vms, **{name: node.vm for name, node in self.nodes.items() if node.vm}}
 
     @property
     def platforms(self) -> dict[str, Mapping[str, str]]:

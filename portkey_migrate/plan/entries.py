@@ -177,11 +177,14 @@ class ClusterEntry(Entry):
     volumes: Name = Field("ceph-rbd", description="The storage for the volumes of the apps.")
 
     def facts(self) -> dict[str, str]:
-        return {key: value for key, value in self.model_dump(exclude={"kind", "uid", "machines", *PRODUCTS}).items() if value is not None}
+        return {key: value for key, value in self.model_dump(exclude={"kind", "uid", "machines", "vms", *PRODUCTS}).items() if value is not None}
 
 
 class SourceEntry(ClusterEntry):
     kind: Literal["k3s"]
+    vms: dict[Name, Annotated[int, Field(ge=100)]] = Field(
+        default_factory=dict, description="VM ids in Proxmox VE of the machines of K3s that are not converted. They need a snapshot like the `nodes`."
+    )
 
 
 class MachineEntry(Entry):

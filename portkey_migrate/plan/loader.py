@@ -422,4 +422,5 @@ def _where(doc: Document, loc: Loc) -> str:
 
 
 def _cluster(entry: SourceEntry | TargetEntry) -> Cluster:
-    return Cluster(entry.kind, "" if entry.uid == "pending" else entry.uid, entry.facts(), {role: getattr(entry, role) for role in PRODUCTS})
+    products, vms = {role: getattr(entry, role) for role in PRODUCTS}, entry.vms if isinstance(entry, SourceEntry) else {}
+    return Cluster(entry.kind, "" if entry.uid == "pending" else entry.uid, entry.facts(), products, vms)

@@ -109,7 +109,7 @@ def _data(item: Item) -> dict[str, Any]:
         case Confirm():
             return {"do": "confirm", "question": item.question, "typed": item.typed}
         case Question():
-            return {"do": "question", "question": item.question}
+            return {"do": "question", "question": item.question, **({"follows": item.follows} if item.follows else {})}
         case _:
             return {"do": "step", "step": item.data()}
 
@@ -126,7 +126,7 @@ def from_data(data: Mapping[str, Any]) -> Item:
         case "confirm":
             return Confirm(data["question"], data["typed"])
         case "question":
-            return Question(data["question"])
+            return Question(data["question"], data.get("follows", ""))
         case "step":
             return steps.from_data(data["step"])
         case unknown_item:

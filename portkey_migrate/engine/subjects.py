@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate import checks, items, kinds, platforms, recipes
 from portkey_migrate.engine.planned_calls import calls_of
+from portkey_migrate.engine.rollback_recipes import RollbackRecipe, decode
 from portkey_migrate.engine.rollback_rows import step_without_undo, switchover_attempted
 from portkey_migrate.errors import NotBuilt, UnknownName, Usage
 from portkey_migrate.journal.rows import Row, Subject, Transition, recorded_method
@@ -59,13 +60,31 @@ class Subjects:
         return kinds.by_name(subject.kind).has_steps and (subject.id not in self.plan.not_built or bool(self.recorded_method(subject)))
 
     def method(self, subject: Subject) -> Method:
+        """The method of a subject. One that was begun has the rollback that its move has stored."""
+        if (stored := self.rollback_recipe(subject)) is not None:
+            return stored.method(recipes.methods().get(subject.method))
+        return self.todays_method(subject)
+
+    def rollback_recipe(self, subject: Subject) -> RollbackRecipe | None:
+        """The stored recipe of a subject that was begun."""
+        stored = self.journal.rollback_recipe(subject.id)
+        return decode(stored) if stored and self.recorded_method(subject) == subject.method else None
+
+    def next_rollback_recipe(self, subject: Subject, inventory: Inventory | None) -> RollbackRecipe:
+        """The recipe that the next transition forward stores."""
+        recipe, earlier = RollbackRecipe.of(self.todays_method(subject), self.entry(subject), inventory), self.rollback_recipe(subject)
+        return recipe if earlier is None else recipe.following(earlier, lambda state: [row for _, row in self.started_rows(subject, state)])
+
+    def todays_method(self, subject: Subject) -> Method:
+        """The method as this version has it."""
         built = recipes.methods().get(subject.method)
         if built is None and self.recorded_method(subject):
-            version = self.journal.transitions(subject.id)[-1].tool_version
+            version, can_return = self.journal.transitions(subject.id)[-1].tool_version, self.rollback_recipe(subject) is not None
             raise UnknownName(
                 f"{subject.id} was begun with method {subject.method!r}, which this version does not know",
-                why=f"portkey-migrate {version} began it, and only that method can continue or roll back", hint=f"migrate history {subject.id}",
-            )  # fmt: skip
+                why=f"portkey-migrate {version} began it, and only that method can continue{'' if can_return else ' or roll back'}",
+                hint=f"migrate {'rollback' if can_return else 'history'} {subject.id}",
+            )
         if built is None or not self.is_built(subject):
             raise NotBuilt(f"this version cannot move {subject.id} yet{f' (method {subject.method})' if subject.method else ''}", hint="migrate plan")
         return built

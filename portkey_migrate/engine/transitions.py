@@ -11,14 +11,16 @@ from dataclasses import asdict, dataclass, field, replace
 from datetime import timedelta
 from typing import Any, NoReturn
 
-from portkey_migrate import items, recipes, state_machines
+from portkey_migrate import items, state_machines
 from portkey_migrate.engine import ownership, rollback_runbook
 from portkey_migrate.engine.entry_checks import EntryChecks
 from portkey_migrate.engine.hooks import MoveHooks
 from portkey_migrate.engine.outage_events import OutageEvents, resumed_event
 from portkey_migrate.engine.preconditions import Preconditions
 from portkey_migrate.engine.reopened_phases import reopen
+from portkey_migrate.engine.rollback_recipes import row_names
 from portkey_migrate.engine.rollback_rows import is_switchover, rollback_rows, states_to_roll_back_to, staying_steps
+from portkey_migrate.engine.skipped_undos import refuse_skipped_undos
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transition_runner import EventHandler, TransitionRunner
 from portkey_migrate.engine.waiting import check_until
@@ -37,7 +39,7 @@ from portkey_migrate.errors import (
     Usage,
 )  # fmt: skip
 from portkey_migrate.journal.leftovers import leftovers
-from portkey_migrate.journal.rows import NewRow, Subject, Transition
+from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.recipes import Method
 from portkey_migrate.systems.context import Context
 
@@ -129,15 +131,25 @@ class Transitions:
         targets, stays = dict.fromkeys((life.rollback_state, life.first)), ""
         if to is not None and to not in targets:
             raise Usage(f"{id_} can be rolled back to {' or '.join(targets)}, not to {to}", hint=f"migrate rollback {id_}")
-        for to_state in states_to_roll_back_to(life, subject, open_, to):
-            self.preconditions.confirm_rollback(subject, self.subjects.method(subject), to_state)
+        to_states, method = states_to_roll_back_to(life, subject, open_, to), self.subjects.method(subject)
+        self.refuse_skipped_undos(subject, to_states)
+        for to_state in to_states:
+            self.preconditions.confirm_rollback(subject, method, to_state)
             back = self._begin_rollback(subject, to_state, by_itself=False, why="requested by the operator")
             self._run_rollback(back)
             rows = self.subjects.journal.rows(back.id)
-            stays = "" if rows else recipes.methods()[back.method].words.get("stays", "")
+            stays = "" if rows else method.words.get("stays", "")
             left, subject = [*left, *leftovers(rows)], self.subjects.find(id_)
         further = f"To remove what was prepared: migrate rollback {id_} --to {life.first}" if subject.state == life.prepared else ""
         return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}{f'; {stays}' if stays else ''}", *left), next=further)
+
+    def refuse_skipped_undos(self, subject: Subject, to_states: Sequence[str]) -> None:
+        """Checks all parts of a rollback before the first one begins. Each part undoes what the parts before it have left."""
+        earlier: set[int] = set()
+        for to_state in to_states:
+            rows = [(transition, row) for transition, row in self._rows_to_undo(subject, to_state) if transition.id not in earlier]
+            refuse_skipped_undos(self.subjects, subject, to_state, rows)
+            earlier.update(transition.id for transition, _ in rows)
 
     @contextmanager
     def _progress_in_errors(self, id_: str) -> Iterator[None]:
@@ -161,7 +173,7 @@ class Transitions:
         method, context = self.subjects.method(subject), self.subjects.context(subject)
         inventory = context.subject_inventory
         recipe, life = method.forward(self.subjects.entry(subject), inventory), self.subjects.full_lifecycle(subject)
-        states = list(recipe)
+        states, way_back = list(recipe), self.subjects.next_rollback_recipe(subject, inventory)
         if life.rests(subject.state):  # between two gates, users may be down: then an unanswered question rolls the app back
             self.preconditions.refuse_move_without_operator(subject, inventory, recipe, states[states.index(to_state) : states.index(goal) + 1])
         self.preconditions.refuse_outage(subject, method, to_state)
@@ -175,6 +187,7 @@ class Transitions:
         transition = self.subjects.journal.begin(
             subject.id, leaves=subject.state, reaches=to_state, direction="forward", method=method.name, rows=rows,
             plan_hash=self.subjects.plan.hash, found=asdict(inventory) if inventory else {}, guarantee=asdict(method.guarantee),
+            recipe=way_back.data(),
         )  # fmt: skip
         self._say_begin(transition, switchover=any(map(is_switchover, rows)) and self.subjects.announces_switchover(subject))
         self._run(transition, subject, context)
@@ -244,6 +257,10 @@ class Transitions:
         to_state = life.first if subject.state == life.first else life.rollback_state
         if transition is not None and transition.leaves == transition.reaches:
             to_state = transition.leaves  # a task that was done again: its earlier result stays
+        try:
+            self.refuse_skipped_undos(subject, [to_state])
+        except Refused as refusal:
+            raise self._park(transition, subject, error, refusal.what) from error
         started_rows = self.subjects.started_rows(subject, to_state)
         down = any(transition.down_from for transition, _ in started_rows)
         stays = ", ".join(staying_steps(row for _, row in started_rows))
@@ -279,15 +296,20 @@ class Transitions:
     def _roll_back_undone(self, subject: Subject, name: str) -> Outcome:
         """Completes the rollback that an operator has begun by hand."""
         to_state = self.subjects.full_lifecycle(subject).rollback_state
+        self.refuse_skipped_undos(subject, [to_state])
         back = self._begin_rollback(subject, to_state, by_itself=True, why=f"{name} was undone outside of `migrate`")
         self._run_rollback(back)
         return self._rolled_back(subject.id, back)
 
-    def _begin_rollback(self, subject: Subject, to_state: str, *, by_itself: bool, why: str) -> Transition:
+    def _rows_to_undo(self, subject: Subject, to_state: str) -> list[tuple[Transition, Row]]:
         started_rows = self.subjects.started_rows(subject, to_state)
         if to_state == subject.state:  # undo only the failed transition, not the earlier one that led to this state
             open_ = self.subjects.journal.open_transition(subject.id)
             started_rows = [(transition, row) for transition, row in started_rows if open_ is not None and transition.id == open_.id]
+        return started_rows
+
+    def _begin_rollback(self, subject: Subject, to_state: str, *, by_itself: bool, why: str) -> Transition:
+        started_rows = self._rows_to_undo(subject, to_state)
         method, found = self.subjects.method(subject), self.subjects.inventory(subject)
         rows, first = rollback_rows(method, self.subjects.entry(subject), found, to_state, started_rows)
         if not by_itself:
@@ -402,11 +424,7 @@ class Transitions:
 
 
 def _rows(recipe: Sequence[items.Item]) -> list[NewRow]:
-    seen, out = dict[str, int](), list[NewRow]()
-    for item in recipe:
-        seen[item.name] = seen.get(item.name, 0) + 1
-        out.append(NewRow(item.name if seen[item.name] == 1 else f"{item.name}#{seen[item.name]}", items.to_data(item)))
-    return out
+    return [NewRow(name, items.to_data(item)) for name, item in zip(row_names(recipe), recipe, strict=True)]
 
 
 def _blocked(subject: Subject, error: MigrateError, safe: str = "Nothing was changed.") -> Refused:

@@ -14,7 +14,7 @@ from portkey_migrate.ports import Clock, Ids
 
 
 def accept(state: Path, clock: Clock, ids: Ids) -> None:
-    """Seals the journal with a new key. Older copies and copies on other machines are then no longer valid."""
+    """Seals the journal with a new key. Older copies and copies on other machines are then no longer valid. Its format stays."""
     path = file.path_of(state)
     meta = file.read_metadata(path, None)
     flock = Flock.take(state, Holder(ids.who(), ids.host(), ids.pid(), clock.now()))
@@ -42,8 +42,8 @@ def _refuse_other_tables(db: sqlite3.Connection, path: Path) -> None:
     """Refuses unknown triggers and indexes: a trigger could change rows after the operator has seen them, an index could hide some."""
     from portkey_migrate.journal.tables import schema
 
-    expected = sorted(" ".join(statement.split()) for statement in schema())
-    actual = sorted(" ".join(sql.split()) for (sql,) in db.execute("SELECT sql FROM sqlite_master WHERE sql IS NOT NULL"))
+    expected = sorted("".join(statement.split()) for statement in schema())
+    actual = sorted("".join(sql.split()) for (sql,) in db.execute("SELECT sql FROM sqlite_master WHERE sql IS NOT NULL"))
     if expected != actual:
         raise NotAJournal(f"{path} is not a journal of this version", why="its tables or triggers are different")
     fault = db.execute("PRAGMA integrity_check(1)").fetchone()[0]

@@ -10,6 +10,7 @@ import os
 import sqlite3
 import stat
 from collections.abc import Mapping
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 from urllib.parse import quote
@@ -25,14 +26,13 @@ from portkey_migrate.errors import (
     Unreachable,
     UnsafeFile,
 )
-from portkey_migrate.journal import state_files
+from portkey_migrate.journal import formats, state_files
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.seal import Seal
 
 NAME: Final = "journal.db"
 APPLICATION_ID: Final = 0x504B4D31  # "PKM1" in the file's header: `file journal.db` shows it
-SCHEMA: Final = 2
 
 #: Filesystems that several machines can mount. flock and the shared memory of WAL work on one machine only, so two operators could both hold
 #: the lock. 9p and virtiofs are not in the list, because they share a disk only between a host and its guest.
@@ -97,7 +97,7 @@ def write_error(path: Path, fault: Exception) -> MigrateError:
 
 
 def read_error(path: Path, fault: Exception) -> MigrateError:
-    """Like `unwritable`, for a process that only reads."""
+    """Like `write_error`, for a process that only reads."""
     error = write_error(path, fault)
     return JournalUnwritable(f"{path} cannot be read", why=error.why) if isinstance(error, JournalUnwritable) else error
 
@@ -115,16 +115,9 @@ def read_metadata(path: Path, world: str | None) -> Mapping[str, str]:
     if stat.S_IMODE(path.stat().st_mode) & 0o400 == 0:
         raise JournalUnwritable(f"{path} cannot be read", why=f"its mode is {stat.S_IMODE(path.stat().st_mode):04o}")
     try:
-        # immutable: no lock, no -wal, no -shm. This is safe because the metadata read here does not change after the file was created.
-        db = sqlite3.connect(uri(path, "mode=ro&immutable=1"), uri=True)
+        meta = _stored_metadata(path)
     except sqlite3.Error as fault:
         raise read_error(path, fault) from None
-    try:
-        meta = metadata_of(db, path)
-    except sqlite3.Error as fault:
-        raise read_error(path, fault) from None
-    finally:
-        db.close()
     if world is not None and meta["world"] != world:
         raise OtherEnvironment(
             f"{path} is the journal of another environment: {meta['world']}, this command uses {world}",
@@ -133,6 +126,20 @@ def read_metadata(path: Path, world: str | None) -> Mapping[str, str]:
             ours=world,
         )
     return meta
+
+
+def _stored_metadata(path: Path) -> Mapping[str, str]:
+    try:
+        # immutable: no lock, no -wal, no -shm. The identity of a journal never changes, and `read.reading` checks its format again.
+        with closing(sqlite3.connect(uri(path, "mode=ro&immutable=1"), uri=True)) as db:
+            return metadata_of(db, path)
+    except sqlite3.DatabaseError:
+        wal = path.with_name(path.name + "-wal")
+        if not (wal.exists() and wal.stat().st_size):
+            raise
+    # While SQLite copies the -wal file into the main file, or after a kill at that moment, only both together are consistent.
+    with closing(sqlite3.connect(uri(path, "mode=ro"), uri=True, timeout=1.0)) as db:
+        return metadata_of(db, path)
 
 
 def _refuse_strange_files(path: Path) -> None:
@@ -152,15 +159,16 @@ def metadata_of(db: sqlite3.Connection, path: Path) -> Mapping[str, str]:
     application = db.execute("PRAGMA application_id").fetchone()[0]
     if application != APPLICATION_ID:
         raise NotAJournal(f"{path} is not a journal", why=f"it is a database of another program (application_id {application:#x})")
-    schema = db.execute("PRAGMA user_version").fetchone()[0]
-    if schema > SCHEMA:
-        made = dict(db.execute("SELECT name, value FROM meta WHERE name = 'made'")).get("made", "a newer version")
-        raise NewerSchema(f"{path} has schema {schema}, this version knows {SCHEMA}", why=f"it was created by portkey-migrate {made}", schema=schema)
-    if schema == 1:
-        why = "it was created by a development version before 0.1.0. Use that version to finish or roll back, then move the file away"
-        raise OlderSchema(f"{path} has schema {schema}, this version knows {SCHEMA}", why=why, schema=schema)
+    schema = formats.format_of(db)
     if schema < 1:
         raise NotAJournal(f"{path} is not a complete journal", why=f"its schema is {schema}")
+    if schema not in formats.readable():
+        what = f"{path} has format {schema}, and this version reads {formats.described()}"
+        if schema < formats.CURRENT:
+            raise OlderSchema(what, why="use the version that wrote it to finish or roll back, then move the file away", schema=schema)
+        names = dict(db.execute("SELECT name, value FROM meta WHERE name IN ('made', 'upgraded')"))
+        version = names.get("upgraded") or names.get("made", "a newer version")
+        raise NewerSchema(what, why=f"portkey-migrate {version} wrote it. Install that version or a newer one", schema=schema)
     meta = dict(db.execute("SELECT name, value FROM meta"))
     if not {"lineage", "world"} <= meta.keys():
         raise NotAJournal(f"{path} is not a complete journal", why="its lineage or its environment is missing")
@@ -194,7 +202,7 @@ def create(path: Path, meta: Mapping[str, str], seal: Seal | None = None) -> Non
         for statement in schema():
             db.execute(statement)
         db.executemany("INSERT INTO meta (name, value) VALUES (?, ?)", sorted(meta.items()))
-        db.execute(f"PRAGMA user_version = {SCHEMA}")
+        db.execute(f"PRAGMA user_version = {formats.CURRENT}")
         if seal is not None:
             seal.start(db)
         db.execute("COMMIT")

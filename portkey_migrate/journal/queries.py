@@ -9,9 +9,12 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate.errors import UnknownName
-from portkey_migrate.journal import file
-from portkey_migrate.journal.read import reading
+from portkey_migrate.journal import file, formats
+from portkey_migrate.journal.read import reading, reading_as_stored
 from portkey_migrate.journal.rows import PINS_USED_BY, Pin, R, Row, Subject, Transition, columns, select
+
+_NEWEST_RECIPE = 'SELECT recipe FROM transitions JOIN rollback_recipes ON "transition" = id WHERE subject = ? ORDER BY id DESC LIMIT 1'
+_WITHOUT_RECIPE = 'SELECT subject FROM transitions LEFT JOIN rollback_recipes ON "transition" = id GROUP BY subject HAVING COUNT(recipe) = 0'
 
 
 class Queries:
@@ -64,6 +67,16 @@ class Queries:
         """All rows of a transition, in order."""
         return self._select(Row, 'WHERE "transition" = ? ORDER BY n', transition_id)
 
+    def rollback_recipe(self, subject_id: str) -> str:
+        """The newest rollback recipe of a subject, as stored JSON. "" if it has none."""
+        with self._read() as db:
+            return rollback_recipe(db, subject_id)
+
+    def subjects_without_rollback_recipe(self) -> list[str]:
+        """The subjects that were moved only by versions that stored none."""
+        with self._read() as db:
+            return [subject_id for (subject_id,) in db.execute(_WITHOUT_RECIPE)]
+
     def started_rows(self, subject_id: str, back_to: str, states: tuple[str, ...]) -> list[tuple[Transition, Row]]:
         """The attempted rows that a rollback to `back_to` has to undo, the oldest first.
 
@@ -103,6 +116,10 @@ class ReadOnlyJournal(Queries):
         meta = file.read_metadata(self._path, None) if self._path.exists() else {}
         self.world, self.lineage = meta.get("world", ""), meta.get("lineage", "")
 
+    def has_todays_format(self) -> bool:
+        with reading_as_stored(self._path) as db:
+            return formats.format_of(db) == formats.CURRENT
+
     def _read(self) -> AbstractContextManager[sqlite3.Connection]:
         return reading(self._path) if self._path.exists() else _empty_database()
 
@@ -112,6 +129,7 @@ def _empty_database() -> Iterator[sqlite3.Connection]:
     db = sqlite3.connect(":memory:")
     for table, row in {"subjects": Subject, "transitions": Transition, "rows": Row, "pins": Pin}.items():
         db.execute(f"CREATE TABLE {table} ({columns(row)})")
+    db.execute('CREATE TABLE rollback_recipes ("transition", recipe)')
     yield db
     db.close()
 
@@ -123,6 +141,11 @@ def subject(db: sqlite3.Connection, id_: str) -> Subject:
     if not found:
         raise KeyError(id_)
     return found[0]
+
+
+def rollback_recipe(db: sqlite3.Connection, subject_id: str) -> str:
+    cells = db.execute(_NEWEST_RECIPE, (subject_id,)).fetchone()
+    return str(cells[0]) if cells else ""
 
 
 def row(db: sqlite3.Connection, transition_id: int, n: int) -> Row:

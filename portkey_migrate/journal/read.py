@@ -10,13 +10,14 @@ import json
 import re
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from datetime import datetime
+from functools import lru_cache
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
-from portkey_migrate.journal import file, lock, trust
+from portkey_migrate.journal import file, formats, lock, trust
 from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, recorded_method, select, when
 from portkey_migrate.records import Record
@@ -85,7 +86,30 @@ class HistoryEntry(Record):
 
 @contextmanager
 def reading(path: Path) -> Iterator[sqlite3.Connection]:
-    """One read transaction, so that all queries see the same moment."""
+    """One read transaction, so that all queries see the same moment. A journal of an older format is upgraded in memory."""
+    with reading_as_stored(path) as db:
+        if formats.format_of(db) == formats.CURRENT:
+            yield db
+            return
+        with closing(sqlite3.connect(":memory:", isolation_level=None)) as copy:
+            copy.deserialize(_upgraded(db.serialize()))
+            yield copy
+
+
+@lru_cache(maxsize=1)  # `migrate plan` and `migrate preflight` read the same journal many times
+def _upgraded(image: bytes) -> bytes:
+    with closing(sqlite3.connect(":memory:", isolation_level=None)) as db:
+        # Bytes 18 and 19 select the WAL mode, which a database in memory cannot have: https://www.sqlite.org/c3ref/deserialize.html
+        db.deserialize(image[:18] + b"\x01\x01" + image[20:])
+        db.execute("BEGIN")
+        formats.upgrade_tables(db)
+        db.execute("COMMIT")
+        return db.serialize()
+
+
+@contextmanager
+def reading_as_stored(path: Path) -> Iterator[sqlite3.Connection]:
+    """Like `reading`, with the tables of the file's own format."""
     file.read_metadata(path, None)
     db: sqlite3.Connection | None = None
     try:

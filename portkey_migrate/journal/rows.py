@@ -10,9 +10,11 @@ import json
 import sqlite3
 from collections.abc import Mapping, Sequence
 from datetime import UTC, date, datetime
+from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
 
+from portkey_migrate.journal.formats import converted, decoded, stamped
 from portkey_migrate.records import Record
 from portkey_migrate.results import CheckResult
 
@@ -67,23 +69,24 @@ def result_text(result: CheckResult | None) -> str | None:
     ref = result.watch
     data = {name: getattr(result, name) for name in result.names()}
     data["watch"] = None if ref is None else [ref.system, ref.kind, ref.namespace, ref.name]
-    return text({key: value for key, value in data.items() if value or key == "verdict"})
+    return text(stamped({key: value for key, value in data.items() if value or key == "verdict"}))
 
 
 def _change_data(change: Change) -> dict[str, Any]:
     ref = change.ref
     data: dict[str, Any] = {"ref": [ref.system, ref.kind, ref.namespace, ref.name], "before": change.before, "after": change.after}
-    return {**data, **{name: value for name, value in (("along", change.sent_only), ("uid", change.uid)) if value}}
+    return stamped({**data, **{name: value for name, value in (("along", change.sent_only), ("uid", change.uid)) if value}})
 
 
-def _change(data: Mapping[str, Any]) -> Change:
+def _change(stored: Mapping[str, Any]) -> Change:
     from portkey_migrate.model import Change, Ref
 
+    data = converted("change", stored)
     return Change(Ref(*data["ref"]), data["before"], data["after"], data.get("along", {}), data.get("uid", ""))
 
 
 def _result(stored: str) -> CheckResult:
-    data = json.loads(stored)
+    data = decoded("result", stored)
     if "watch" in data:
         from portkey_migrate.model import Ref
 
@@ -134,9 +137,11 @@ class Subject(Record):
 class Transition(Record):
     table: ClassVar = "transitions"
     decoders: ClassVar = {
-        "found": json.loads, "begun": datetime.fromisoformat, "ended": datetime.fromisoformat, "down_from": datetime.fromisoformat,
-        "down_to": datetime.fromisoformat, "by_itself": bool, "guarantee": json.loads,
-    }  # fmt: skip
+        "found": partial(decoded, "inventory"),
+        "by_itself": bool,
+        "guarantee": json.loads,
+        **dict.fromkeys(("begun", "ended", "down_from", "down_to"), datetime.fromisoformat),
+    }
 
     id: int
     subject: str  # "app/speedtest"
@@ -173,10 +178,12 @@ class NewRow(Record):
 class Row(Record):
     table: ClassVar = "rows"
     decoders: ClassVar = {
-        "item": json.loads, "change": lambda stored: _change(json.loads(stored)), "undo": lambda stored: tuple(map(_change, json.loads(stored))),
-        "sent_at": datetime.fromisoformat, "doubt_until": datetime.fromisoformat,
-        "result": _result, "done_at": datetime.fromisoformat,
-    }  # fmt: skip
+        "item": partial(decoded, "item"),
+        "change": lambda stored: _change(json.loads(stored)),
+        "undo": lambda stored: tuple(map(_change, json.loads(stored))),
+        "result": _result,
+        **dict.fromkeys(("sent_at", "doubt_until", "done_at"), datetime.fromisoformat),
+    }
 
     transition: int
     n: int

@@ -15,10 +15,10 @@ from pathlib import Path
 from typing import Final
 
 from portkey_migrate.journal import file, trust
-from portkey_migrate.journal.read import reading
+from portkey_migrate.journal.read import reading_as_stored
 
 #: All tables except `lock`, which has no influence on what a command does.
-TABLES: Final = ("meta", "pins", "subjects", "transitions", "rows", "made", "check_results")
+TABLES: Final = ("meta", "pins", "subjects", "transitions", "rows", "made", "check_results", "rollback_recipes")
 
 
 class Seal:
@@ -32,8 +32,9 @@ class Seal:
     def is_valid(self, db: sqlite3.Connection) -> bool:
         """Reads the whole journal and returns whether its seal is valid."""
         stored = ""
-        self._sum = sum(self._row("schema", *cells) for cells in db.execute("SELECT type, name, sql FROM sqlite_master"))
-        for table in TABLES:
+        schema = db.execute("SELECT type, name, sql FROM sqlite_master").fetchall()
+        self._sum = sum(self._row("schema", *cells) for cells in schema)
+        for table in {name for _, name, _ in schema}.intersection(TABLES):  # an older format has fewer tables
             for cells in db.execute(f"SELECT * FROM {table}"):
                 if table == "meta" and cells[0] == trust.SEAL:
                     stored = cells[1]
@@ -106,7 +107,7 @@ def verified_seal(path: Path, meta: Mapping[str, str]) -> Seal | None:
     if not trust.needs_seal(meta["world"]):
         return None
     known = trust.load_key(meta["lineage"])
-    with reading(path) as db:
+    with reading_as_stored(path) as db:
         why = trust.distrust_reason(dict(db.execute("SELECT name, value FROM meta")), known)
         if known is not None and not why:
             seal = Seal(meta["lineage"], *known)

@@ -1,7 +1,7 @@
 """The database schema: tables as SQLModel classes, and triggers that prevent changes to recorded data.
 
 This module is only imported to create or accept a journal, because importing SQLModel takes 1.4 s. Rows are written with constant SQL in
-`writer.py` and not with SQLModel's session, which lost 273 of 400 updates in a test with two processes. The database itself checks all rows
+`writer.py` and not with SQLModel's session, which lost 273 of 400 updates in a test with four processes. The database itself checks all rows
 (STRICT, CHECK, foreign keys).
 """
 
@@ -197,6 +197,16 @@ class CheckResults(Table, table=True):
     data: str = Field(sa_type=Text)
 
 
+class RollbackRecipes(Table, table=True):
+    """The rollback of a subject, as it was when this transition began. A transition that has the recipe of the one before it has no row."""
+
+    __tablename__: ClassVar[str] = "rollback_recipes"
+    __table_args__ = (*_json("recipe"), STRICT)
+
+    transition: int = Field(primary_key=True, foreign_key="transitions.id")
+    recipe: str = Field(sa_type=Text)
+
+
 def _forbid(trigger: str, event: str, table: str, message: str, when: str = "") -> str:
     return f"CREATE TRIGGER {trigger} BEFORE {event} ON {table} {f'WHEN {when} ' if when else ''}BEGIN SELECT RAISE(ABORT, '{message}'); END"
 
@@ -212,7 +222,7 @@ def _overwritten(*columns: str) -> str:
 TRIGGERS = (
     *(
         _forbid(f"{t}_stay", "DELETE", t, f"rows of {t} cannot be deleted")
-        for t in ("meta", "subjects", "transitions", "rows", "made", "check_results")
+        for t in ("meta", "subjects", "transitions", "rows", "made", "check_results", "rollback_recipes")
     ),
     # The cluster that `migrate` creates can be rolled back before it serves an app.
     _forbid(
@@ -227,6 +237,7 @@ TRIGGERS = (
         "pins_once", "UPDATE", "pins", "a pin cannot be changed after a transition has used it", f"NEW.uid IS NOT OLD.uid AND EXISTS ({PINS_USED_BY})"
     ),
     _forbid("check_results_once", "UPDATE", "check_results", "the result of a check cannot be changed"),
+    _forbid("rollback_recipes_once", "UPDATE", "rollback_recipes", "a rollback recipe cannot be changed"),
     _forbid("made_once", "UPDATE", "made", "the uid of a created object cannot be changed"),
     _forbid(
         "subjects_guarded",

@@ -19,8 +19,9 @@ from portkey_migrate.journal import file, key, runbooks, state_files, trust
 from portkey_migrate.journal.commit import Commits, require_one_row
 from portkey_migrate.journal.created_objects import CreatedObjects
 from portkey_migrate.journal.creation import create
+from portkey_migrate.journal.formats import stamped
 from portkey_migrate.journal.lock import Flock, Holder, is_held, locked_error
-from portkey_migrate.journal.queries import row, subject
+from portkey_migrate.journal.queries import rollback_recipe, row, subject
 from portkey_migrate.journal.rows import (
     CheckRecord,
     NewRow,
@@ -38,6 +39,7 @@ from portkey_migrate.journal.rows import (
 )  # fmt: skip
 from portkey_migrate.journal.seal import verified_seal
 from portkey_migrate.journal.seeding import Lifecycles, Seeding
+from portkey_migrate.journal.upgrade import upgrade
 from portkey_migrate.model import Change, Direction, Plan
 from portkey_migrate.ports import Clock, Ids
 from portkey_migrate.results import CheckResult
@@ -55,6 +57,7 @@ _CHECK = 'INSERT INTO check_results ("transition", subject, "check", verdict, re
 _NEW_ROW = f"INSERT INTO rows ({columns(Row)}) VALUES (?, ?, ?, ?, ?, NULL, ?, ?, 0, NULL, '', '', NULL, NULL, NULL)"
 _PIN = f"INSERT INTO pins ({columns(Pin)}) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)"
 _PIN_ANEW = f"UPDATE pins SET ({columns(Pin)}) = (?, ?, ?, ?, ?, ?, ?, ?, ?) WHERE role = ?"
+_RECIPE = 'INSERT INTO rollback_recipes ("transition", recipe) VALUES (?, ?)'
 _DOING = "UPDATE lock SET doing = ? WHERE id = 1"
 _LOCK = "INSERT OR REPLACE INTO lock (id, who, host, pid, since, doing) VALUES (1, ?, ?, ?, ?, '')"
 _NEW_TRANSITION = f"INSERT INTO transitions ({columns(Transition)}, version) VALUES ({', '.join('?' * 22)})"
@@ -68,6 +71,7 @@ class Journal(CreatedObjects):
         super().__init__(commits)
         self._flock, self._meta, self._clock = flock, meta, clock
         self._pages: dict[str, str] = {}
+        self.older_copy: Path | None = None  # if this command has upgraded the journal: the file as it was before
 
     # ---- open and close ----
 
@@ -92,7 +96,7 @@ class Journal(CreatedObjects):
 
     @classmethod
     def open(cls, state: Path, *, world: str, clock: Clock, ids: Ids, committed: Callable[[], None] = lambda: None) -> Journal:
-        """Takes the lock and opens the journal, or creates it. Raises `Locked` without waiting. An unusable file is not changed."""
+        """Takes the lock and opens, upgrades or creates the journal. Raises `Locked` without waiting. An unusable file is not changed."""
         state, path = Path(state), file.path_of(Path(state))
         flock: Flock | None = None
         try:
@@ -114,7 +118,13 @@ class Journal(CreatedObjects):
             if path.stat().st_mode & 0o077:
                 path.chmod(0o600)
             seal = verified_seal(path, meta)  # before SQLite can write, because it would merge a malicious -wal file
-            commits = Commits(file.connect(path), path, committed, seal)
+            db = file.connect(path)
+            try:
+                older_copy = upgrade(db, path, seal)
+            except BaseException:
+                db.close()
+                raise
+            commits = Commits(db, path, committed, seal)
         except (OSError, sqlite3.Error) as fault:
             _release(flock)
             raise file.write_error(path, fault) from None
@@ -122,6 +132,7 @@ class Journal(CreatedObjects):
             _release(flock)
             raise
         journal = cls(state, commits, flock, meta, clock, ids)
+        journal.older_copy = older_copy
         try:
             commits.write(lambda db: db.execute(_LOCK, (holder.who, holder.host, holder.pid, when(holder.since))))
         except BaseException:
@@ -221,10 +232,11 @@ class Journal(CreatedObjects):
         of: int | None = None,
         by_itself: bool = False,
         why: str = "",
+        recipe: Mapping[str, object] | None = None,
     ) -> Transition:
-        """Records a transition and all its rows in one commit.
+        """Records a transition, all its rows and the recipe for its rollback in one commit.
 
-        A rollback also ends the unfinished forward transition (`went-back`). From then on, every command completes the rollback.
+        A rollback also ends the unfinished forward transition (`rolled-back`). From then on, every command completes the rollback.
         """
         now = self._clock.now()
 
@@ -250,11 +262,17 @@ class Journal(CreatedObjects):
             self._insert(db, made, current.version)
             db.execute(_DOING, (f"{subject_id}, {leaves} -> {reaches}",))
             db.executemany(
-                _NEW_ROW, [(id_, n, r.name, text(r.item), change_text(r.change), *(r.undoes or (None, None))) for n, r in enumerate(rows, 1)]
+                _NEW_ROW, [(id_, n, r.name, text(stamped(r.item)), change_text(r.change), *(r.undoes or (None, None))) for n, r in enumerate(rows, 1)]
             )
+            if recipe is not None and (stored := text(stamped(recipe))) != rollback_recipe(db, subject_id):
+                db.execute(_RECIPE, (id_, stored))
             return made
 
         return self._commits.write(act)
+
+    def add_rollback_recipe(self, transition_id: int, recipe: Mapping[str, object]) -> None:
+        """Adds the recipe to a transition of an older format. Written with the next commit."""
+        self._commits.hold(_RECIPE, (transition_id, text(stamped(recipe))))
 
     def end_transition(
         self, transition_id: int, *, state: str, outcome: Outcome, gate: str = "", soak_until: datetime | None = None, why: str = ""
@@ -386,7 +404,7 @@ class Journal(CreatedObjects):
 
     def _insert(self, db: sqlite3.Connection, move: Transition, version: int) -> None:
         values = {**{name: getattr(move, name) for name in move.names()}, "by_itself": int(move.by_itself), "down_from": None, "down_to": None}
-        values |= {"found": text(move.found), "guarantee": text(move.guarantee), "begun": when(move.begun), "ended": when(move.ended)}
+        values |= {"found": text(stamped(move.found)), "guarantee": text(move.guarantee), "begun": when(move.begun), "ended": when(move.ended)}
         db.execute(_NEW_TRANSITION, (*values.values(), version))
 
 

@@ -130,6 +130,7 @@ def _move(one: Any, rows: Sequence[Any]) -> dict[str, Any]:
                 "reply": row.reply,
                 "doneAt": words.utc(row.done_at),
                 "answer": _result(row),
+                "undo": [{"object": str(change.ref), "values": change.after} for change in row.undo],
             }
             for row in rows
         ],

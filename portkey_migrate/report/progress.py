@@ -130,6 +130,9 @@ class Progress:
     def _on_method(self, event: Mapping[str, Any]) -> list[str]:
         return [f"  ! {words.changed_method(event['subject'], event['in_plan'], event['recorded'])}"]
 
+    def _on_upgraded(self, event: Mapping[str, Any]) -> list[str]:
+        return [f"  The journal was upgraded to format {event['format']}. A copy of the old file:", f"    {event['copy']}"]
+
     def _on_commands(self, event: Mapping[str, Any]) -> list[str]:
         """New commands of the plan. They are shown completely, because the operator confirms each of them."""
         return ["  New commands in the plan:", *(f"    {complete(line)}" for line in event["commands"])]

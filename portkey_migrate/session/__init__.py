@@ -14,12 +14,13 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate.engine.clusters import Clusters
+from portkey_migrate.engine.older_moves import add_rollback_recipes
 from portkey_migrate.engine.phases import Phases
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transition_runner import EventHandler
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.errors import MigrateError, Usage
-from portkey_migrate.journal import seal
+from portkey_migrate.journal import formats, seal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Plan
 from portkey_migrate.session import notifications
@@ -132,6 +133,9 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler) -> Iter
 
         clusters = Clusters(plan, journal, connections.ports, connections.connect, report)
         subjects = Subjects(plan, journal, clusters, connections.ports)
+        add_rollback_recipes(subjects)
+        if journal.older_copy is not None:
+            report({"event": "upgraded", "format": formats.CURRENT, "copy": str(journal.older_copy)})
         operator = connections.ports.operator
         if isinstance(operator, Prompter):
             own = operator.options  # in a lab, its prompt also tells the lab

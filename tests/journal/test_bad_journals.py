@@ -80,7 +80,7 @@ UNUSABLE: dict[str, tuple[Callable[[Path], None], type[MigrateError], int]] = {
     "database of another program": (database_of_another_program, NotAJournal, 8),
     "another application_id": (journal_edited_with("PRAGMA application_id = 1"), NotAJournal, 8),
     "older schema": (journal_edited_with("PRAGMA user_version = 1"), OlderSchema, 8),
-    "newer schema": (journal_edited_with("PRAGMA user_version = 3"), NewerSchema, 8),
+    "newer schema": (journal_edited_with("PRAGMA user_version = 99"), NewerSchema, 8),
     "no schema": (journal_edited_with("PRAGMA user_version = 0"), NotAJournal, 8),
     "journal of the lab": (journal_of_the_lab, OtherEnvironment, 8),
     "mode 0000": (journal_with_mode(0o000), JournalUnwritable, 10),
@@ -122,7 +122,7 @@ def test_error_about_a_newer_journal_names_its_version(state: Path, open_journal
     """The operator has to use that version of `migrate`."""
     state.mkdir(mode=0o700)
     journal_edited_with("PRAGMA user_version = 9")(state / "journal.db")
-    with pytest.raises(NewerSchema, match="schema 9, this version knows 2") as raised:
+    with pytest.raises(NewerSchema, match=r"has format 9, and this version reads formats \d to 3") as raised:
         open_journal()
     assert "portkey-migrate 0." in raised.value.why
 

@@ -113,7 +113,7 @@ def test_tables_are_strict_and_contain_the_columns_that_are_read() -> None:
     for statement in schema():
         db.execute(statement)
     tables = {name: strict for _, name, kind, _, _, strict in db.execute("PRAGMA table_list") if kind == "table" and not name.startswith("sqlite_")}
-    assert {"meta", "lock", "pins", "subjects", "transitions", "rows", "made", "check_results"} == set(tables)
+    assert {"meta", "lock", "pins", "subjects", "transitions", "rows", "made", "rollback_recipes", "check_results"} == set(tables)
     assert {1} == set(tables.values())
     for row in (Pin, Subject, Transition, Row, CheckRecord):
         assert db.execute(f"SELECT {columns(row)} FROM {row.table}").fetchall() == []  # noqa: S608 - the names are constants

@@ -1,0 +1,48 @@
+"""Takes a migration that a release has begun to its end, or back to its beginning, and lets the lab judge the whole of it."""
+
+from portkey_migrate.journal import load
+from portkey_migrate.rehearsal import subjects
+from portkey_migrate.rehearsal.run import SETTLE_SECONDS
+from tests.releases.stories import SOAK
+
+MAX_COMMANDS = 6
+FIRST_STATES = {"planned", "todo", "k3s", "pending"}
+LAST_STATES = {"committed", "done", "joined", "closed"}
+#: Talos replaces K3s in these stories, so apps restart on other nodes or are down together.
+WITH_MACHINES = ("node", "all-at-once")
+
+
+def run(operator, *argv):
+    result = operator.run_command(*argv)
+    assert result.code == 0, f"migrate {' '.join(argv)}\n{result.out}{result.err}"
+    return result
+
+
+def continue_to_the_end(operator, point):
+    for _ in range(MAX_COMMANDS):
+        run(operator, "advance")
+        if {state for subject, state in operator.states().items() if subject.startswith("phase/")} == {"closed"}:
+            break
+        operator.wait(SOAK)
+    assert {subject.state for subject in load(operator.state, page=None).subjects if subject.phase} <= LAST_STATES
+    assert reasons_against(operator, point) == []
+
+
+def roll_back_to_the_beginning(operator, point):
+    run(operator, "rollback", "all")
+    assert set(operator.states().values()) <= FIRST_STATES
+    reasons = reasons_against(operator, point)
+    if point.story == "all-at-once":  # K3s continues with its own files, as the question before this rollback says
+        reasons = [reason for reason in reasons if not (point.name in ("protected", "committed") and "acknowledged writes" in reason)]
+    assert reasons == []
+
+
+def reasons_against(operator, point):
+    """What the lab has found wrong since its start: lost writes, two writers, apps on the wrong cluster, objects left behind."""
+    operator.wait(SETTLE_SECONDS)
+    plan, states = subjects.load_plan(operator.home), operator.states()
+    apps = [
+        {"name": app.name, "method": app.method, "state": states[f"app/{app.name}"], "outage_budget_seconds": app.outage}
+        for app in plan.apps.values()
+    ]
+    return operator.lab.ask("verdict", request={"apps": apps, "machines": point.story in WITH_MACHINES})["reasons"]

@@ -1,0 +1,159 @@
+"""Records the fixtures of a release: `.venv/bin/python tests/releases/record.py COMMIT [STORY...]`.
+
+It exports the commit and runs each story of `stories.py` with that code, in the lab of that code. The plans must be in `COMMIT/STORY/`.
+It writes `COMMIT/names.json` with the names that the release stores, and for each story `recording.tar.xz`:
+
+    requests.jsonl      all that the release has changed in its lab: API calls, commands, and questions that made a person act
+    POINT/point.json    the lab's time at a kept point, and the number of requests before it
+    POINT/state/        the folder `state/` at that point
+    POINT/user/         the operator's home folder, with the key of the journal
+    POINT/operator/     files that the lab keeps for the operator, such as the secrets of Talos
+"""
+
+import json
+import os
+import shutil
+import sqlite3
+import subprocess
+import sys
+import tarfile
+import tempfile
+from contextlib import closing
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+WARM_UP_SECONDS = 180.0
+#: They are not needed to continue, or the lab writes them itself.
+LEFT_OUT = shutil.ignore_patterns("lock", "log.jsonl", "runs", "*-shm", "repository", ".cache")
+LIST_NAMES = "import json, stored_names; print(json.dumps(stored_names.stored_names()))"
+NEWEST_STEP = 'SELECT name FROM rows WHERE attempt > 0 ORDER BY "transition" DESC, n DESC LIMIT 1'
+
+
+class Recorder:
+    """Writes into the folder `recording`. The lab's process and the operator's both have one, and share only files."""
+
+    def __init__(self, work):
+        self.work, self.out = work, work / "recording"
+        self.requests, self.wanted = self.out / "requests.jsonl", work / "wanted.json"
+
+    @property
+    def lab_folder(self):
+        return next((self.work / "tmp").glob("pm-*/kubeconfig")).parent
+
+    def watch_lab(self):
+        """Makes the lab of this process report to the recorder."""
+        from portkey_migrate.lab.faults.crash_points import CrashPoints
+        from portkey_migrate.lab.machines import person
+        from portkey_migrate.lab.world import Simulation
+
+        take_effect, act, point = Simulation.take_effect, person.act, CrashPoints._point
+
+        def recorded_effect(world, id_):
+            call = world.calls.get(id_)
+            is_new = call is not None and call.mutating and call.took_effect_at is None
+            take_effect(world, id_)
+            if is_new and call.took_effect_at is not None:
+                self.add(world, self.request_of(call))
+
+        def recorded_act(world, question):
+            act(world, question)
+            self.add(world, {"question": question})
+
+        def kept_point(points, what):
+            point(points, what)
+            name, step = json.loads(self.wanted.read_text())
+            if name and what.startswith("after ") and not (self.out / name).exists() and self.newest_step().startswith(step):
+                self.keep(name, points.world.now)
+
+        Simulation.take_effect, person.act, CrashPoints._point = recorded_effect, recorded_act, kept_point
+
+    def request_of(self, call):
+        request = call.request
+        if call.kind == "run":
+            return {"argv": request["argv"], "stdin": request["stdin"], "status": call.response.get("code", 0)}
+        sent = {"method": request.method, "target": call.note["target"], "headers": request.headers, "body": request.body.decode()}
+        return {"cluster": call.cluster, **sent, "status": call.response.status}
+
+    def add(self, world, request):
+        from same_lab import LAB, WORK
+
+        line = json.dumps({"at": world.now, **request}).replace(str(self.lab_folder), LAB).replace(str(self.work), WORK)
+        with self.requests.open("a") as file:
+            file.write(line + "\n")
+
+    def newest_step(self):
+        with closing(sqlite3.connect(f"file:{self.work}/state/journal.db?mode=ro", uri=True)) as db:
+            return db.execute(NEWEST_STEP).fetchone()[0]
+
+    def keep(self, name, now):
+        """`migrate` has ended or waits for the lab, so the copy is what a kill would leave."""
+        for folder in (self.work / "state", self.work / "user", self.lab_folder / "operator"):
+            if folder.exists():
+                shutil.copytree(folder, self.out / name / folder.name, ignore=LEFT_OUT)
+        (self.out / name / "point.json").write_text(json.dumps({"at": now, "requests": len(self.requests.read_text().splitlines())}))
+
+
+def record(story, plan, work):
+    """Runs in a process that imports `portkey_migrate` from the exported commit."""
+    import same_lab
+
+    from portkey_migrate.rehearsal import processes
+
+    recorder = Recorder(work)
+    recorder.out.mkdir()
+    recorder.requests.touch()
+    shutil.copytree(plan, work / "plan")
+    same_lab.seal_journals_of_labs()
+    processes.import_modules()
+
+    def make_world():
+        world = same_lab.make_world(story.world, plan)
+        same_lab.fix_durations("high")
+        recorder.watch_lab()
+        return world
+
+    with processes.lab(make_world, work / "lab", work / "state") as lab:
+        lab.ask("advance", seconds=WARM_UP_SECONDS)
+        for command in story.commands:
+            recorder.wanted.write_text(json.dumps(command.keep_inside))
+            lab.ask("advance", seconds=command.wait)
+            result = processes.start(command.line.split(), work / "plan", work / "state", lab.path, folder=work / "output").wait()
+            if result.code or not (recorder.out / command.keep_inside[0]).exists():
+                sys.exit(f"`migrate {command.line}` failed, or has no step {command.keep_inside[1]!r}:\n{result.out}{result.err}")
+            if command.keep:
+                recorder.keep(command.keep, lab.ask("stats")["now"])
+    with tarfile.open(plan / "recording.tar.xz", "w:xz") as archive:
+        for path in sorted(recorder.out.iterdir()):
+            archive.add(path, path.name, filter=without_owner)
+
+
+def without_owner(member):
+    member.uid = member.gid = member.mtime = 0
+    member.uname = member.gname = ""
+    return member
+
+
+def main(commit, *names):
+    from stories import STORIES
+
+    if work := os.environ.get("RECORD_IN"):
+        record(STORIES[names[0]], HERE / commit / names[0], Path(work))
+        return
+    with tempfile.TemporaryDirectory() as code:
+        exported = subprocess.run(["git", "archive", commit, "portkey_migrate"], cwd=HERE.parents[1], check=True, stdout=subprocess.PIPE)
+        subprocess.run(["tar", "-x", "-C", code], input=exported.stdout, check=True)
+        listed = subprocess.run(
+            [sys.executable, "-c", LIST_NAMES], env={"PYTHONPATH": f"{code}:{HERE}"}, cwd=code, check=True, stdout=subprocess.PIPE
+        )
+        lines = (f"{json.dumps(what)}: {json.dumps(parts)}" for what, parts in sorted(json.loads(listed.stdout).items()))
+        (HERE / commit / "names.json").write_text("{\n" + ",\n".join(lines) + "\n}\n")
+        for name in names or STORIES:
+            with tempfile.TemporaryDirectory() as work:
+                for folder in ("user", "tmp"):
+                    Path(work, folder).mkdir()
+                env = {"PATH": os.environ["PATH"], "PYTHONPATH": code, "RECORD_IN": work, "HOME": f"{work}/user", "TMPDIR": str(Path(work, "tmp"))}
+                subprocess.run([sys.executable, __file__, commit, name], env=env, cwd=work, check=True)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,121 @@
+"""Gives a test the journal that a release has left at one point of a story, and today's lab in the state of that moment.
+
+The lab gets there by the requests that the release has sent (`record.py`). So nothing stored depends on the lab's classes.
+"""
+
+import json
+import shutil
+import tarfile
+from contextlib import contextmanager
+from pathlib import Path
+from typing import NamedTuple
+
+from portkey_migrate.journal import trust
+from portkey_migrate.lab.api import Request
+from portkey_migrate.lab.calls import Call
+from portkey_migrate.lab.connection import kubeconfig
+from portkey_migrate.lab.machines import person
+from portkey_migrate.lab.world import Simulation
+from portkey_migrate.rehearsal import processes
+from tests.lab_operator import LabOperator
+from tests.releases import same_lab
+from tests.releases.stories import STORIES
+
+HERE = Path(__file__).parent
+
+
+class Point(NamedTuple):
+    """A journal that was kept."""
+
+    release: str
+    story: str
+    name: str
+
+    def __str__(self):
+        return "/".join(self)
+
+    @property
+    def folder(self):
+        return HERE / self.release / self.story
+
+
+def points():
+    """All of them, for each release in the order of its stories."""
+    return [
+        Point(recording.parents[1].name, story, name)
+        for story, told in STORIES.items()
+        for recording in sorted(HERE.glob(f"*/{story}/recording.tar.xz"))
+        for command in told.commands
+        for name in (command.keep_inside[0], command.keep)
+        if name
+    ]
+
+
+def unpack(point, work, monkeypatch):
+    """Puts the plan into `work/plan`, the journal into `work/state`, and its key where this test's user has keys. Returns the state folder."""
+    same_lab.seal_journals_of_labs(monkeypatch.setattr)
+    shutil.copytree(point.folder, work / "plan", ignore=shutil.ignore_patterns("*.tar.xz"))
+    with tarfile.open(point.folder / "recording.tar.xz") as archive:
+        for member in archive:
+            if member.isfile() and member.name.partition("/")[0] in (point.name, "requests.jsonl"):
+                path = work / member.name.removeprefix(f"{point.name}/")
+                path.parent.mkdir(parents=True, exist_ok=True)
+                path.write_bytes(archive.extractfile(member).read())
+                path.chmod(member.mode)
+    shutil.copytree(work / "user/.local/state/portkey-migrate", trust.own_folder(), dirs_exist_ok=True)
+    (work / "operator").mkdir(exist_ok=True)
+    return work / "state"
+
+
+@contextmanager
+def operator_at(point, work, monkeypatch):
+    """An operator who has just installed today's version."""
+    state = unpack(point, work, monkeypatch)
+    processes.import_modules()
+    with processes.lab(lambda: _replayed_world(point, work), work / "lab", state) as lab:
+        shutil.copytree(work / "operator", Path(lab.path).with_name("operator"), dirs_exist_ok=True)
+        yield LabOperator(work / "plan", state, lab, work)
+
+
+def _replayed_world(point, work):
+    world = same_lab.make_world(STORIES[point.story].world, work / "plan")
+    folder = work / "replay"
+    shutil.copytree(work / "operator", folder / "operator")
+    kubeconfig.write(world, folder)
+    moment = json.loads((work / "point.json").read_text())
+    lines = (work / "requests.jsonl").read_text().replace(same_lab.LAB, str(folder)).replace(same_lab.WORK, str(work)).splitlines()
+    random_durations = Simulation.latency
+    same_lab.fix_durations("low")
+    for request in map(json.loads, lines[: moment["requests"]]):
+        world.run_until(request["at"])
+        _send(world, request)
+    world.run_until(moment["at"])
+    Simulation.latency = random_durations
+    world.sessions = 100  # random ids follow from the number of a command, and must differ from those of the release
+    return world
+
+
+def _send(world, request):
+    if "question" in request:
+        person.act(world, request["question"])
+        return
+    world.calls_made += 1
+    call = world.calls[world.calls_made] = Call(world.calls_made, "release", "main", "run", request=request, mutating=True)
+    if "argv" not in request:
+        call.kind, call.cluster = "api", request["cluster"]
+        sent = (request["method"], request["target"], request["headers"], _without_version(request["body"]).encode())
+        call.request = Request.of(*sent, actor="portkey-migrate", session=call.session)
+    world.take_effect(call.id)
+    status = call.response.get("code", 0) if call.kind == "run" else call.response.status
+    answer = call.response if call.kind == "run" else call.response.body
+    assert status == request["status"], f"The lab of the release answered {call.place} with {request['status']}, today's with {answer}"
+
+
+def _without_version(body):
+    """A resourceVersion counts all changes of a cluster, so it differs in another lab."""
+    if not body.startswith("{"):
+        return body
+    data = json.loads(body)
+    for part in ("metadata", "preconditions"):
+        data.get(part, {}).pop("resourceVersion", None)
+    return json.dumps(data)

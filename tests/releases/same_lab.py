@@ -1,0 +1,46 @@
+"""Makes the lab of a release and today's lab agree on what a journal contains. It is imported with the code of either."""
+
+import hashlib
+import uuid
+from collections import Counter
+
+from portkey_migrate.journal import trust
+from portkey_migrate.lab import worlds
+from portkey_migrate.lab.latency import RANGES
+from portkey_migrate.lab.objects.store import Store
+from portkey_migrate.lab.world import Simulation
+
+SEED = 1
+#: In a recorded request, these stand for the folder of the lab's socket and for the folder with the plan, the journal and the operator's home.
+LAB, WORK = "{{lab}}", "{{work}}"
+
+
+def seal_journals_of_labs(set_attribute=setattr):
+    """The journal of a lab gets a seal like a real one, so that the fixtures show whether an upgraded journal is still trusted."""
+    set_attribute(trust, "needs_seal", lambda _world: True)
+
+
+def make_world(world, plan):
+    """Builds a world in which the uid of an object follows from its name, so that other objects in a later lab do not change it.
+
+    Only for the lab's own process, because it changes the class `Store`.
+    """
+    create, created = Store.create, Counter()
+
+    def create_with_uid(store, cluster, kind, obj, by, *, uid="", dry=False, **options):
+        place = (cluster, kind, obj["metadata"].get("namespace", ""), obj["metadata"]["name"])
+        digest = hashlib.sha256(f"{'/'.join(place)} {created[place]}".encode()).digest()
+        new = create(store, cluster, kind, obj, by, uid=uid or str(uuid.UUID(bytes=digest[:16], version=4)), dry=dry, **options)
+        created[place] += not dry
+        return new
+
+    Store.create = create_with_uid
+    return worlds.make(str(plan / world) if world.endswith(".yaml") else world, SEED)
+
+
+def fix_durations(end):
+    """Everything takes the time at one end of its range, `low` or `high`.
+
+    A release is recorded at the slow end and replayed at the fast end, so what it has waited for is complete before its next request.
+    """
+    Simulation.latency = lambda _world, name, _purpose="": getattr(RANGES[name], end)

@@ -1,0 +1,46 @@
+"""Lists the names that a version writes into its journal. It is imported with the code of a release, and with today's."""
+
+import typing
+from dataclasses import MISSING, fields, is_dataclass
+
+from portkey_migrate import checks, kinds, platforms, recipes, steps
+from portkey_migrate.model import AppInventory, NodeInventory
+from portkey_migrate.tasks import CopiedObjects
+
+
+def stored_names():
+    """By what is stored, such as `step scale`: its fields or states."""
+    return {
+        **{what: sorted(field.name for field in fields(record)) for what, record in records().items()},
+        **{f"check {id_}": [] for id_ in checks.registry()},
+        **{f"product {name}": [] for products in platforms.registry().values() for name in products},
+        **{f"method {name}": list(kinds.lifecycle(method.kind, name).states) for name, method in recipes.methods().items()},
+        "kind phase": list(kinds.lifecycle("phase", "").states),
+    }
+
+
+def records():
+    """The dataclasses that are built from stored JSON."""
+    platforms.registry()  # the file of a product can define steps
+    inventories = {part.__name__: part for inventory in (AppInventory, NodeInventory, CopiedObjects) for part in _parts(inventory)}
+    return {**{f"step {kind}": step for kind, step in steps.registry().items()}, **{f"inventory {name}": part for name, part in inventories.items()}}
+
+
+def _parts(annotation):
+    if is_dataclass(annotation):
+        yield annotation
+    for inner in typing.get_type_hints(annotation).values() if is_dataclass(annotation) else typing.get_args(annotation):
+        yield from _parts(inner)
+
+
+def breaks(released, todays, todays_records):
+    """Why today's code could not read what a release has stored."""
+    gone = [f"{what} is gone" for what in released if what not in todays]
+    gone += [f"{what} has lost {name}" for what, names in released.items() if what in todays for name in names if name not in todays[what]]
+    without_default = [
+        f"{what} has no default for the new field {field.name}"
+        for what, record in todays_records.items()
+        for field in fields(record)
+        if what in released and field.name not in released[what] and field.default is MISSING and field.default_factory is MISSING
+    ]
+    return gone + without_default

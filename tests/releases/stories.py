@@ -1,0 +1,74 @@
+"""The migrations that a release runs in its lab for the fixtures, and the points at which its journal is kept.
+
+`record.py` imports this file together with the code of that release, so it imports nothing of `portkey_migrate`.
+"""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Command:
+    """One command of the operator."""
+
+    line: str
+    keep: str = ""  # the name under which the journal is kept after the command
+    keep_inside: tuple[str, str] = ("", "")  # a name, and how the name of a step begins: kept when its call has taken effect, before the reply
+    wait: float = 0.0  # seconds before the command
+
+
+@dataclass(frozen=True)
+class Story:
+    """Its plan is in the folder of the same name, in the folder of the release."""
+
+    world: str  # the name of a world of the lab, or a file beside the plan
+    commands: tuple[Command, ...]
+
+
+SOAK = 601.0
+
+
+def _app(name, inside):
+    return (
+        Command(f"advance app {name}", keep="prepared"),
+        Command(f"advance app {name}", keep="protected", keep_inside=inside),
+        Command(f"advance app {name}", keep="committed", wait=SOAK),
+    )
+
+
+STORIES = {
+    "no-data": Story("portkey", _app("speedtest", ("switchover", "route"))),
+    "ceph": Story(
+        "portkey",
+        (
+            Command("advance task users-are-informed"),
+            Command("advance task vm-snapshots", keep="tasks", keep_inside=("in-task", "snapshot:")),
+            *_app("vaultwarden", ("downtime", "scale-to-0:source")),
+        ),
+    ),
+    "copy": Story("attic", _app("notes", ("downtime", "scale-to-0:source"))),
+    "node": Story(
+        "portkey-start",
+        (
+            Command("advance task vm-snapshots"),
+            Command("advance task k3s-etcd-snapshot"),
+            Command("advance task pause-k3s-reboots", keep="tasks"),
+            Command("advance node metal2 --to installed", keep="installed", keep_inside=("powered-off", "power-off")),
+            Command("advance", keep="joined"),
+        ),
+    ),
+    "all-at-once": Story(
+        "world.yaml",
+        (
+            Command("advance task vm-snapshots"),
+            *(Command(f"advance app {name}") for name in ("blog", "feeds", "photos")),
+            Command("advance app notes", keep="prepared"),
+            Command("advance task begin-downtime"),
+            *(Command(f"advance app {name}") for name in ("blog", "feeds", "photos")),
+            Command("advance app notes", keep="transferred", keep_inside=("downtime", "scale-to-0:source")),
+            Command("advance task export-k3s"),
+            Command("advance node solo --to installed", keep="installed"),
+            Command("advance", keep="protected"),
+            Command("advance", keep="committed", wait=SOAK),
+        ),
+    ),
+}

@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 FOR_THE_QUESTION = "for_the_question"
 
 Verdict = Literal["ok", "warn", "block", "skip", "unknown", "not-yet"]
+#: The key in the values of a result that names something which stays after a rollback, and which the operator has to know of.
+LEFTOVER = "kept"
 
 
 class CheckResult(Record):

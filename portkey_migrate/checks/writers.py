@@ -157,7 +157,8 @@ def volume_has_no_writer(context: Context) -> CheckResult:
 
 def _addresses_of_started_pods(context: Context) -> dict[str, set[str]]:
     """For each image: the addresses of the nodes on which Pods of the target mount it."""
-    pods = app_pods(context, "target") if any(name.startswith("scale-up:target/") for name in context.changes) else []
+    has_started = not context.rolling_back and any(name.startswith("scale-up:target/") for name in context.changes)
+    pods = app_pods(context, "target") if has_started else []
     return {
         volume.image: {
             address

@@ -11,9 +11,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from portkey_migrate.errors import NotServed, Unreachable
-from portkey_migrate.journal.leftovers import LEFTOVER
 from portkey_migrate.model import Change, Observation, matches
-from portkey_migrate.results import CheckResult, warn
+from portkey_migrate.results import LEFTOVER, CheckResult, warn
 from portkey_migrate.systems.names import identifying_fields
 
 if TYPE_CHECKING:

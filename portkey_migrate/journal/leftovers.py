@@ -1,12 +1,11 @@
-"""Lists the objects that a rollback left in place. This module must be fast to import."""
+"""Lists the objects and files that a rollback left in place. This module must be fast to import."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from typing import Any
 
-#: The key for such an object in the values of a check result.
-LEFTOVER = "kept"
+from portkey_migrate.results import LEFTOVER
 
 
 def leftovers(rows: Iterable[Any]) -> list[str]:

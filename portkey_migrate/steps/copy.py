@@ -8,11 +8,11 @@ from typing import Any, ClassVar
 
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, Side, flatten, value_at
-from portkey_migrate.results import CheckResult, block, not_yet, ok
+from portkey_migrate.results import LEFTOVER, CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.volume import MakeClaim
 from portkey_migrate.systems.context import RETRY_AFTER, Context
-from portkey_migrate.systems.copies import HELPERS, LAST, MAY_BE_EMPTY, SENDER, Pass
+from portkey_migrate.systems.copies import AGAIN, HELPERS, LAST, RECEIVER, RESTORE, SENDER, Pass
 from portkey_migrate.systems.helper_pods import PATIENCE
 from portkey_migrate.systems.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.systems.pod_problems import explain
@@ -33,7 +33,7 @@ class CopyVolume(Step):
     namespace: str
     claim: str
     sender: Side
-    copy: str  # first, again or last
+    copy: str  # first, again, last or restore
 
     @property
     def name(self) -> str:
@@ -42,6 +42,10 @@ class CopyVolume(Step):
     @property
     def effect(self) -> str:
         return f"copies:{self._pass.receiver}" if self.copy == LAST else ""
+
+    @property
+    def copies_back(self) -> bool:
+        return self.sender == "target"
 
     @property
     def _pass(self) -> Pass:
@@ -58,11 +62,33 @@ class CopyVolume(Step):
         return {MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        """By side, what decides on which node the Pod of the copy runs."""
-        return {
-            "source": node_of_app(context, "source", self.namespace, self.claim) or self._earlier_node(context),
-            "target": node_of_app(context, "target", self.namespace, self.claim) or place_of_app(context, "target", self.namespace, self.claim),
-        }
+        """By side, what decides on which node the Pod of the copy runs, and the options of the sender."""
+        source = node_of_app(context, "source", self.namespace, self.claim) or self._earlier_node(context)
+        if self.copy == RESTORE:
+            return {"source": source}
+        target = node_of_app(context, "target", self.namespace, self.claim) or place_of_app(context, "target", self.namespace, self.claim)
+        return {"source": source, "target": target, "options": self._options(context)}
+
+    def _options(self, context: Context) -> list[str]:
+        """A copy keeps what it replaces, unless the receiver only has an earlier copy."""
+        if not self.copies_back:
+            return [*(["--mark", context.key] if self.copy == LAST else []), *(["--keep", context.key] if context.target_has_writes() else [])]
+        filled = context.changes.get(f"copy-{LAST}:source/{self.claim}")
+        options = [*filled.sent_only.get("options", ())] if filled is not None else []
+        mark = options[options.index("--mark") + 1] if "--mark" in options else ""
+        # Without a pass before the downtime, no checksums are known, and reading all files would take as long as the first copy.
+        is_only_pass = self.copy == LAST and f"copy-{AGAIN}:target/{self.claim}" not in context.changes
+        return ["--keep", context.key, f"--expect={mark}", *(["--since-mark"] if is_only_pass else [])]
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        """An app can write from its start, before any user reaches it: for example a worker that fetches mail."""
+        has_started = any(name.startswith(("scale-up:target/", "unsuspend:target/")) for name in recorded_changes)
+        return self.copies_back and self.copy == LAST and has_started
+
+    def replacement(self) -> list[Step]:
+        """For a copy back that was begun and is given up: the steps that return the volume of K3s to its own files, without Talos."""
+        receivers = [EndReceiver(self.namespace, self.claim, self.sender, copy) for copy in (AGAIN, LAST)]
+        return [*receivers, CopyVolume(self.namespace, self.claim, "source", RESTORE), EndCopy(self.namespace, self.claim, "source", RESTORE)]
 
     def _earlier_node(self, context: Context) -> Fields:
         """The node on which the app has run on K3s. A volume that can be attached to any node must not wait for one that may have left K3s."""
@@ -88,14 +114,35 @@ class CopyVolume(Step):
         if seen.object is None or change.compare(seen) != "after":
             return block(f"its Pod on the {self.sender} was deleted")
         if problem := seen.object["status"]["problem"]:
-            return block(self._explained(problem, change, context) if seen.object["status"].get("empty") else problem)
+            return block(self._explained(problem, confirm, change, context) if (confirm := seen.object["status"].get("confirm")) else problem)
         line = context.ask("copies", "progress", of=self._pass)
+        if seen.object["status"]["phase"] == "Pending" and self.is_missing(context):
+            return block(f"claim {self.namespace}/{self.claim} was deleted on the {self.sender}")
         if seen.object["status"]["phase"] != "Succeeded":
             progress = ", ".join(_figures(line)) if "bytes_total" in line else self._start_of(line, context)
             return not_yet(progress, None, "the files to arrive", **{RETRY_AFTER: _PAUSE})
+        return self._result(line)
+
+    def _result(self, line: Mapping[str, Any]) -> CheckResult:
+        """`line`: the last one of a Pod that has ended."""
         if self.copy == LAST and line.get("phase") == "done" and not line.get("sha256"):
             return block("the Pod has ended without a comparison of all files")
+        if kept := line.get("kept"):
+            return ok(self._where_kept(kept), sha256=line.get("sha256") or "", **{LEFTOVER: kept["folder"]})
+        if self.copy == RESTORE:
+            return ok("the volume has its own files again")
         return ok(f"{line.get('entries', 0)} files and folders, {_mib(line.get('bytes', 0))}", sha256=line.get("sha256") or "")
+
+    def is_missing(self, context: Context) -> bool:
+        """Whether the claim of the sender is gone, or is being deleted: then no new Pod can mount it."""
+        claim = context.get(Ref(self.sender, "PersistentVolumeClaim", self.namespace, self.claim))
+        return claim.object is None or claim.deleting
+
+    def _where_kept(self, kept: Mapping[str, Any]) -> str:
+        files = f"{kept['files']} file{'s' if kept['files'] != 1 else ''}, {_mib(kept['bytes'])}"
+        what = "had arrived from Talos" if self.copy == RESTORE else "the copy has replaced or deleted"
+        cluster = "K3s" if self.copies_back or self.copy == RESTORE else "Talos"
+        return f"What {what} ({files}) is kept in the folder {kept['folder']} of claim {self.namespace}/{self.claim} on {cluster}"
 
     def _start_of(self, line: Mapping[str, Any], context: Context) -> str:
         """Why no files arrive yet."""
@@ -103,13 +150,13 @@ class CopyVolume(Step):
         problems = [f"on the {ref.system}: {why}" for ref, pod in pods if pod is not None and (why := explain(context, ref, [pod])[0])]
         return "; ".join([line.get("warning") or "the Pods are starting", *problems])
 
-    def _explained(self, problem: str, change: Change, context: Context) -> str:
-        """An empty volume can also be a new one, and the files on the other side the last copy."""
+    def _explained(self, problem: str, confirm: str, change: Change, context: Context) -> str:
+        """The volume can be a new one, and the files on the other side the last copy. `confirm`: the annotation that says otherwise."""
         if self.sender == "source":
             return f"{problem}. If this is correct, roll back to `planned`, which deletes the copy on Talos, and begin again"
         kubectl, key = context.ask(self.sender, "kubectl")["begins"], (change.after or {})[MADE_BY_FIELD]
-        command = f"{kubectl} -n {self.namespace} annotate --overwrite pvc {self.claim} {MAY_BE_EMPTY}={key}"
-        return f"{problem}. If the volume is meant to be empty, confirm it: {command}"
+        command = f"{kubectl} -n {self.namespace} annotate --overwrite pvc {self.claim} {confirm}={key}"
+        return f"{problem}. If the volume on Talos is as it should be, confirm it: {command}"
 
 
 @dataclass(frozen=True)
@@ -141,17 +188,33 @@ class EndCopy(Step):
         return ()
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        """After a pass that was interrupted."""
-        return f"copy-{self.copy}:{self.sender}/{self.claim}" in recorded_changes
+        """After a pass that was interrupted, or that the rollback itself makes."""
+        copy = CopyVolume(self.namespace, self.claim, self.sender, self.copy)
+        return copy.name in recorded_changes or copy.rolls_back(recorded_changes)
 
     def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change | None:
         return self._removal if self.rolls_back(recorded_changes) else None
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """A Pod that receives files can still write until it is gone."""
-        if on := context.ask("copies", "pods", of=Pass.of(change.ref))["on"]:
+        if on := context.ask("copies", "pods", of=Pass.of(change.ref), kind=change.ref.kind)["on"]:
             return not_yet(f"its Pod on the {' and the '.join(on)} has not ended", Ref(on[0], "Pod", self.namespace, ""), "Pods to end")
         return ok("its Pods have ended")
+
+
+@dataclass(frozen=True)
+class EndReceiver(EndCopy):
+    """Deletes what a pass has created on the side that receives, while the other cluster may not answer."""
+
+    kind: ClassVar[str] = "end-receiver"
+
+    @property
+    def name(self) -> str:
+        return f"end-receiver-{self.copy}:{self.sender}/{self.claim}"
+
+    @property
+    def _removal(self) -> Change:
+        return Pass(self.namespace, self.claim, self.sender, self.copy).removal(RECEIVER)
 
 
 @dataclass(frozen=True)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Any, ClassVar
 
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, Side
 from portkey_migrate.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context, is_ready
+from portkey_migrate.systems.context import Context, is_node_ready, is_ready
 from portkey_migrate.systems.node_liveness import allow_silent_node, record_nodes
 from portkey_migrate.systems.pod_problems import LogExcerpt, explain, log_excerpts
 from portkey_migrate.systems.workloads import REPLICAS, WORKLOADS
@@ -98,6 +99,8 @@ class Suspend(Step):
 
 def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
     pods = context.pods(change.ref)
+    if context.rolling_back and change.ref.system == "target" and not replicas:
+        pods = _without_lost_pods(context, pods)
     # No Pod may exist at all: one that is Terminating can still write.
     finished = not pods if replicas == 0 else len(pods) == replicas and all(is_ready(pod) for pod in pods)
     values = {"wanted": replicas, "pods": len(pods), "ready": sum(is_ready(pod) for pod in pods)}
@@ -114,6 +117,15 @@ def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
         return result
     record_nodes(context, "source", pods)
     return allow_silent_node(context, result)
+
+
+def _without_lost_pods(context: Context, pods: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
+    """A Pod on a dead node stays Terminating. Whether it can still write is for the check `target-is-quiet`, or for the operator to say."""
+    deadlines = [datetime.fromisoformat(time) for pod in pods if (time := pod["metadata"].get("deletionTimestamp"))]
+    if not deadlines or min(deadlines) > context.now():
+        return pods
+    ready = {node["metadata"]["name"] for node in context.list("target", "Node") if is_node_ready(node)}
+    return [pod for pod in pods if "deletionTimestamp" not in pod["metadata"] or pod["spec"].get("nodeName") in ready]
 
 
 def scale(side: Side, inventory: AppInventory, *, up: bool, required_checks: tuple[str, ...] = (), switchover: bool = False) -> list[Scale | Suspend]:

@@ -55,6 +55,7 @@ class Context:
     products: Mapping[str, Collection[str]] = field(default_factory=dict)
     recorded: Callable[[str], Inventory | None] = lambda _: None  # the inventory of any subject, as its latest transition recorded it
     reached: Callable[[str, str], bool] = lambda *_: False  # whether any subject has reached a state
+    target_has_writes: Callable[[], bool] = lambda: False  # whether a rollback has left writes on the volumes of Talos that K3s lacks
     copies: CopiedObjects | None = None  # of a task that copies objects
     changing: Ref | None = None  # the object that is changed next, for a check that runs immediately before
     _lists: dict[tuple[str, str, str], tuple[Sequence[Mapping[str, Any]], str]] = field(default_factory=dict)

@@ -1,8 +1,8 @@
 """Copies volumes from one cluster to the other. For each pass, two Pods of our own run the program in `volume_copy/`.
 
 A pass is one object here, `Ref("copies", "Pass", NAMESPACE, "CLAIM.SENDER.PASS")`. It exists while its sender does. Each helper is created only if it
-is missing, so an interrupted start can be repeated. `Helpers` are all of them, and `Sender` those on the side that sends. Both exist until the last
-one is deleted.
+is missing, so an interrupted start can be repeated. `Helpers` are all of them, `Sender` and `Receiver` those of one side. They exist until the last
+one is deleted. The pass `restore` has only one side.
 """
 
 from __future__ import annotations
@@ -21,17 +21,22 @@ from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key, 
 from portkey_migrate.ports import Clock, System
 from portkey_migrate.systems.helper_pods import PAUSE, HelperPods, part
 from portkey_migrate.systems.names import FENCE, FENCE_OFF, FENCE_ON, MADE_BY_FIELD
-from portkey_migrate.systems.volume_copy import ENVIRONMENT, SOURCE_IS_EMPTY, program_files
+from portkey_migrate.systems.volume_copy import ENVIRONMENT, OTHER_VOLUME, SOURCE_IS_EMPTY, program_files
+from portkey_migrate.systems.volume_copy.tree import KEPT
 
-SYSTEM, PASS, HELPERS, SENDER = "copies", "Pass", "Helpers", "Sender"
+SYSTEM, PASS, HELPERS, SENDER, RECEIVER = "copies", "Pass", "Helpers", "Sender", "Receiver"
 #: The names of the pass immediately before the app is stopped, and of the one while it is stopped.
 AGAIN, LAST = "again", "last"
+#: The name of the pass that undoes an unfinished copy back.
+RESTORE = "restore"
 _OPTIONS = {AGAIN: ["--compare"], LAST: ["--last"]}
 IMAGE = "docker.io/library/python:3.13-slim"
 _PORT = 8474
 _LABEL = "portkey-migrate.io/copy"
 #: Annotation of a claim without files. Its value is the key of the move that may delete the files on the other side.
 MAY_BE_EMPTY = "portkey-migrate.io/may-be-empty"
+#: The same for a claim whose volume is not the one that the move has filled.
+COPY_ANYWAY = "portkey-migrate.io/copy-anyway"
 _CANNOT_GO_ON = 1  # exit status of the program
 _OTHER = {"source": "target", "target": "source"}
 
@@ -66,7 +71,9 @@ class Pass:
         return f"pm-copy-{hashlib.sha256(self.ref.name.encode()).hexdigest()[:10]}"
 
     def sides(self, kind: str = HELPERS) -> tuple[str, ...]:
-        return (self.sender,) if kind == SENDER else (self.receiver, self.sender)
+        if kind == SENDER or self.name == RESTORE:
+            return (self.sender,)
+        return (self.receiver,) if kind == RECEIVER else (self.receiver, self.sender)
 
     def helpers(self, kind: str = HELPERS) -> Iterator[Ref]:
         """In the order in which they are created. The sender's Pod is the last one."""
@@ -108,7 +115,7 @@ class Copies(HelperPods):
         """`progress`: the last line that the sender of a pass has written. `pods`: the sides on which a Pod of it exists."""
         one: Pass = values["of"]
         if question == "pods":
-            return {"on": [ref.system for ref in one.helpers() if ref.kind == "Pod" and self.systems[ref.system].read(ref).object is not None]}
+            return {"on": [side for side in one.sides(values.get("kind", HELPERS)) if not self._is_gone(one.pod(side))]}
         if question != "progress":
             raise KeyError(question)
         line = self._last_line(one)
@@ -132,7 +139,7 @@ class Copies(HelperPods):
         made_by = str(change.after[MADE_BY_FIELD])
         there = {ref: self._own(ref, made_by) for ref in one.helpers()}
         receiver, sender = one.pod(one.receiver), one.pod(one.sender)
-        if _is_useless(there[receiver]):  # the sender knows the node of this Pod
+        if receiver in there and _is_useless(there[receiver]):  # the sender knows the node of this Pod
             self._replace([ref for ref in (receiver, sender) if there[ref].object is not None], token)
             there[receiver] = there[sender] = Observation(None)
         elif there[sender].object is not None and _is_useless(there[sender]):
@@ -155,7 +162,7 @@ class Copies(HelperPods):
         return records[-1] if records else {}
 
     def _failure(self, one: Pass, sender: Mapping[str, Any]) -> Mapping[str, Any]:
-        """{problem}: why the pass cannot be completed without somebody who changes something, or "". {empty}: the sender has no files."""
+        """{problem}: why the pass cannot be completed without somebody who changes something, or "". {confirm}: an annotation that overrides it."""
         if value_at(sender, "status.phase") == "Succeeded":
             return {"problem": ""}
         if (problem := self._problem_of_pods(one, sender)) or not _has_failed(sender):
@@ -163,13 +170,17 @@ class Copies(HelperPods):
         error = str(self._last_line(one, previous=True).get("error") or "")
         if not error:
             return {"problem": "the program has failed, and its log cannot be read"}
-        return {"problem": self.for_display(one.pod(one.sender), error), "empty": error.startswith(SOURCE_IS_EMPTY)}
+        confirm = MAY_BE_EMPTY if error.startswith(SOURCE_IS_EMPTY) else COPY_ANYWAY if error.startswith(OTHER_VOLUME) else ""
+        return {"problem": self.for_display(one.pod(one.sender), error), "confirm": confirm}
 
     def _problem_of_pods(self, one: Pass, sender: Mapping[str, Any]) -> str:
-        receiver = self.systems[one.receiver].read(one.pod(one.receiver))
-        if receiver.object is None or receiver.deleting:
-            return f"its Pod on the {one.receiver} was deleted"
-        for side, pod in ((one.sender, sender), (one.receiver, receiver.object)):
+        pods = {one.sender: sender}
+        if one.receiver in one.sides():
+            receiver = self.systems[one.receiver].read(one.pod(one.receiver))
+            if receiver.object is None or receiver.deleting:
+                return f"its Pod on the {one.receiver} was deleted"
+            pods[one.receiver] = receiver.object
+        for side, pod in pods.items():
             if value_at(pod, "status.phase") == "Failed":
                 return (
                     f"its Pod on the {side} has failed: {value_at(pod, 'status.message') or value_at(pod, 'status.reason') or 'no reason is given'}"
@@ -207,14 +218,15 @@ class Copies(HelperPods):
         raise KeyError(ref.kind)
 
     def _pod(self, one: Pass, side: str, move: str, places: Fields) -> Fields:
-        """`places`: by side, the fields of the Pod that decide on which node it runs."""
-        if side == one.sender:
-            options = [*_OPTIONS.get(one.name, ()), *(["--allow-empty"] if self._may_be_empty(one, move) else [])]
+        """`places`: by side, the fields of the Pod that decide on which node it runs, and under `options` those of the sender."""
+        sends = side == one.sender and one.name != RESTORE
+        if sends:
+            options = [*_OPTIONS.get(one.name, ()), *places.get("options", ()), *(["--allow-empty"] if self._is_confirmed(one, move) else [])]
             arguments = ["send", "--to", self._address(one), *options]
         else:
             self.refuse_other_users(one.pod(side), one.claim)  # files that arrive replace those of the volume
-            arguments = ["receive"]
-        mounts = [("volume", "/volume", side == one.sender), ("program", "/program/volume_copy", True), ("key", "/key", True)]
+            arguments = ["restore" if one.name == RESTORE else "receive"]
+        mounts = [("volume", "/volume", sends), ("program", "/program/volume_copy", True), ("key", "/key", True)]
         container = {
             "name": "copy",
             "image": IMAGE,
@@ -241,10 +253,10 @@ class Copies(HelperPods):
         }
         return {f"metadata.labels.{escape_key(_LABEL)}": one.helper, **flatten(spec, "spec")}
 
-    def _may_be_empty(self, one: Pass, move: str) -> bool:
-        """Whether the operator has confirmed that the app itself has deleted all files."""
+    def _is_confirmed(self, one: Pass, move: str) -> bool:
+        """Whether the operator has confirmed that the volume of the sender is the right one, although it does not look so."""
         claim = self.systems[one.sender].read(Ref(one.sender, "PersistentVolumeClaim", one.namespace, one.claim))
-        return bool(value_at(claim.object, f"metadata.annotations.{escape_key(MAY_BE_EMPTY)}") == move)
+        return any(value_at(claim.object, f"metadata.annotations.{escape_key(key)}") == move for key in (MAY_BE_EMPTY, COPY_ANYWAY))
 
     def _address(self, one: Pass) -> str:
         """Where the other cluster reaches the receiver: a port of its node."""
@@ -261,6 +273,7 @@ class Copies(HelperPods):
 def _copy_by_hand(one: Pass, kubectl: Mapping[str, Sequence[str]]) -> Iterator[Sequence[str]]:
     """Copies the files while the app is stopped on both clusters. The checksums show whether `kubectl exec` has lost the end of the archive."""
     pod, archive = "pm-by-hand", f"{one.claim}.tar"
+    keep = f"cd /volume && old={KEPT}/by-hand-$(date +%s) && mkdir -p $old && find . -mindepth 1 -maxdepth 1 ! -name {KEPT} -exec mv -t $old {{}} +"
     mounted = {"name": "volume", "persistentVolumeClaim": {"claimName": one.claim}}
     container = {"name": pod, "image": IMAGE, "command": ["sleep", "86400"], "volumeMounts": [{"name": "volume", "mountPath": "/volume"}]}
     overrides = json.dumps({"spec": {"containers": [container], "volumes": [mounted]}}, separators=(",", ":"))
@@ -273,7 +286,7 @@ def _copy_by_hand(one: Pass, kubectl: Mapping[str, Sequence[str]]) -> Iterator[S
     yield [*kubectl[one.sender], "exec", pod, "--", "sh", "-c", "tar -C /volume -cf - . | sha256sum"]
     yield ["sha256sum", archive]  # continue only if both are equal
     yield ["sh", "-c", f"{write} sh -c 'cat > /tmp/archive && sha256sum /tmp/archive' < {shlex.quote(archive)}"]  # and this one too
-    yield [*kubectl[one.receiver], "exec", pod, "--", "sh", "-c", "find /volume -mindepth 1 -delete && tar -C /volume -xpf /tmp/archive && sync"]
+    yield [*kubectl[one.receiver], "exec", pod, "--", "sh", "-c", f"{keep} && tar -C /volume -xpf /tmp/archive && sync"]
     for side in (one.sender, one.receiver):
         yield [*kubectl[side], "delete", "pod", pod, "--wait"]
         yield [*kubectl[side], "patch", "resourcequota", FENCE, "--type=merge", "-p", f'{{"spec":{{"hard":{{"pods":"{FENCE_ON}"}}}}}}']

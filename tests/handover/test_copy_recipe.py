@@ -37,11 +37,12 @@ def test_app_starts_on_k3s_before_talos_has_to_answer() -> None:
     assert names.index("source-answers-publicly") < names.index("end-copy-last:source/vaultwarden")
 
 
-def test_files_of_an_app_without_an_ingress_are_copied_back_from_its_start_on_talos() -> None:
+def test_files_of_an_app_are_copied_back_from_its_start_on_talos() -> None:
     unrouted = replace(COPIED, hosts=())
     assert "copy-last:target/vaultwarden" in rollback_after("scale-up:target/vaultwarden", unrouted)
     assert "copy-last:target/vaultwarden" not in rollback_after("fence-off:target/vaultwarden", unrouted)
-    assert "copy-last:target/vaultwarden" not in rollback_after("scale-up:target/vaultwarden")
+    assert "copy-last:target/vaultwarden" in rollback_after("scale-up:target/vaultwarden")
+    assert "copy-last:target/vaultwarden" not in rollback_after("fence-off:target/vaultwarden")
 
 
 def test_files_that_callers_on_talos_have_written_are_copied_back() -> None:

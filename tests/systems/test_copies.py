@@ -227,7 +227,7 @@ def test_volume_without_files_is_copied_back_only_after_a_confirmation(home: Hom
     assert message.endswith(f": kubectl --context target -n notes annotate --overwrite pvc notes {MAY_BE_EMPTY}={KEY}")
     home.clusters["target"].put("PersistentVolumeClaim", APP, metadata={"annotations": {MAY_BE_EMPTY: KEY}})
     home.start(BACK)
-    assert home.pod("target")["spec"]["containers"][0]["args"][-2:] == ["--last", "--allow-empty"]
+    assert home.pod("target")["spec"]["containers"][0]["args"][-1] == "--allow-empty"
 
 
 def running(node: str, claim: str = APP) -> dict[str, Any]:

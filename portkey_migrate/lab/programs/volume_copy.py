@@ -61,6 +61,10 @@ class Main(Program):
                 return Exit(WRONG_ARGUMENTS)
             if problem := self._problem(world):
                 return self._failed(problem)
+            if self.options.side == "restore":
+                copied_data.restore(world, self.data)
+                self._write(phase="restored", kept={})
+                return Exit(0)
             if self.options.side == "receive":
                 self._write(phase="listen", port=self.options.port)
             self.patient_until = now + self.options.patience
@@ -127,6 +131,8 @@ class Main(Program):
         self.content = copied_data.content(world, self.data)
         if not self.content and copied_data.content(world, other.data) and not self.options.allow_empty:
             return self._failed("The source is empty, but this volume holds files and folders. Nothing was deleted")
+        if self.options.keep:
+            copied_data.keep(world, other.data)
         arrived = copied_data.begin(world, other.data, (other.cluster, other.pod["spec"]["nodeName"]))
         self._begin(now, "send", max(1.0 - arrived, _CHANGED) * self._size(world).seconds(_COPY))
         return now
@@ -137,7 +143,7 @@ class Main(Program):
             return min(self.ends, now + max(1.0, (self.ends - self.began) / _LINES))
         if self.phase == "send" and (self.options.last or self.options.compare):
             assert self.receiver is not None  # noqa: S101 (a pass has one)
-            is_known = self.receiver.data in folders(world).compared
+            is_known = self.options.since_mark or self.receiver.data in folders(world).compared
             self._begin(now, "compare", (_CHANGED if is_known else 1.0) * self._size(world).seconds(_COMPARE))
             return now
         return self._end_pass(world)
@@ -199,6 +205,10 @@ def _parser() -> argparse.ArgumentParser:
     sender.add_argument("--last", action="store_true")
     sender.add_argument("--compare", action="store_true")
     sender.add_argument("--allow-empty", action="store_true")
+    for option in ("--keep", "--mark", "--expect"):  # the lab's volumes have no marks, and none is refused
+        sender.add_argument(option)
+    sender.add_argument("--since-mark", action="store_true")
+    sides.add_parser("restore")
     sender.add_argument("--patience", type=float, default=300.0)
     return parser
 

@@ -57,6 +57,21 @@ def end(world: Simulation, name: str, passed: float, *, content: Records | None 
         target.base, target.since = content, world.now
     if is_whole:
         del unfinished(world)[name]
+        folders(world).before_copy.pop(name, None)
+        folders(world).compared.discard(name)
+
+
+def keep(world: Simulation, name: str) -> None:
+    """A copy keeps what it replaces, from its first pass on."""
+    folders(world).before_copy.setdefault(name, content(world, name))
+
+
+def restore(world: Simulation, name: str) -> None:
+    """An unfinished copy is undone."""
+    if name in folders(world).before_copy:
+        target = _image(world, name) or nfs(world).folders[name]
+        target.base, target.since = folders(world).before_copy.pop(name), world.now
+        del unfinished(world)[name]
         folders(world).compared.discard(name)
 
 

@@ -15,6 +15,7 @@ from portkey_migrate.lab.storage.ceph import WritePeriod
 from portkey_migrate.lab.storage.nfs import Folder, nfs
 
 if TYPE_CHECKING:
+    from portkey_migrate.lab.storage.records import Records
     from portkey_migrate.lab.world import Simulation
 
 Object = dict[str, Any]
@@ -30,6 +31,7 @@ class Folders:
     copy_periods: dict[str, list[WritePeriod]] = field(default_factory=dict)
     unfinished: dict[str, float] = field(default_factory=dict)  # folder or image with an unfinished copy → how much of it has arrived
     compared: set[str] = field(default_factory=set)  # those of them that hold the checksums of an earlier pass
+    before_copy: dict[str, Records] = field(default_factory=dict)  # what they contained before, if the copy keeps it
 
     def create(self, world: Simulation, name: str, item: str) -> None:
         self.items[name] = item

@@ -7,10 +7,10 @@ import signal
 import sys
 import traceback
 
-from . import log
+from . import kept, log
 from .connection import ConnectionLost, CopyError, read_key
 from .receiver import Receiver
-from .sender import send
+from .sender import Options, send
 
 FAILED, NO_CONNECTION, TERMINATED = 1, 3, 143
 
@@ -27,6 +27,11 @@ def main() -> int:
     sender.add_argument("--last", action="store_true", help="the last pass: nothing writes to the volume any more")
     sender.add_argument("--compare", action="store_true", help="read all files, so that the last pass only has to read those that change after it")
     sender.add_argument("--allow-empty", action="store_true", help="delete everything on the target if the source is empty")
+    sender.add_argument("--keep", default="", metavar="NAME", help="keep what is replaced or deleted on the target, in a folder of this name")
+    sender.add_argument("--mark", default="", help="after the last pass, mark the target with this text")
+    sender.add_argument("--expect", metavar="MARK", help="refuse a source without this mark; if it is empty, one that lacks most of the data")
+    sender.add_argument("--since-mark", action="store_true", help="compute checksums only of files that have changed since the source was marked")
+    sides.add_parser("restore", help="undo an unfinished copy that was begun with --keep")
     sender.add_argument("--patience", type=float, default=300, help="seconds without a connection after which the sender gives up")
     arguments = parser.parse_args()
     # The first process of a container ignores signals that it does not handle, so its Pod would take 30 seconds to end.
@@ -37,9 +42,10 @@ def main() -> int:
         os.chdir(arguments.folder)
         if arguments.side == "receive":
             Receiver(arguments.port, key).serve()
+        elif arguments.side == "restore":
+            log.write(phase="restored", kept=kept.restore())
         else:
-            options = {"last": arguments.last, "compare": arguments.compare, "allow_empty": arguments.allow_empty}
-            send(arguments.to, key, **options, patience=arguments.patience)
+            send(arguments.to, key, Options(*(getattr(arguments, name) for name in Options._fields)), arguments.patience)
     except ConnectionLost as lost:
         log.write(error=f"No connection: {lost}")
         return NO_CONNECTION

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ctypes
 import os
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 
 from .connection import Channel
@@ -54,6 +54,7 @@ def remove(path: str) -> None:
 
 class Arrivals:
     def __init__(self) -> None:
+        self.save: Callable[[str], None] = lambda _: None  # called with a path before it is replaced
         os.umask(0)
         shutil.rmtree(_INCOMING, ignore_errors=True)
         os.makedirs(_DISPLACED, exist_ok=True)
@@ -76,7 +77,9 @@ class Arrivals:
             os.mkdir(path, 0o700)
         except FileExistsError:
             if os.path.islink(path) or not os.path.isdir(path):
-                self._displace(path)
+                self.save(path)
+                if os.path.lexists(path):
+                    self._displace(path)
                 os.mkdir(path, 0o700)
 
     def apply(self, entry: Entry, rules: Rules) -> set[str]:
@@ -133,6 +136,7 @@ class Arrivals:
             self._rename(name, path)
 
     def _rename(self, name: str, path: str) -> None:
+        self.save(path)
         try:
             os.rename(name, path)
         except IsADirectoryError:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import ctypes
 import os
 import sys
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -26,9 +26,10 @@ class KnownChecksums:
     def __init__(self) -> None:
         self._known: dict[str, tuple[Inode, str]] = {}
 
-    def of(self, tree: Tree) -> dict[str, str]:
-        """By path, for each file."""
-        sizes = {entry.path: entry.size for entry in tree.entries if entry.kind == "file"}
+    def of(self, tree: Tree, only: Collection[str] | None = None) -> dict[str, str]:
+        """By path, for each file, or for those in `only`."""
+        wanted = tree.inodes if only is None else set(only)
+        sizes = {entry.path: entry.size for entry in tree.entries if entry.kind == "file" and entry.path in wanted}
         unknown = {path: size for path, size in sizes.items() if path not in self._known or self._known[path][0] != tree.inodes[path]}
         progress = Progress("compare", len(unknown), sum(unknown.values()))
         found = checksums(unknown, progress.add)

@@ -6,7 +6,7 @@ import errno
 import json
 import os
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .tree import Entry
@@ -26,8 +26,9 @@ def describe(error: Exception) -> str:
     return str(error)
 
 
-def done(entries: Sequence[Entry], sha256: str | None, *, last: bool) -> None:
-    write(phase="done", **{"pass": "last" if last else "first"}, entries=len(entries), bytes=sum(entry.size for entry in entries), sha256=sha256)
+def done(entries: Sequence[Entry], sha256: str | None, *, last: bool, kept: Mapping[str, Any]) -> None:
+    figures = {"entries": len(entries), "bytes": sum(entry.size for entry in entries), "sha256": sha256}
+    write(phase="done", **{"pass": "last" if last else "first"}, **figures, **({"kept": kept} if kept else {}))
 
 
 def warning(message: str) -> None:

@@ -7,18 +7,19 @@ import os
 import queue
 import socket
 import threading
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NoReturn
 
-from . import SOURCE_IS_EMPTY, log
+from . import SOURCE_IS_EMPTY, kept, log, origin
 from .arrivals import Arrivals, finish, remove, sync_volume
 from .connection import Channel, ConnectionLost, CopyError, Server
 from .difference import Difference, compare
 from .known_checksums import KnownChecksums
-from .tree import WORK, Entry, Rules, Tree, digest, scan
+from .tree import KEPT, WORK, Entry, Rules, Tree, digest, scan
 
-VERSION = 2
+VERSION = 3
 _CHECKSUMS = f"{WORK}/checksums"
 
 
@@ -83,12 +84,16 @@ class Session:
         if hello["version"] != VERSION:
             raise CopyError("The two sides run different versions of this program")
         self._last, self._compare, self._allow_empty = hello["last"], hello["compare"], hello["allow_empty"]
+        self._hello = hello
+        self._kept = kept.Kept.load()
+        if hello["keep"]:
+            kept.announce()
         self._theirs: list[Entry] = []
         self._arrivals = Arrivals()
         self._rules = Rules(granularity=self._arrivals.granularity())
-        kept = _read_checksums()
-        checksums.restore(kept.get("ours", {}))
-        channel.send(rules=self._rules._asdict(), known=kept.get("theirs", {}))
+        known = _read_checksums()
+        checksums.restore(known.get("ours", {}))
+        channel.send(rules=self._rules._asdict(), known=known.get("theirs", {}))
 
     def round(self) -> bool:
         """Makes this volume more like the other one. Returns whether the pass is complete."""
@@ -97,12 +102,11 @@ class Session:
             question = self._receive_question()
             tree = scanning.result()
         theirs = self._theirs
-        if not self._allow_empty and len(theirs) == 1 < len(tree.entries):
-            raise CopyError(f"{SOURCE_IS_EMPTY}, but this volume holds {len(tree.entries) - 1} files and folders. Nothing was deleted")
+        self._protect(tree)
         checksums: dict[str, str] = {}
         their_checksums: dict[str, str] = {}
         if question["with_checksums"]:
-            checksums = self._checksums.of(tree)
+            checksums = self._checksums.of(tree, question["only"])
             self._channel.send(ready=True)
             answer = self._channel.receive()
             their_checksums = answer["checksums"]
@@ -116,22 +120,36 @@ class Session:
         # Only checksums can show that everything of the sender is here. Until then nothing is deleted.
         has_everything = self._last and question["with_checksums"] and not difference.contents and not difference.others
         if has_everything:
-            _delete(difference.extra)
+            _delete(difference.extra, self._arrivals.save)
         is_equal = has_everything and not difference.extra
         for entry in theirs:
             if entry.kind == "folder" and not is_equal:  # after all changes, because each one changes the time of its folder
                 unsupported |= self._arrivals.apply(entry, self._rules)
 
         self._rules = self._rules._replace(unsupported=sorted({*self._rules.unsupported, *unsupported}))
-        whole = None
+        whole, saved = None, dict[str, Any]()
         if is_equal:
             whole = digest(tree.entries, checksums)
+            saved = (kept.summary(self._kept.folder) or kept.summary(f"{KEPT}/{self._hello['keep']}")) if self._kept else {}
+            if self._hello["mark"] and len(theirs) > 1:  # some programs set up their data only in a folder that is empty
+                origin.write_mark(self._hello["mark"])
             finish(theirs[0])
         is_complete = bool(whole) if self._last else question["with_checksums"] == self._compare
         if is_complete:
-            log.done(theirs, whole, last=self._last)
-        self._channel.send(sha256=whole, unsupported=self._rules.unsupported, difference=difference.example)
+            log.done(theirs, whole, last=self._last, kept=saved)
+        self._channel.send(sha256=whole, kept=saved, unsupported=self._rules.unsupported, difference=difference.example)
         return is_complete
+
+    def _protect(self, tree: Tree) -> None:
+        """Refuses a source that looks like a lost volume, and begins to keep files. Nothing has been changed before."""
+        if not self._allow_empty and len(self._theirs) == 1 < len(tree.entries):
+            raise CopyError(f"{SOURCE_IS_EMPTY}, but this volume holds {len(tree.entries) - 1} files and folders. Nothing was deleted")
+        if self._hello["expect"] is not None and not self._allow_empty:
+            origin.refuse_other_volume(self._hello["expect"], self._hello["found"], self._theirs, (self._kept or tree).entries)
+        if self._kept is None and self._hello["keep"]:
+            self._kept = kept.Kept.begin(self._hello["keep"], tree.entries)
+        if self._kept is not None:
+            self._arrivals.save = self._kept.save
 
     def _receive_question(self) -> dict[str, Any]:
         """The list of entries comes before it if it is new."""
@@ -149,7 +167,7 @@ class Session:
                 self._arrivals.make_folder(entry.path)
         volume = os.statvfs(".")
         files = [theirs[index] for index in difference.contents]
-        replaced = sum(tree.allocated.get(file.path, 0) for file in files)
+        replaced = sum(tree.allocated.get(file.path, 0) for file in files) if self._kept is None else 0
         self._channel.send(contents=difference.contents, free=volume.f_bavail * volume.f_frsize, replaced=replaced)
         return (
             self._arrivals.receive(self._channel, theirs, log.Progress("receive", len(files), sum(file.size for file in files))) if files else set()
@@ -159,22 +177,23 @@ class Session:
 def _read_checksums() -> dict[str, Any]:
     """Those of an earlier pass. A file that was cut off by a crash is worth nothing."""
     try:
-        kept: dict[str, Any] = json.loads(Path(_CHECKSUMS).read_bytes())
+        known: dict[str, Any] = json.loads(Path(_CHECKSUMS).read_bytes())
     except (FileNotFoundError, ValueError):
         return {}
-    return kept
+    return known
 
 
-def _write_checksums(**kept: Any) -> None:
-    Path(f"{_CHECKSUMS}.new").write_text(json.dumps(kept), encoding="ascii")
+def _write_checksums(**known: Any) -> None:
+    Path(f"{_CHECKSUMS}.new").write_text(json.dumps(known), encoding="ascii")
     os.replace(f"{_CHECKSUMS}.new", _CHECKSUMS)
 
 
-def _delete(paths: list[str]) -> None:
+def _delete(paths: list[str], save: Callable[[str], None]) -> None:
     if paths:
         sync_volume()  # everything else is on the disk first
         progress = log.Progress("delete", len(paths))
         for path in paths:
+            save(path)
             remove(path)
             progress.add(1, 0)
         progress.end()

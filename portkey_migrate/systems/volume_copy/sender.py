@@ -7,9 +7,9 @@ import os
 import stat
 import time
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
-from . import log
+from . import log, origin
 from .arrivals import sync_volume
 from .connection import Channel, ConnectionLost, CopyError, connect
 from .frames import BLOCK, COMPLETE, DROPPED, HEADER, LENGTH, PART
@@ -18,14 +18,26 @@ from .tree import PART_OF_LIST, WORK, Entry, Rules, Tree, digest, scan
 
 Frame = tuple[bytes, bytes]  # the header and the data, which belong into the same block
 
-VERSION = 2
+VERSION = 3
 _SMALL = 1 << 18  # files up to this size are read with one call
 _ROUNDS = 10  # three are enough unless the volume of the receiver cannot store something
 _NOT_YET_REPLACED = 256 << 20  # bytes for which the receiver can hold both versions
 _SHORTEST_DELAY, _LONGEST_DELAY = 0.1, 5.0  # seconds before the next attempt to connect
 
 
-def send(address: str, key: bytes, *, last: bool, compare: bool, allow_empty: bool, patience: float) -> None:
+class Options(NamedTuple):
+    """What kind of pass it is. `__main__.py` describes each one."""
+
+    last: bool
+    compare: bool
+    allow_empty: bool
+    keep: str
+    mark: str
+    expect: str | None
+    since_mark: bool
+
+
+def send(address: str, key: bytes, options: Options, patience: float) -> None:
     """One pass. After a broken connection it begins again and sends only what is still missing."""
     if os.path.lexists(WORK):
         raise CopyError("This volume holds an unfinished copy, so it cannot be the source of another one. Finish the copy to it first")
@@ -35,7 +47,7 @@ def send(address: str, key: bytes, *, last: bool, compare: bool, allow_empty: bo
         channel = None
         try:
             channel = connect(address, key)
-            _Pass(channel, checksums, last=last, compare=compare and not last, allow_empty=allow_empty).run()
+            _Pass(channel, checksums, options._replace(compare=options.compare and not options.last)).run()
         except ConnectionLost as lost:
             if channel:  # it was lost only now, perhaps after hours
                 reached, delay = time.monotonic(), _SHORTEST_DELAY
@@ -52,10 +64,11 @@ def send(address: str, key: bytes, *, last: bool, compare: bool, allow_empty: bo
 
 
 class _Pass:
-    def __init__(self, channel: Channel, checksums: KnownChecksums, *, last: bool, compare: bool, allow_empty: bool) -> None:
-        self._channel, self._checksums, self._last, self._compare = channel, checksums, last, compare
+    def __init__(self, channel: Channel, checksums: KnownChecksums, options: Options) -> None:
+        self._channel, self._checksums, self._last, self._compare = channel, checksums, options.last, options.compare
+        self._since_mark = options.since_mark
         self._at_rest_since = 0.0
-        channel.send(version=VERSION, last=last, compare=compare, allow_empty=allow_empty)
+        channel.send(version=VERSION, found=origin.read_mark(), **options._asdict())
         answer = channel.receive()
         self._checksums.restore(answer["known"])
         self._rules = Rules(**answer["rules"])
@@ -83,7 +96,7 @@ class _Pass:
                 self._send_entries()
             answer = self._round(with_checksums=True)
             rounds += 1
-        log.done(self._tree.entries, answer["sha256"], last=self._last)
+        log.done(self._tree.entries, answer["sha256"], last=self._last, kept=answer["kept"])
 
     def _send_entries(self) -> None:
         entries = self._tree.entries
@@ -94,9 +107,10 @@ class _Pass:
     def _round(self, *, with_checksums: bool) -> dict[str, Any]:
         tree = self._tree
         checksums: dict[str, str] = {}
-        self._channel.send(with_checksums=with_checksums)
+        only = origin.changed_since_mark(tree) if self._since_mark and with_checksums else None
+        self._channel.send(with_checksums=with_checksums, only=only)
         if with_checksums:
-            checksums = self._checksums.of(tree)
+            checksums = self._checksums.of(tree, only)
             if self._compare:
                 self._checksums.forget_changed_since(self._at_rest_since)
             if self._last and (changed := _changed_path(tree, scan(self._rules))):

@@ -14,8 +14,12 @@ from typing import NamedTuple
 
 #: The receiver's own folder. As long as it exists, the volume holds an unfinished copy.
 WORK = ".portkey-migrate-copy"
+#: What copies to this volume have replaced or deleted, in one folder for each.
+KEPT = ".portkey-migrate-kept"
+#: A file that names the move which has filled this volume.
+FILLED = ".portkey-migrate-filled"
 PART_OF_LIST = 5000  # entries that are encoded together
-_IGNORED = {WORK, "lost+found"}  # in the root folder
+_IGNORED = {WORK, KEPT, FILLED, "lost+found"}  # in the root folder
 #: Others belong to the machine (SELinux labels) or cannot be read in a Pod (`trusted.`).
 _ATTRIBUTES = ("user.", "system.posix_acl_", "security.capability")
 

@@ -19,6 +19,9 @@ from portkey_migrate.plan.faults import Fault
 Loc = Sequence[str | int]
 KEY = "[key]"  # pydantic ends a location with it if the key is wrong and not its value
 _MAX_DEPTH = 20
+_MIB = 2**20
+_MAX_SIZE = 4 * _MIB  # parsing needs about 100 times the size of a file in memory
+_MERGE = "<<"  # https://yaml.org/type/merge.html
 _SECRET_FOUND = "a secret in plain text; remove it, and replace the secret if this file is in Git"  # noqa: S105 (a message)
 _Loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 #: `method: {decide: [copy, stateless]}` stands for a value that the operator has to choose. `migrate init` writes it.
@@ -73,6 +76,7 @@ class Document:
     faults: list[Fault] = field(default_factory=list)
     root: Any = None
     _converted: dict[int, Any] = field(default_factory=dict)
+    _merged: dict[int, list[Any]] = field(default_factory=dict)  # mapping → the mappings whose keys it gets with `<<`
     _keys: dict[int, dict[str, tuple[Any, Any]]] = field(default_factory=dict)  # cache: mapping → key → its position and its value
 
     def fault(self, loc: Loc, what: str, got: str = "") -> Fault:
@@ -109,10 +113,15 @@ class Document:
         if isinstance(node, yaml.MappingNode):
             if id(node) not in self._keys:
                 self._keys[id(node)] = {key.value: (key.start_mark, value) for key, value in node.value if isinstance(key, yaml.ScalarNode)}
-            return self._keys[id(node)].get(str(part))
+            return self._keys[id(node)].get(str(part)) or self._merged_child(node, part)
         if isinstance(node, yaml.SequenceNode) and isinstance(part, int) and part < len(node.value):
             return node.value[part].start_mark, node.value[part]
         return None
+
+    def _merged_child(self, node: Any, part: str | int) -> tuple[Any, Any] | None:
+        """Like `_child`, for a key that a mapping gets from another one."""
+        source = next((source for source in self._merged.get(id(node), ()) if part in self._converted[id(source)]), None)
+        return None if source is None else self._child(source, part)
 
     def convert(self, node: Any, loc: tuple[str | int, ...] = ()) -> Any:
         """Converts a node to data. Adds a fault for each unsupported value, and replaces it with None."""
@@ -148,8 +157,20 @@ class Document:
                 continue
             if key in made:
                 self._add_fault(key_node, (*loc, key), "duplicate key; remove one of them", repr(key))
-            made[key] = self.convert(value_node, (*loc, key))
-        return made
+            made[key] = self._merge(node, value_node, loc) if key == _MERGE else self.convert(value_node, (*loc, key))
+        return {**made.pop(_MERGE, {}), **made}
+
+    def _merge(self, node: Any, value_node: Any, loc: tuple[str | int, ...]) -> dict[str, Any]:
+        """The keys that `<<` adds to a mapping. Of several mappings, the first one that has a key wins."""
+        merged: dict[str, Any] = {}
+        for source in value_node.value if type(value_node) is yaml.SequenceNode else [value_node]:
+            values = self.convert(source, (*loc, _MERGE))
+            if isinstance(values, dict):
+                merged = {**values, **merged}
+                self._merged.setdefault(id(node), []).append(source)
+            else:
+                self._add_fault(source, (*loc, _MERGE), "should be another mapping, or a list of them")
+        return merged
 
     def _add_fault(self, node: Any, loc: Loc, what: str, got: str = "") -> None:
         self.faults.append(Fault(self.file, node.start_mark.line + 1, node.start_mark.column + 1, ".".join(map(str, loc)), what, got))
@@ -158,6 +179,9 @@ class Document:
 def read(file: str, data: bytes) -> Document:
     """Reads a file from its bytes. Errors are added to `faults` and not raised."""
     document = Document(file)
+    if len(data) > _MAX_SIZE:
+        document.faults.append(Fault(file, 1, 1, "", f"is larger than {_MAX_SIZE // _MIB} MiB, the limit for a file of a plan"))
+        return document
     try:
         text = data.decode("utf-8-sig")
     except UnicodeDecodeError as error:

@@ -27,7 +27,9 @@ def phase_files(phases: Path) -> list[Path]:
 
 
 def unexpected_files(phases: Path) -> list[Path]:
-    """YAML files that do not belong to a plan. One of them can be a phase with a misspelled name, which would otherwise be skipped."""
-    return sorted(
-        path for path in phases.iterdir() if path.suffix in (".yaml", ".yml") and path.name not in SHARED and not PHASE_FILE.fullmatch(path.name)
-    )
+    """YAML files that do not belong to a plan. One of them can be a phase with a misspelled name, which would otherwise be skipped.
+
+    Hidden files are not among them: macOS and editors write those beside the real ones.
+    """
+    visible = (path for path in phases.iterdir() if not path.name.startswith("."))
+    return sorted(path for path in visible if path.suffix in (".yaml", ".yml") and path.name not in SHARED and not PHASE_FILE.fullmatch(path.name))

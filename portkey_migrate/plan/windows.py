@@ -13,10 +13,13 @@ from zoneinfo import ZoneInfo
 from portkey_migrate.model import Window
 
 DAYS = ("Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun")
-_ONE = r"(Mon|Tue|Wed|Thu|Fri|Sat|Sun)(-(Mon|Tue|Wed|Thu|Fri|Sat|Sun))? [0-2]?\d:[0-5]\d-[0-2]?\d:[0-5]\d"
+_DAYS = r"(Mon|Tue|Wed|Thu|Fri|Sat|Sun)(-(Mon|Tue|Wed|Thu|Fri|Sat|Sun))?"
+_ONE = rf"{_DAYS}(, ?{_DAYS})* [0-2]?\d:[0-5]\d-[0-2]?\d:[0-5]\d"
 PATTERN = rf"^{_ONE}(, ?{_ONE})*$"
 EXPECTED = "should be a window such as Sat 14:00-18:00 or Mon-Fri 10:00-16:00; separate several with commas"
-_SPAN = re.compile(r"(?P<first>[A-Za-z]{3})(?:-(?P<last>[A-Za-z]{3}))?\s+(?P<from>\d{1,2}:\d\d)-(?P<to>\d{1,2}:\d\d)")
+_SPAN = re.compile(r"(?P<days>[A-Za-z]{3}(?:(?:-|,\s*)[A-Za-z]{3})*)\s+(?P<from>\d{1,2}:\d\d)-(?P<to>\d{1,2}:\d\d)")
+#: A comma after a time separates two spans, and one after a day separates two days.
+_BETWEEN_SPANS = re.compile(r"(?<=\d)\s*,")
 _HOUR = 60
 _DAY = 24 * _HOUR
 
@@ -25,7 +28,7 @@ def parse_window(text: object) -> Window:
     """Parses a window. A span whose end is before its start ends on the next day. Raises `ValueError` with the expected format."""
     if not isinstance(text, str):
         raise ValueError(EXPECTED)  # noqa: TRY004  pydantic reports a ValueError with its place and lets a TypeError through
-    parts = [_parse_span(part.strip()) for part in text.split(",")]
+    parts = [_parse_span(part.strip()) for part in _BETWEEN_SPANS.split(text)]
     days, start, end = parts[0]
     return Window(days, start, end, text, tuple(Window(*part, text) for part in parts[1:]))
 
@@ -34,12 +37,19 @@ def _parse_span(text: str) -> tuple[tuple[int, ...], int, int]:
     match = _SPAN.fullmatch(text)
     if match is None:
         raise ValueError(EXPECTED)
-    first, last = _day(match["first"]), _day(match["last"] or match["first"])
-    days = tuple((first + n) % 7 for n in range((last - first) % 7 + 1))
+    days = tuple(dict.fromkeys(day for part in match["days"].split(",") for day in _days(part.strip())))
     start, end = _minutes(match["from"]), _minutes(match["to"])
     if start >= _DAY or end > _DAY or start == end:
         raise ValueError(EXPECTED)
     return days, start, end if end > start else end + _DAY
+
+
+def _days(text: str) -> list[int]:
+    """The days of `Sat` or `Fri-Mon`."""
+    if text.count("-") > 1:
+        raise ValueError(EXPECTED)
+    first, last = _day(text.partition("-")[0]), _day(text.rpartition("-")[2])
+    return [(first + n) % 7 for n in range((last - first) % 7 + 1)]
 
 
 def _day(text: str) -> int:

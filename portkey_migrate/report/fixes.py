@@ -5,7 +5,7 @@ from __future__ import annotations
 from portkey_migrate.report.pages import Block, Command, Line
 
 _CLUSTER_PROGRAMS = ("argocd", "ceph", "helm", "kubectl", "migrate", "pveum", "pvesh", "qm", "rbd", "talosctl")
-_PROGRAMS = frozenset((*_CLUSTER_PROGRAMS, "$EDITOR", "chmod", "git", "kill", "mkdir", "pip", "rm", "ssh", "sudo"))
+_PROGRAMS = frozenset((*_CLUSTER_PROGRAMS, "$EDITOR", "chmod", "git", "kill", "mkdir", "pip", "pipx", "rm", "ssh", "sudo", "uv"))
 
 
 def blocks(line: str, label: str, before: str = "") -> list[Block]:

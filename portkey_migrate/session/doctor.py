@@ -30,6 +30,7 @@ from portkey_migrate.session.plan_files import load_plan
 from portkey_migrate.session.prompts import Options
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.exports import EXPORTS, is_supported, least_version
+from portkey_migrate.systems.installation import command_for_extras
 from portkey_migrate.systems.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of
 from portkey_migrate.systems.vm_privileges import missing
 
@@ -204,7 +205,7 @@ class Examination:
             line = ", ".join(f'{channel}: "env:NAME"' for channel in without)
             return warn(f"the settings have no address for {', '.join(without)}", self._fix(f"{self._edit}\nwith the line: notify: {{{line}}}"))
         if not notifications.is_installed():
-            return warn("they need portkey-migrate[notify]", 'pip install "portkey-migrate[notify]"')
+            return warn("they need portkey-migrate[notify]", command_for_extras())
         return ok(f"the settings have an address for {', '.join(self.plan.notify)}")
 
     # ---- programs ----

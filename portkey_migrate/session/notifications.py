@@ -21,6 +21,7 @@ from portkey_migrate.report import messages
 from portkey_migrate.report.messages import Message
 from portkey_migrate.steps.node import Cordon
 from portkey_migrate.systems.drained_pods import interrupted_apps
+from portkey_migrate.systems.installation import command_for_extras
 from portkey_migrate.systems.settings import MATCHER, AlertmanagerSettings, Settings
 
 if TYPE_CHECKING:
@@ -70,7 +71,7 @@ class Notifications:
         try:
             known = settings.channels() if self._plan.notify else {}
             if known and not is_installed():
-                self.problems.append('Notifications are not sent: they need portkey-migrate[notify]. pip install "portkey-migrate[notify]"')
+                self.problems.append(f"Notifications are not sent: they need portkey-migrate[notify]. {command_for_extras()}")
                 known = {}
             self._channels = {channel: kinds for channel, kinds in self._plan.notify.items() if channel in known}
             out = {channel: (known[channel], f"{settings.path}: notify.{channel}") for channel in self._channels}

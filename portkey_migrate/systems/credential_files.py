@@ -23,6 +23,6 @@ def require_private(path: Path) -> None:
     mode = 700 if path.is_dir() else 600
     raise Usage(
         f"{path} contains credentials, and other users of this machine can read it (mode {state.st_mode & 0o777:04o})",
-        why="" if can_change else "it belongs to another user; make your own copy",
-        hint=shell_line(["chmod", mode, path]) if can_change else f"install -m 600 {shell_word(path)} {shell_word(path.name)}",
+        why="" if can_change else "it belongs to another user; make your own copy outside of any Git repository, and name that one instead",
+        hint=shell_line(["chmod", mode, path]) if can_change else f"install -D -m 600 {shell_word(path)} ~/.kube/{shell_word(path.name)}",
     )

@@ -19,6 +19,7 @@ from portkey_migrate.report import announcement, messages
 from portkey_migrate.report.user_notices import ComingMove
 from portkey_migrate.session import notifications
 from portkey_migrate.session.notifications import Notifications
+from portkey_migrate.systems.installation import command_for_extras
 from portkey_migrate.systems.real import RealClock
 from portkey_migrate.systems.settings import Settings
 
@@ -80,7 +81,7 @@ def test_missing_extra_is_named_once(plan: Plan, monkeypatch: pytest.MonkeyPatch
     told = notifications_for(plan, {"notify": {"operator": "env:CHANNEL"}})
     assert told.tell(messages.rolled_back("grocy")) == []
     assert told.close() == []
-    assert told.problems == ['Notifications are not sent: they need portkey-migrate[notify]. pip install "portkey-migrate[notify]"']
+    assert told.problems == [f"Notifications are not sent: they need portkey-migrate[notify]. {command_for_extras()}"]
 
 
 def test_address_in_the_settings_is_refused_and_not_shown(plan: Plan) -> None:

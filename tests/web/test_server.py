@@ -19,6 +19,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.cli import main
+from portkey_migrate.systems import installation
 from portkey_migrate.web import qr_code, server
 from portkey_migrate.web.server import Address
 from tests.report.migration_journals import REPOSITORY, Migration
@@ -251,7 +252,7 @@ def test_missing_packages_are_named_in_one_line(migrate_serve: Callable[..., Any
     code, err = migrate_serve()
     assert code == 2
     assert "`migrate serve` needs portkey-migrate[serve], which is not installed" in err.splitlines()[0]
-    assert 'pip install "portkey-migrate[serve]"' in err
+    assert installation.command_for_extras() in err
 
 
 @pytest.mark.parametrize(

@@ -32,7 +32,9 @@ def command(lan: bool, port: int, address: str | None, name: str, cert: str, key
     except ModuleNotFoundError as error:
         if error.name not in _EXTRA:
             raise
-        raise Usage("`migrate serve` needs portkey-migrate[serve], which is not installed", hint='pip install "portkey-migrate[serve]"') from None
+        from portkey_migrate.systems.installation import command_for_extras
+
+        raise Usage("`migrate serve` needs portkey-migrate[serve], which is not installed", hint=command_for_extras()) from None
     from portkey_migrate.cli import library_logs
     from portkey_migrate.cli.team_status import TeamStatus
     from portkey_migrate.systems.real import RealIds

@@ -255,7 +255,7 @@ class TransitionRunner:
             deleted = result_if_deleted(row, item, change.ref, seen) if self.context.rolling_back else None
             if deleted is not None or (not row.attempt and isinstance(item, Step) and change.is_noop):
                 return AppliedChange(row, change, deleted)
-            sending, state = change, change.compare(seen)
+            sending, state = change, "before" if _must_repeat(row, item) else change.compare(seen)
             if state == "elsewhere":
                 return self._changed_externally(row, item, change, seen)
             if state == "after":
@@ -412,6 +412,11 @@ class TransitionRunner:
         self._report_wait(unanswered.name, "a request without a reply may still land", 0.0, "the server's time-out")
         self.context.clock.sleep(left)
         return True
+
+
+def _must_repeat(row: Row, item: Step | Undo) -> bool:
+    """Whether the last attempt is known to have failed, and nothing can show how far it came."""
+    return isinstance(item, Step) and item.repeats_after_failure and row.reply.startswith(("refused", "no-reply"))
 
 
 def _no_version_stops_requests(change: Change, seen: Observation) -> bool:

@@ -43,7 +43,7 @@ _REPEATABLE = (("kubectl", "apply"), ("helm", "upgrade"))
 #: What they report if a connection fails (facts/platform-components#connections-that-fail).
 _CONNECTION_FAILED = re.compile(
     r"connection (to the server \S+ was )?refused|connection reset|no route to host|i/o timeout|TLS handshake timeout|deadline exceeded|EOF$"
-    r"|no endpoints available for service|connect: operation not permitted"
+    r"|failed calling webhook"
 )
 
 

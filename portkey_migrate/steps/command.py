@@ -32,6 +32,7 @@ class RunCommands(Step):
     """Runs the commands of a task, unless the task is already done."""
 
     kind: ClassVar[str] = "commands"
+    repeats_after_failure: ClassVar[bool] = True
     verbs: ClassVar[tuple[str, ...]] = ()
     task: str = ""
     run: tuple[Words, ...] = ()  # (): the task only waits for `done`
@@ -148,6 +149,7 @@ class SnapshotFiles(RunCommands):
 
     kind: ClassVar[str] = "snapshot-files"
     stays: ClassVar[bool] = True
+    repeats_after_failure: ClassVar[bool] = False  # a snapshot cannot be taken twice under one name
 
     @property
     def name(self) -> str:

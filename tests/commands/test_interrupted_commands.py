@@ -54,7 +54,7 @@ def test_next_command_continues_after_a_kill(console: Console, event: str, runs:
     assert len(console.machine.ran) == runs
 
 
-@pytest.mark.parametrize("event", ["failed", "useless", "time-out", "failed late"])
+@pytest.mark.parametrize("event", ["failed", "useless", "time-out", "time-out, but done", "failed, but done", "failed late"])
 def test_failed_command_waits_for_the_operator(console: Console, event: str) -> None:
     """Also one that exits with 0 while the task is not done. The next `advance` runs it again, whatever `done` says."""
     console.machine.events = [event]
@@ -93,7 +93,7 @@ def test_release_of_a_killed_installation_is_not_done(console):
 )
 def test_command_runs_again_after_a_failed_connection(console: Console, failure: str) -> None:
     console.machine.failure = failure
-    console.machine.events = ["disconnected", "disconnected"]
+    console.machine.events = ["disconnected", "disconnected, but done"]
     assert done(console.advance())
     assert len(console.machine.ran) == 3
 

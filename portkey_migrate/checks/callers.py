@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from portkey_migrate.checks import CUTOVER, PREPARATION, check
 from portkey_migrate.checks.app import inventory_of
-from portkey_migrate.model import AppInventory, Ref
+from portkey_migrate.model import AppInventory, Ref, value_at
 from portkey_migrate.quoting import listed
 from portkey_migrate.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.systems.calls import find_calls
@@ -37,6 +37,28 @@ def callers_still_reach_the_app(context: Context) -> CheckResult:
             **values,
         )
     return ok(f"calls of {listed(calling)} are led to the target" if calling else "no other workload names a Service of the app", **values)
+
+
+@check(
+    entry_checks=(CUTOVER,),
+    blocks=False,
+    real_case="test_access.py::test_only_the_other_cluster_reaches_a_called_service",
+    sources="facts/kubernetes#connections-between-clusters",
+)
+def only_nodes_reach_called_services(context: Context) -> CheckResult:
+    """No Service that was opened for calls between the clusters has a node port, which admits everybody."""
+    inventory = inventory_of(context)
+    opened = [("target", service) for service in inventory.called] + [("source", service) for service in inventory.calls]
+    places = [
+        f"{service.namespace}/{service.name} at port {port['nodePort']} of each {'Talos' if side == 'target' else 'K3s'} node"
+        for side, service in opened
+        for port in value_at(context.get(Ref(side, "Service", service.namespace, calls_name(service.name))).object, "spec.ports") or []
+        if port.get("nodePort")
+    ]
+    if places:
+        fix = "close these ports in the firewall of the nodes, except for the nodes of the other cluster"
+        return warn(f"everybody in your network can reach {listed(places)}, past its ingress", fix, value=len(places), threshold=0, cluster="both")
+    return ok("no node port is open for calls", value=0, threshold=0, cluster="both")
 
 
 def _leads_to_the_app(context: Context, namespace: str, service: str) -> bool:

@@ -12,8 +12,9 @@ from portkey_migrate.checks.app import inventory_of, of_all_hosts
 from portkey_migrate.model import AT_ONCE, Host, Ref, value_at
 from portkey_migrate.ports import HttpReply
 from portkey_migrate.results import CheckResult, block, not_yet, ok
+from portkey_migrate.systems import probe_path
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import MADE_BY_FIELD, PROBE, PROBE_PATH, key_path, key_url
+from portkey_migrate.systems.names import MADE_BY_FIELD, PROBE, key_path, key_url
 
 _KNOWN_KEY = "probe-key"
 
@@ -48,7 +49,7 @@ def _reaches_target(context: Context, address: str, host: Host) -> CheckResult:
     key = _key(context, host)
     if not key:
         return block(f"the Ingress {PROBE} of this move does not exist on the target", cluster="target")
-    reply = context.fetch(address, host.name, PROBE_PATH + key_path(key), port=host.public_port)
+    reply = context.fetch(address, host.name, probe_path.prefix(context, host.namespace) + key_path(key), port=host.public_port)
     values: dict[str, Any] = {"value": reply.status, "threshold": f"redirect to {key_url(key)}", "address": address, "cluster": "target"}
     if not _redirects(reply, key):
         return not_yet(
@@ -75,7 +76,7 @@ def app_answers_on_target(context: Context) -> CheckResult:
 
 
 def _answers_on_target(context: Context, address: str, host: Host) -> CheckResult:
-    reply = context.fetch(address, host.name, PROBE_PATH + host.path, port=host.public_port)
+    reply = context.fetch(address, host.name, probe_path.prefix(context, host.namespace) + host.path, port=host.public_port)
     values: dict[str, Any] = {"value": reply.status, "threshold": "2xx", "path": host.path, "address": address, "cluster": "target"}
     if reply.succeeded:
         return ok(f"{host.name}{host.path} on the target answers {reply.status}", **values)

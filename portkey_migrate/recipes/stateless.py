@@ -7,9 +7,10 @@ from portkey_migrate.items import Check, Confirm, Recipe, undo
 from portkey_migrate.model import App, AppInventory
 from portkey_migrate.recipes import APP_NEXT, Guarantee, Method, app_entry_checks
 from portkey_migrate.recipes.stop_and_start import delete_namespace, undo_called_services
-from portkey_migrate.steps.calls import lead_to_target, prepare_called_services, stop_leading_to_source
+from portkey_migrate.steps.calls import lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
 from portkey_migrate.steps.fence import Fence
 from portkey_migrate.steps.namespace import MakeNamespace, copy_secrets
+from portkey_migrate.steps.traffic import note_on_client_addresses
 from portkey_migrate.steps.workload import scale
 
 
@@ -36,7 +37,9 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "routed": [
             *source.gitops.pause(inventory),
             *platforms.check_paused(source, target),
-            Confirm(f"{app.name}: switch users over to Talos? No downtime is expected, also not for a rollback."),
+            Confirm(
+                f"{app.name}: switch users over to Talos? No downtime is expected, also not for a rollback.{note_on_client_addresses(inventory)}"
+            ),
             *source.ingress.switch(inventory),
             *stop_leading_to_source(inventory),
             *lead_to_target(inventory),
@@ -60,6 +63,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *source.ingress.switch_back(inventory, closed=False),
             *undo(lead_to_target(inventory)),
             *undo(stop_leading_to_source(inventory)),
+            *lead_back_to_source(inventory),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
             *undo(Fence("target", namespace, on=False) for namespace in namespaces),
             *undo(scale("target", inventory, up=True)),

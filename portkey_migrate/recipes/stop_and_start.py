@@ -10,11 +10,12 @@ from portkey_migrate import platforms
 from portkey_migrate.items import Check, Confirm, Item, Question, Recipe, Undo, undo
 from portkey_migrate.model import App, AppInventory
 from portkey_migrate.plan.durations import format_duration
-from portkey_migrate.steps.calls import lead_to_target, prepare_called_services, stop_leading_to_source
+from portkey_migrate.steps.calls import lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
 from portkey_migrate.steps.command import SnapshotFiles
 from portkey_migrate.steps.database import DumpDatabase
 from portkey_migrate.steps.fence import Fence
 from portkey_migrate.steps.namespace import CloseNamespace, MakeNamespace, ReopenNamespace, copy_secrets
+from portkey_migrate.steps.traffic import note_on_client_addresses
 from portkey_migrate.steps.usb import MapUsbDevice
 from portkey_migrate.steps.volsync import SafetyBackup
 from portkey_migrate.steps.workload import Scale, Suspend, scale
@@ -82,7 +83,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
                 # `engine/estimates.py` replaces the braces when the operator is asked.
                 f"{app.name}: expected downtime: {{down}}. Limit: {format_duration(app.outage)}. If a step fails before the switchover, `migrate` "
                 "rolls back to K3s automatically (downtime: {automatic_rollback}). After it, `migrate rollback` {rollback_keeps} "
-                "(downtime: {requested_rollback}). Continue?"
+                f"(downtime: {{requested_rollback}}).{note_on_client_addresses(inventory)} Continue?"
             ),
             # Again, because the operator may answer much later.
             *platforms.check_paused(source, target),
@@ -133,6 +134,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(scale("source", inventory, up=False), required_checks=SOURCE_HAS_ENDED),
             *source.volumes.check_one_writer(inventory),
             *undo(stop_leading_to_source(inventory)),
+            *lead_back_to_source(inventory),
             *([Check("source-answers")] if inventory.hosts else []),
             *source.ingress.switch_back(inventory, closed=True),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),

@@ -1,18 +1,18 @@
 """Calls between apps: a Pod on one cluster still reaches an app on the other one by the name of its Service.
 
-The Service gets an address that the nodes of the other cluster can reach, or a port of a node. There, an EndpointSlice of our own adds this
+The Service gets an address that the nodes of the other cluster can reach, or else a port of a node. There, an EndpointSlice of our own adds this
 address to the Service of the same name. The Service itself is not changed (facts/kubernetes#more-endpoints-for-a-service).
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.results import CheckResult, not_yet, ok
+from portkey_migrate.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.namespace import MakeNamespace
 from portkey_migrate.systems.context import RETRY_AFTER, Context, is_node_ready
@@ -20,6 +20,7 @@ from portkey_migrate.systems.names import MADE_BY_FIELD, calls_name
 
 _SERVICE_NAME = f"metadata.labels.{escape_key('kubernetes.io/service-name')}"
 _MANAGED_BY = f"metadata.labels.{escape_key('endpointslice.kubernetes.io/managed-by')}"
+_NODE_PORTS = "spec.allocateLoadBalancerNodePorts"
 #: Seconds after which a Service without an address gets none. With K3s' ServiceLB, the port can be taken (facts/k3s#addresses-of-services).
 _ADDRESS_TIMEOUT = 15.0
 _OTHER: Mapping[str, Side] = {"source": "target", "target": "source"}
@@ -55,6 +56,7 @@ class OpenToCalls(_CallStep):
 
     kind: ClassVar[str] = "open-to-calls"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    node_ports: bool = True  # as earlier releases have recorded it, whose recipes have no `OpenNodePorts`
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Service", self.namespace, calls_name(self.service))
@@ -70,7 +72,7 @@ class OpenToCalls(_CallStep):
         }
 
     def sent_only(self, context: Context) -> Fields:
-        return self._ports(context, "name", "port", "protocol", "targetPort")
+        return {**self._ports(context, "name", "port", "protocol", "targetPort"), _NODE_PORTS: self.node_ports}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.after is None:
@@ -80,15 +82,39 @@ class OpenToCalls(_CallStep):
             return ok(f"has the address {address}")
         now = context.clock.monotonic()
         seconds = now - context.observations.setdefault(f"{self.name} since", now)
-        if seconds >= _ADDRESS_TIMEOUT and _node_ports(context, *place):
-            return ok(f"gets no address, so a port of a node is used ({_node_address(context, self.side)})")
+        if seconds >= _ADDRESS_TIMEOUT:
+            return ok("gets no address, so a port of a node is used")
         watch = Ref(self.side, "Service", self.namespace, "")
         return not_yet("has no address yet", watch, "an address for the Service", **{RETRY_AFTER: _ADDRESS_TIMEOUT})
 
 
 @dataclass(frozen=True)
+class OpenNodePorts(_CallStep):
+    """Gives node ports to a Service of `OpenToCalls` that has got no address. Unlike the address, they admit everybody."""
+
+    kind: ClassVar[str] = "open-node-ports"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "Service", self.namespace, calls_name(self.service))
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        """A Service that exists is not changed again, so the roles of an app that an earlier release has prepared are enough."""
+        return super().possible_calls(context) if context.get(self.ref(context)).object is None else []
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {} if _address(context, self.side, self.namespace, self.service) else {_NODE_PORTS: True}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()  # the Service is deleted, unless another app needs it
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        ports = ", ".join(map(str, _node_ports(context, self.side, self.namespace, self.service).values()))
+        return warn(f"everybody in your network can reach it at port {ports} of each node") if ports else ok("none is needed")
+
+
+@dataclass(frozen=True)
 class LeadCalls(_CallStep):
-    """Leads the callers of a Service on this side to the other cluster."""
+    """Leads the callers of a Service on this side to the other cluster. Callers on the target are not led away from an app that has moved there."""
 
     kind: ClassVar[str] = "lead-calls"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
@@ -96,9 +122,20 @@ class LeadCalls(_CallStep):
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "EndpointSlice", self.namespace, calls_name(self.service))
 
-    def desired(self, observed: Observation, context: Context) -> Fields:
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is not None:
             return {}
+        return None if self.side == "target" and self._has_moved(context) else self._endpoints(context)
+
+    def _has_moved(self, context: Context) -> bool:
+        """Whether Talos serves the Service: the source leads its callers there, or its namespace belongs to another app that was switched over."""
+        if context.get(Ref("source", "EndpointSlice", self.namespace, calls_name(self.service))).object is not None:
+            return True
+        apps = (f"app/{name}" for name in (context.plan.apps if context.plan else ()))
+        inventories = (context.recorded(app) for app in apps if context.reached(app, "routed"))
+        return any(isinstance(inventory, AppInventory) and self.namespace in inventory.own_namespaces for inventory in inventories)
+
+    def _endpoints(self, context: Context) -> Fields:
         place = _OTHER[self.side], self.namespace, self.service
         address, numbers = _address(context, *place), dict[int, int]()
         if not address:
@@ -117,6 +154,19 @@ class LeadCalls(_CallStep):
             _MANAGED_BY: "portkey-migrate.io",
             MADE_BY_FIELD: context.key,
         }
+
+
+@dataclass(frozen=True)
+class LeadCallsBack(LeadCalls):
+    """In a rollback: leads callers that came to Talos after the app to K3s. Their preparation has opened the Service there."""
+
+    kind: ClassVar[str] = "lead-calls-back"
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        if observed.object is not None:
+            return {}
+        has_callers = context.get(Ref("source", "Service", self.namespace, calls_name(self.service))).object is not None
+        return self._endpoints(context) if has_callers else None
 
 
 @dataclass(frozen=True)
@@ -167,7 +217,7 @@ def _address(context: Context, side: str, namespace: str, service: str) -> str:
 
 
 def _node_ports(context: Context, side: str, namespace: str, service: str) -> dict[int, int]:
-    """The port of each node that leads to a port of the Service. A Service of type LoadBalancer has them even if it gets no address."""
+    """The port of each node that leads to a port of the Service."""
     found = context.get(Ref(side, "Service", namespace, calls_name(service))).object
     return {int(port["port"]): int(port["nodePort"]) for port in value_at(found, "spec.ports") or [] if port.get("nodePort")}
 
@@ -186,11 +236,20 @@ def _node_addresses(context: Context, side: str) -> set[str]:
 
 def prepare_called_services(inventory: AppInventory) -> list[Step]:
     """Lets the app on the target reach apps that stayed on the source, and gives its own Services an address for their callers."""
-    out: list[Step] = [OpenToCalls("target", one.namespace, one.name) for one in inventory.called]
+    out: list[Step] = [step for service in inventory.called for step in _open("target", service.namespace, service.name)]
     for one in inventory.calls:
         place = one.namespace, one.name
-        out += [OpenToCalls("source", *place), MakeNamespace(one.namespace), MakeCalledService("target", *place), LeadCalls("target", *place)]
+        out += [*_open("source", *place), MakeNamespace(one.namespace), MakeCalledService("target", *place), LeadCalls("target", *place)]
     return list({step.name: step for step in out}.values())
+
+
+def _open(side: Side, namespace: str, service: str) -> list[Step]:
+    return [OpenToCalls(side, namespace, service, node_ports=False), OpenNodePorts(side, namespace, service)]
+
+
+def lead_back_to_source(inventory: AppInventory) -> list[Step]:
+    """For callers that have moved after the app."""
+    return [LeadCallsBack("target", service.namespace, service.name) for service in inventory.called]
 
 
 def stop_leading_to_source(inventory: AppInventory) -> list[Step]:

@@ -12,8 +12,9 @@ from typing import Any, ClassVar
 from portkey_migrate.model import Change, Fields, Host, Observation, Ref, Side, escape_key
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.traffic import EXCLUDE, ProbeIngress, ProxyService, inventory_of, redirected, rule, tls
+from portkey_migrate.systems import probe_path
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import CLOSED, MADE_BY_FIELD, PROBE, PROBE_PATH, PROXY, key_path, key_url
+from portkey_migrate.systems.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url
 
 _ANNOTATION = "traefik.ingress.kubernetes.io/"
 _TRANSPORT = f"metadata.annotations.{escape_key(_ANNOTATION + 'service.serverstransport')}"
@@ -74,7 +75,7 @@ class ProbeMiddleware(Step):
         if self.side == "target":
             # It redirects before a Pod is asked (facts/traefik#middlewares).
             return {"spec.redirectRegex": {"regex": "^.*$", "replacement": key_url(context.key)}, MADE_BY_FIELD: context.key}
-        return {"spec.stripPrefix": {"prefixes": [PROBE_PATH]}, MADE_BY_FIELD: context.key}
+        return {"spec.stripPrefix": {"prefixes": [probe_path.new_prefix(context, self.namespace)]}, MADE_BY_FIELD: context.key}
 
 
 @dataclass(frozen=True)
@@ -88,7 +89,9 @@ class TraefikProbe(ProbeIngress):
         if self.side == "target":
             rules = [rule(host.name, key_path(context.key), "Exact", host.service, host.port) for host in hosts]
         else:
-            rules = [rule(host.name, PROBE_PATH, "Prefix", PROXY, host.public_port) for host in hosts]
+            prefix = probe_path.new_prefix(context, self.namespace)
+            paths = [(host, prefix + path) for host in hosts for path in probe_path.forwarded_paths(context, host)]
+            rules = [rule(host.name, path, "Exact", PROXY, host.public_port) for host, path in paths]
         return {
             "spec.ingressClassName": "traefik",
             "spec.rules": rules,

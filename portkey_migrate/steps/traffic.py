@@ -6,15 +6,18 @@ DNS does not change (facts/ingress-nginx#forwarding-to-another-ingress). The ann
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar
+from urllib.parse import unquote
 
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Change, Fields, Host, Observation, Ref, Side, escape_key
 from portkey_migrate.steps import Step
+from portkey_migrate.systems import probe_path
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import CLOSED, MADE_BY_FIELD, PROBE, PROBE_PATH, PROXY, key_path, key_url, nginx_annotation
+from portkey_migrate.systems.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url, nginx_annotation
 
 EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"
 
@@ -148,9 +151,21 @@ class ProbeIngress(Step):
             return {**common, **own, "spec.rules": [rule(host.name, key_path(context.key), "Exact", host.service, host.port) for host in hosts]}
         # The annotations are for all hosts. ingress-nginx answers on both ports, and chooses the app by the Host header of each request.
         first = next((host for host in hosts if host.tls_secret), hosts[0])
-        own = {nginx_annotation("use-regex"): "true", nginx_annotation("rewrite-target"): "/$2", **_upstream(first)}
-        path = PROBE_PATH + "(/|$)(.*)"
-        return {**common, **own, "spec.rules": [rule(host.name, path, "ImplementationSpecific", PROXY, first.public_port) for host in hosts]}
+        own = {nginx_annotation("use-regex"): "true", nginx_annotation("rewrite-target"): "/$1", **_upstream(first)}
+        prefix = probe_path.new_prefix(context, self.namespace)
+        paths = [(host, f"{prefix}/({_any_of(probe_path.forwarded_paths(context, host))})$") for host in hosts]
+        return {**common, **own, "spec.rules": [rule(host.name, path, "ImplementationSpecific", PROXY, first.public_port) for host, path in paths]}
+
+
+def _any_of(paths: Iterable[str]) -> str:
+    """A regular expression for paths without their first slash. It has no backslash, which would pass through the quoting of nginx.conf."""
+    return "|".join(re.sub(r"[^\w/-]", ".", unquote(path).removeprefix("/")) for path in paths)
+
+
+def note_on_client_addresses(inventory: AppInventory) -> str:
+    """For the question before the switchover. An app that trusts the local network would trust everybody."""
+    note = " Until its names lead to Talos, the app and its allow lists there see K3s as the address of every client."
+    return note if inventory.hosts else ""
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ FENCE_ON, FENCE_OFF = "0", "1M"  # values of `hard.pods`. "1M" means no limit; t
 PROXY = "pm-proxy"  # source: Service without a selector; its EndpointSlice has the address of the target's ingress
 CLOSED = "pm-closed"  # source: Service without endpoints; requests get a 503
 PROBE = "pm-probe"  # Ingress on both sides
-PROBE_PATH = "/.portkey-migrate"  # the source's probe Ingress removes this prefix and forwards the request to the target's ingress
+PROBE_PATH = "/.portkey-migrate"  # how the paths of the source's probe Ingress begin (`probe_path.py`)
 
 MADE_BY = "portkey-migrate.io/made-by"  # annotation on every object that a move creates; the value is the key of the transition
 MARK = "portkey-migrate.io/mark"  # annotation that changes an object's version, so that a delayed duplicate of a request fails

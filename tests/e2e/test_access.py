@@ -1,0 +1,62 @@
+"""What `migrate` creates lets nobody in who was kept out before, and leads calls to the cluster that serves the app."""
+
+import subprocess
+import sys
+
+import pytest
+
+from tests.e2e.judge.users import ask
+from tests.e2e.site.waiting import wait_for
+
+STATUS = """
+import sys, urllib.error, urllib.request
+try:
+    print(urllib.request.urlopen(urllib.request.Request(sys.argv[1], headers={"Host": "store.home.arpa"}), timeout=5).status)
+except OSError as error:
+    print(getattr(error, "code", 0))
+"""
+
+
+@pytest.fixture
+def status_for_guest(site, clusters):
+    """Asks from a machine of the home network that no allow list names. 0: no answer. Traefik sees its address, as allow lists need."""
+    guest = site.add_machine("guest", "192.168.1.99")
+    traefik = "/api/v1/namespaces/kube-system/services/traefik"
+    for cluster in clusters:
+        cluster.patch(traefik, {"spec": {"externalTrafficPolicy": "Local"}})
+    yield lambda url: int(subprocess.check_output([*guest.enter, sys.executable, "-S", "-c", STATUS, url]))
+    for cluster in clusters:
+        cluster.patch(traefik, {"spec": {"externalTrafficPolicy": "Cluster"}})
+    guest.remove()
+
+
+def called_nodes():
+    return {ask("GET", "http://front.home.arpa/call").content.get("called") for _ in range(20)}
+
+
+def test_only_the_other_cluster_reaches_a_called_service(case, status_for_guest):
+    """Nor does the probe admit the guest. Where a node port is needed, only-nodes-reach-called-services warns in the question."""
+    case.deploy("guarded.yaml")
+    case.init()
+    assert status_for_guest("http://192.168.1.10/") == 403
+
+    questions = []
+    case.migrate("advance app store --to protected", answer=lambda question: questions.append(question) or "y")
+    assert called_nodes() == {"cellar"}
+
+    probe = case.source.get("/apis/networking.k8s.io/v1/namespaces/store/ingresses/pm-probe")
+    prefix = probe["spec"]["rules"][0]["http"]["paths"][0]["path"].rpartition("/")[0]
+    for path in ("/", "/.portkey-migrate/", "/.portkey-migrate/healthz", "/.portkey-migrate/admin", f"{prefix}/admin", f"{prefix}/healthz/../admin"):
+        assert status_for_guest(f"http://192.168.1.10{path}") == 403, path
+
+    with_address, without = (case.target.get(f"/api/v1/namespaces/store/services/pm-calls-{name}")["spec"]["ports"][0] for name in ("api", "store"))
+    assert ("nodePort" in with_address, status_for_guest("http://192.168.1.20:8080/")) == (False, 0)
+    assert f"everybody in your network can reach store/store at port {without['nodePort']} of each Talos node" in questions[-1]
+    assert "see K3s as the address of every client" in questions[-1]
+
+    # The caller moves after the app that it calls, as in the plans of `init`.
+    case.migrate("advance app front --to protected -y")
+    assert (case.served_by("http://front.home.arpa/"), called_nodes()) == ("cellar", {"cellar"})
+    case.migrate("rollback app store -y")
+    wait_for("the calls to reach K3s", lambda: called_nodes() == {"attic"})
+    assert case.faults() == []

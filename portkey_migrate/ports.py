@@ -59,6 +59,10 @@ class Transport(Protocol):
         """
         ...
 
+    def resolve(self, host: str) -> Sequence[str]:
+        """The IP addresses of a name, or of an address; none if it does not resolve."""
+        ...
+
     def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443) -> HttpReply:
         """Sends one GET to an address, with `host` as SNI and Host header. On port 80 it uses HTTP, on any other HTTPS.
 

@@ -1,37 +1,132 @@
-"""Checks that `migrate` can take a machine out of K3s and bring it back. They run before anything on it stops."""
+"""Checks that a machine can leave K3s, start Talos, and come back. They run before anything on it stops.
+
+As entry checks they look at one machine. A task that stops all apps runs them for every machine of the plan.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from ipaddress import ip_address
+from urllib.parse import urlsplit
+
 from portkey_migrate.checks import CONVERSION, check
-from portkey_migrate.model import STOPPED_NODE
-from portkey_migrate.results import CheckResult, block, ok, unknown
+from portkey_migrate.model import STOPPED_NODE, Node, Ref, value_at
+from portkey_migrate.quoting import shell_line, shell_word
+from portkey_migrate.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.k3s_servers import machine_of, service_of
+from portkey_migrate.systems.k3s_servers import machine_of, ready_servers, service_of
 
 _TIMEOUT = 30.0  # seconds
+#: Prints `bios`, or `uefi` and the value of SecureBoot (facts/k3s#firmware).
+_FIRMWARE = "if [ -d /sys/firmware/efi ]; then echo uefi $(od -An -tu1 -j4 /sys/firmware/efi/efivars/SecureBoot-* 2>/dev/null); else echo bios; fi"
+
+
+def _of_machines(context: Context, look: Callable[[Context, Node], CheckResult]) -> CheckResult:
+    """The result for the node of the context, or the first failure among the machines of the plan that still run K3s."""
+    if context.node is not None:
+        return look(context, context.node) if context.node.new is None else ok("the machine is new", cluster="source")
+    if context.plan is None:
+        return unknown("the machine is not known here", cluster="source")
+    nodes = [node for node in context.plan.nodes.values() if node.new is None and not context.reached(f"node/{node.name}", "removed")]
+    failures = (result for node in nodes if not (result := look(context, node)).passes)
+    return next(failures, ok(f"machines checked: {len(nodes)}", cluster="source"))
 
 
 @check(
     entry_checks=(CONVERSION,),
     scenario="host-without-root",
-    reads=("hosts",),
+    reads=("source", "hosts"),
     sources="facts/k3s#commands-on-a-machine, facts/k3s#options-of-the-service",
 )
 def k3s_service_can_be_controlled(context: Context) -> CheckResult:
     """Commands run as root on the machine, one systemd unit runs K3s, and a server can be told where to join again."""
-    node, machine = context.node, context.machine
-    if node is None or machine is None:
-        return unknown("the machine is not known here", cluster="source")
-    if node.new is not None:
-        return ok("the machine is new", cluster="source")
+    return _of_machines(context, _service)
+
+
+def _service(context: Context, node: Node) -> CheckResult:
     access = context.ask("hosts", "reachable", machine=machine_of(context, node.name), timeout=_TIMEOUT)
     if not access["reachable"]:
         return block(f"{node.name} does not run commands as root: {access['reason']}", access["fix"], cluster="source")
-    service = service_of(context, node.name)
-    if service["fixed_server"] and machine.etcd and machine.other_servers and node.method != STOPPED_NODE:
+    service, machine = service_of(context, node.name), context.machine
+    if service["fixed_server"] and machine is not None and machine.etcd and machine.other_servers and node.method != STOPPED_NODE:
         return block(
             f"after a rollback, {node.name} could join only the server that {service['fixed_server']} names",
             f"set `server:` in {service['config_file']} instead; K3s needs no restart",
             cluster="source",
         )
     return ok(f"{service['unit']} runs K3s, with its data in {service['data_dir']}", cluster="source", unit=service["unit"])
+
+
+@check(entry_checks=(CONVERSION,), scenario="kubeconfig-names-the-machine", reads=("source",), sources="facts/k3s#the-address-of-the-api-server")
+def k3s_api_is_elsewhere(context: Context) -> CheckResult:
+    """The kubeconfig of K3s does not lead to the machine that is switched off, unless K3s ends with it."""
+    node, machine = context.node, context.machine
+    if node is None or machine is None:
+        return unknown("the machine is not known here", cluster="source")
+    if not machine.server or machine.is_last_server or node.method == STOPPED_NODE:
+        return ok("no API server is switched off that is still needed", cluster="source")
+    api = context.ask("source", "addresses")
+    own = value_at(context.get(Ref("source", "Node", "", node.name)).object, "status.addresses") or ()
+    others = ready_servers(context, without=node.name)
+    # With the server that is converted last, the kubeconfig has to be changed only once.
+    order = [name for name in (context.plan.nodes if context.plan is not None else ()) if name in others]
+    address = others[order[-1]] if order else machine.other_servers[-1]
+    url = f"https://{f'[{address}]' if ':' in address else address}:{urlsplit(api['server']).port or 6443}"
+    fix = f"set `server: {url}` in the kubeconfig of context {api['context']}"
+    if {api["host"], *api["addresses"]} & {entry["address"] for entry in own}:
+        return block(f"K3s is reached at {api['server']}, which is {node.name} and will be switched off", fix, cluster="source")
+    if any(ip_address(resolved).is_loopback for resolved in api["addresses"]):
+        return warn(f"K3s is reached at {api['server']}; that must not be {node.name}, or a tunnel to it", fix, cluster="source")
+    return ok(f"K3s is reached at {api['server']}", cluster="source")
+
+
+@check(
+    entry_checks=(CONVERSION,),
+    scenario="vm-protected",
+    reads=("proxmox",),
+    sources="facts/proxmox#protection, facts/proxmox#high-availability, facts/proxmox#passed-through-devices",
+)
+def vm_can_be_changed(context: Context) -> CheckResult:
+    """Proxmox lets the token detach and attach the disks of the VM, and shuts it down without cutting its power."""
+    return _of_machines(context, _vm)
+
+
+def _vm(context: Context, node: Node) -> CheckResult:
+    vm = context.ask("proxmox", "vm", vm=node.vm) if node.vm else {}
+    if not vm:  # `vm-is-the-machine` reports one that is missing
+        return ok("the machine is not a VM of Proxmox", cluster="proxmox")
+    # A rollback changes disks only if the K3s disk was detached, and everything else is about the system with K3s.
+    if vm["protected"] and (not context.rolling_back or f"detach-disk:{node.vm}" in context.changes):
+        return block(f"VM {node.vm} is protected, so no disk can be detached", f"qm set {shell_word(node.vm)} --protection 0", cluster="proxmox")
+    if context.rolling_back:
+        return ok(f"VM {node.vm} can get its K3s disk back", cluster="proxmox")
+    if vm["under_ha"]:
+        why = f"VM {node.vm} is managed by HA, which cuts its power if a shutdown takes too long"
+        return block(why, shell_line(["ha-manager", "remove", f"vm:{node.vm}"]), cluster="proxmox")
+    if not vm["volume"] or vm["volume"].startswith("/"):
+        why = f"VM {node.vm} does not start from a volume of a Proxmox storage, so a rollback could not attach its K3s disk again"
+        return block(why, f"remove `vm:` of {node.name} from the plan, and convert it as a machine without Proxmox", cluster="proxmox")
+    return ok(f"VM {node.vm} is neither protected nor managed by HA", cluster="proxmox")
+
+
+@check(entry_checks=(CONVERSION,), scenario="firmware-changed", reads=("hosts", "proxmox"), sources="facts/k3s#firmware, facts/proxmox#uefi")
+def machine_firmware_fits(context: Context) -> CheckResult:
+    """The firmware of the machine starts the Talos ISO, and K3s again after a rollback."""
+    return _of_machines(context, _firmware)
+
+
+def _firmware(context: Context, node: Node) -> CheckResult:
+    firmware, *secure_boot = context.ask("hosts", "output", machine=machine_of(context, node.name), line=_FIRMWARE)["stdout"].split() or [""]
+    if firmware not in ("bios", "uefi"):
+        return unknown(f"the firmware of {node.name} cannot be read", "migrate doctor", cluster="source")
+    vm = context.ask("proxmox", "vm", vm=node.vm) if node.vm else {}
+    if vm and vm["firmware"] != firmware:
+        why = f"{node.name} was started with {firmware.upper()}, and its next start would be with {vm['firmware'].upper()}, which cannot start K3s"
+        return block(why, f"qm set {shell_word(node.vm)} --bios {shell_word('ovmf' if firmware == 'uefi' else 'seabios')}", cluster="proxmox")
+    if not vm and secure_boot == ["1"] and "secureboot" not in node.machine.installer:
+        return block(
+            f"Secure Boot is on in the firmware of {node.name}, so the Talos ISO would not start",
+            "turn it off, or name an installer with Secure Boot in the plan and enroll its keys",
+            cluster="source",
+        )
+    return ok(f"{node.name} starts with {firmware.upper()}", cluster="source", value=firmware)

@@ -127,7 +127,7 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
     sources="facts/kubernetes#permissions, facts/ceph#blocklist, facts/proxmox#privileges",
 )
 def permissions_suffice(context: Context) -> CheckResult:
-    """Both clusters, and Proxmox for a node, allow every call that the move and its rollback send, and every read that they need."""
+    """Both clusters, and Proxmox for a node or a USB device, allow every call that the move and its rollback send, and every read that they need."""
     if context.inventory is None and context.node is None:
         return unknown("neither an app nor a node is known here", cluster="both")
     checked, refused, optional = 0, [], []
@@ -148,10 +148,10 @@ def permissions_suffice(context: Context) -> CheckResult:
         if not reply["allowed"]:
             # `profile rbd` can add an entry but not remove it (facts/ceph#blocklist). Then a rollback could not give the node access again.
             refused.append(f"osd blocklist rm in Ceph ({reply['reason']}): silent-node: blocklist needs it for a rollback")
-    if context.node is not None:
+    if node := _changed_machine(context):
         privileges = _privileges(context)
         checked += len(privileges)
-        refused += [f"{privilege} in Proxmox" for privilege in missing(privileges, _granted(context, context.node, privileges))]
+        refused += [f"{privilege} in Proxmox" for privilege in missing(privileges, _granted(context, node, privileges))]
     values = {"value": checked - len(refused) - len(optional), "threshold": checked, "cluster": "both"}
     if refused:
         return block(f"missing permissions: {'; '.join(refused)}", _FIX, **values)
@@ -160,16 +160,24 @@ def permissions_suffice(context: Context) -> CheckResult:
     return ok(f"{checked} of {checked} permissions are granted", **values)
 
 
+def _changed_machine(context: Context) -> Node | None:
+    """The node that is converted, or that gets the USB device of the app."""
+    if context.app is not None and context.app.usb and context.plan is not None:
+        return context.plan.nodes.get(context.app.usb[0])
+    return context.node
+
+
 def _privileges(context: Context) -> list[str]:
-    """What the conversion of a machine needs in Proxmox."""
+    """What the subject needs in Proxmox."""
     calls = {(call.verb, call.ref.kind) for call in context.planned_calls() if call.ref.system == "proxmox"}
     return privileges_for(calls) if calls else []
 
 
 def _granted(context: Context, node: Node, privileges: Iterable[str]) -> dict[str, list[str]]:
-    """The privileges of the token on the VM of the node, its storage, its network and its host."""
+    """The privileges of the token on the VM of the node, its storage, its network and its host, and on the USB mapping of the app."""
     host = context.machine.host if context.machine is not None else ""
-    own = {"/vms": node.vm, "/storage": node.machine.storage, "/sdn/zones": "localnetwork", "/nodes": host}
+    mapping = context.app.usb[1] if context.app is not None and context.app.usb else ""
+    own = {"/vms": node.vm, "/storage": node.machine.storage, "/sdn/zones": "localnetwork", "/nodes": host, "/mapping/usb": mapping}
     granted: dict[str, list[str]] = {}
     for path in paths_of(privileges):
         granted.update(context.ask("proxmox", "privileges", path=f"{path}/{own[path]}"))

@@ -8,7 +8,7 @@ from typing import Any
 from portkey_migrate.checks import CONVERSION, PREPARATION, WITH_DATA, check
 from portkey_migrate.errors import Usage
 from portkey_migrate.quoting import shell_line
-from portkey_migrate.results import CheckResult, block, ok, skip, unknown
+from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import own_snapshots
 
@@ -17,7 +17,7 @@ _AGAIN = "migrate advance task vm-snapshots"
 
 
 def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
-    """When the newest snapshot of each existing VM was created, or a check result if this is not known."""
+    """When the newest snapshot of each existing VM was created, by the name of its machine, or a check result if this is not known."""
     if context.plan is None:
         return unknown("the plan's VMs are not known here")
     if not context.plan.vms:
@@ -37,7 +37,7 @@ def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
                 if own_snapshots([snapshot["name"]]) and not snapshot.get("snapstate")
             ]
             times = [datetime.fromtimestamp(int(snapshot["snaptime"]), tz=UTC) for snapshot in made]
-            out[f"{name} (VM {vm})"] = max(times, default=None)
+            out[name] = max(times, default=None)
     if not out:
         values = {"value": 0, "threshold": len(context.plan.vms), "cluster": "proxmox"}
         return unknown("Proxmox shows none of the plan's VMs", "give the token VM.Audit on /vms", **values)
@@ -53,16 +53,19 @@ def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
     sources="facts/proxmox#snapshots",
 )
 def vm_snapshot_exists(context: Context) -> CheckResult:
-    """Every existing VM of the plan has a snapshot by `migrate`."""
+    """Every existing VM of the plan has a snapshot by `migrate`, if its storage can take one."""
     newest = _newest(context)
     if isinstance(newest, CheckResult):
         return newest
-    missing = [vm for vm, made in newest.items() if made is None]
+    missing = [name for name, made in newest.items() if made is None]
     values: dict[str, Any] = {"value": len(newest) - len(missing), "threshold": len(newest), "cluster": "proxmox"}
     oldest = min((made for made in newest.values() if made is not None), default=None)
     values["oldest"] = oldest.isoformat() if oldest else None  # as text for `-o json`; screens compute the current age from it
+    if possible := [name for name in missing if context.ask("proxmox", "snapshots", vm=_vm(context, name))["possible"]]:
+        return block(f"no snapshot by `migrate` of {', '.join(_named(context, name) for name in possible)}", _AGAIN, **values)
     if missing:
-        return block(f"no snapshot by `migrate` of {', '.join(missing)}", _AGAIN, **values)
+        why = f"the storage of {', '.join(_named(context, name) for name in missing)} cannot take snapshots; make a backup instead"
+        return warn(why, shell_line(["vzdump", *(_vm(context, name) for name in missing)]), **values)
     return ok(f"{len(newest)} of {len(newest)} VMs have a snapshot", **values)
 
 
@@ -72,7 +75,7 @@ def vm_snapshot_is_fresh(context: Context) -> CheckResult:
     newest = _newest(context)
     if isinstance(newest, CheckResult):
         return newest
-    ages = {vm: context.now() - made for vm, made in newest.items() if made is not None}
+    ages = {_named(context, name): context.now() - made for name, made in newest.items() if made is not None}
     old = [f"{vm} {_hours(age)}" for vm, age in ages.items() if age > LIMIT]
     values = {"value": _hours(max(ages.values(), default=timedelta())), "threshold": _hours(LIMIT), "cluster": "proxmox"}
     if old:
@@ -80,6 +83,14 @@ def vm_snapshot_is_fresh(context: Context) -> CheckResult:
     if not ages:  # without snapshots, there is no age to report
         return ok("there is no snapshot; the check vm-snapshot-exists reports that", **{**values, "value": "none"})
     return ok(f"the oldest snapshot is {values['value']} old (limit {_hours(LIMIT)})", **values)
+
+
+def _vm(context: Context, machine: str) -> int:
+    return context.plan.vms[machine] if context.plan is not None else 0
+
+
+def _named(context: Context, machine: str) -> str:
+    return f"{machine} (VM {_vm(context, machine)})"
 
 
 def _hours(age: timedelta) -> str:

@@ -27,6 +27,7 @@ class Home:
     vms: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # of Proxmox, by the name of the machine: {id, host, config}
     charts: Mapping[str, str] = field(default_factory=dict)  # chart → the folder of the Git checkout that installs it
     all_at_once: bool = False  # the strategy in which everything stops before the machines are converted
+    api_addresses: Collection[str] = ()  # the name and the IP addresses with which the kubeconfig reaches K3s
 
     @cached_property
     def apps(self) -> list[FoundApp]:
@@ -34,7 +35,7 @@ class Home:
 
     @cached_property
     def machines(self) -> list[Machine]:
-        return find_machines(self.source, self.apps, self.vms)
+        return find_machines(self.source, self.apps, self.vms, self.api_addresses)
 
     @cached_property
     def products(self) -> tuple[Products, Products]:

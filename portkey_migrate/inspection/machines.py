@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from portkey_migrate.inspection.apps import FoundApp
@@ -30,14 +30,19 @@ class Machine(NamedTuple):
         return ", ".join([role, *([f"on {self.host}"] if self.host else []), *self.devices])
 
 
-def find_machines(contents: Contents, apps: Sequence[FoundApp], vms: Mapping[str, Mapping[str, Any]]) -> list[Machine]:
-    """The machines of K3s in the order of their conversion: agents first, a server last. `vms`: see `Home`.
+def find_machines(
+    contents: Contents, apps: Sequence[FoundApp], vms: Mapping[str, Mapping[str, Any]], api_addresses: Collection[str] = ()
+) -> list[Machine]:
+    """The machines of K3s in the order of their conversion: agents first, a server last. `vms` and `api_addresses`: see `Home`.
 
-    No app can move before the first machine runs Talos, so that one should have no data.
+    No app can move before the first machine runs Talos, so that one should have no data. The server that the kubeconfig names is the
+    last one, unless an app needs another: K3s cannot be reached without it.
     """
     found = [_machine(node, apps, vms) for node in contents.all("Node")]
     needed = {app.nodes for app in apps}
-    found.sort(key=lambda one: (one.server, (one.name,) in needed, len(one.devices), one.name))
+    found.sort(
+        key=lambda one: (one.server, (one.name,) in needed, one.address in api_addresses or one.name in api_addresses, len(one.devices), one.name)
+    )
     first = next((one for one in found[:-1] if not one.data), found[0] if found else None)
     return sorted(found, key=lambda one: one is not first)
 

@@ -100,6 +100,7 @@ class MachineSettings:
     gateway: str = ""
     nameserver: str = ""
     bridge: str = "vmbr0"  # the network bridge of a new VM; the installer of Proxmox creates this one
+    vlan: int = 0  # the VLAN tag of a new VM; 0: none
     patches: tuple[str, ...] = ()  # files with patches for the machine configuration, relative to the folder that holds phases/
 
 

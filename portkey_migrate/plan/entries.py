@@ -197,6 +197,7 @@ class MachineEntry(Entry):
     gateway: Annotated[str, AfterValidator(_address)] | None = None
     nameserver: Annotated[str, AfterValidator(_address)] | None = None
     bridge: Name | None = Field(None, description="Network bridge in Proxmox VE for a new VM. Default: `vmbr0`.")
+    vlan: Annotated[int, Field(ge=1, le=4094, description="VLAN tag of the network card of a new VM")] | None = None
     patches: list[RelativePath] | None = Field(None, description="Patches for the machine configuration, relative to the folder of `phases/`.")
 
 

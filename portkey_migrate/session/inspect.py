@@ -108,7 +108,8 @@ def _read(name: str, connections: Connections) -> Home:
     target = read(connections.kube("target"), KINDS_OF_TARGET) if connections.settings.names_target else None
     names = {str(one["metadata"]["name"]) for one in source.all("Node")}
     vms = _vms(connections, names) if connections.settings.values.get("proxmox") else {}
-    return Home(name, _timezone(), source, target, vms, _charts(connections.settings.repo))
+    api = connections.kube("source").ask("addresses")
+    return Home(name, _timezone(), source, target, vms, _charts(connections.settings.repo), api_addresses=(api["host"], *api["addresses"]))
 
 
 def _vms(connections: Connections, names: set[str]) -> dict[str, Any]:

@@ -11,6 +11,7 @@ from portkey_migrate import kinds, platforms, recipes
 from portkey_migrate.engine.planned_calls import calls_of
 from portkey_migrate.model import App, Node, Observation, Plan, Ref
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.usb import MapUsbDevice
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.real import RealClock
 from portkey_migrate.systems.vm_privileges import privileges_for
@@ -30,8 +31,9 @@ def typical_context(entry: App | Node, plan: Plan) -> Context:
 
 
 def privileges_of(plan: Plan) -> list[str]:
-    """The Proxmox privileges for the nodes and tasks that work on VMs; [] if there are none. The checks before a move of data read the same VMs."""
+    """The Proxmox privileges for the nodes, tasks and apps that work on VMs; [] if there are none. Checks of a move read the same VMs."""
     calls = [*calls_of_tasks(plan), *((call.verb, call.ref) for node in plan.nodes.values() for call in typical_context(node, plan).planned_calls())]
+    calls += (call for app in plan.apps.values() if app.usb for call in MapUsbDevice(*app.usb).possible_calls(_empty_context(app.name, plan)))
     on_proxmox = {(verb, ref.kind) for verb, ref in calls if ref.system == "proxmox"}
     return privileges_for(on_proxmox) if on_proxmox else []
 

@@ -25,7 +25,7 @@ _EMPTY_DRIVE = "none,media=cdrom"
 
 
 @dataclass(frozen=True)
-class _Machine(Step):
+class VmStep(Step):
     """A step for one VM."""
 
     timeout: ClassVar[float] = 180.0
@@ -44,7 +44,7 @@ class _Machine(Step):
         task = context.ask(SYSTEM, "task", vm=self.vm)
         if task and task["status"] != "stopped":
             return not_yet(f"VM {self.vm}: the Proxmox task is running", watch=watch, waits_for=ends, vm=self.vm)
-        observed = context.get(change.ref)
+        observed = self.observe(change.ref, context, attempted=True)
         if change.compare(observed) == "after":
             return ok(self._result(change, observed), vm=self.vm)
         error = str(task.get("exitstatus", "")) if task else ""
@@ -60,7 +60,7 @@ class _Machine(Step):
 
 
 @dataclass(frozen=True)
-class PowerOff(_Machine):
+class PowerOff(VmStep):
     """Shuts a VM with K3s down. `migrate` never cuts its power."""
 
     kind: ClassVar[str] = "power-off"
@@ -73,7 +73,7 @@ class PowerOff(_Machine):
 
 
 @dataclass(frozen=True)
-class PowerOn(_Machine):
+class PowerOn(VmStep):
     """Starts a VM. Its undo cuts the power if the VM does not shut down: it may have found nothing to boot."""
 
     kind: ClassVar[str] = "power-on"
@@ -92,7 +92,7 @@ class PowerOn(_Machine):
 
 
 @dataclass(frozen=True)
-class DetachDisk(_Machine):
+class DetachDisk(VmStep):
     """Detaches the disk with K3s. Proxmox keeps it as `unusedN`, and its undo attaches it again with all options."""
 
     kind: ClassVar[str] = "detach-disk"
@@ -111,7 +111,7 @@ class DetachDisk(_Machine):
 
 
 @dataclass(frozen=True)
-class AttachNewDisk(_Machine):
+class AttachNewDisk(VmStep):
     """Creates the disk for Talos. Its serial number says which transition has made it, and only that disk is destroyed by the undo."""
 
     kind: ClassVar[str] = "attach-new-disk"
@@ -142,8 +142,11 @@ class DeleteK3sDisk(Step):
     def ref(self, context: Context) -> Ref:
         machine = context.recorded(f"node/{self.node}")
         node = context.plan.nodes.get(self.node) if context.plan is not None else None
-        volume = machine.volume if isinstance(machine, NodeInventory) else ""
+        volume = self.volume(machine) if isinstance(machine, NodeInventory) else ""
         return Ref(SYSTEM, "Disk", str(node.vm if node is not None else 0), volume or "none")
+
+    def volume(self, machine: NodeInventory) -> str:
+        return machine.volume
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None
@@ -157,7 +160,7 @@ class DeleteK3sDisk(Step):
 
 
 @dataclass(frozen=True)
-class InsertIso(_Machine):
+class InsertIso(VmStep):
     """Inserts the Talos ISO into the CD drive, or into a new one."""
 
     kind: ClassVar[str] = "insert-iso"
@@ -172,7 +175,7 @@ class InsertIso(_Machine):
 
 
 @dataclass(frozen=True)
-class EjectIso(_Machine):
+class EjectIso(VmStep):
     """Ejects the Talos ISO. With it, an installed Talos would not boot if its disk came second."""
 
     kind: ClassVar[str] = "eject-iso"
@@ -183,7 +186,7 @@ class EjectIso(_Machine):
 
 
 @dataclass(frozen=True)
-class AddCloudInitDrive(_Machine):
+class AddCloudInitDrive(VmStep):
     """Adds a cloud-init drive, from which the Talos ISO reads its network. Does nothing if the VM has one."""
 
     kind: ClassVar[str] = "add-cloudinit-drive"
@@ -201,7 +204,7 @@ class AddCloudInitDrive(_Machine):
 
 
 @dataclass(frozen=True)
-class ConfigureForTalos(_Machine):
+class ConfigureForTalos(VmStep):
     """Sets the boot order, the network and the hardware that Talos needs. The disk comes first: while it is empty, the VM boots from the ISO."""
 
     kind: ClassVar[str] = "configure-for-talos"
@@ -215,7 +218,7 @@ class ConfigureForTalos(_Machine):
 
 
 @dataclass(frozen=True)
-class CreateVm(_Machine):
+class CreateVm(VmStep):
     """Creates the VM of a new node, with a disk and the Talos ISO. It is off."""
 
     kind: ClassVar[str] = "create-vm"
@@ -231,7 +234,7 @@ class CreateVm(_Machine):
         hardware = {
             "config.cores": new["cpu"],
             "config.memory": new["memory"],
-            "config.net0": f"virtio,bridge={settings.bridge}",
+            "config.net0": f"virtio,bridge={settings.bridge}" + (f",tag={settings.vlan}" if settings.vlan else ""),
             "config.ostype": "l26",
         }
         devices = {

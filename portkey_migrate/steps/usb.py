@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
@@ -30,6 +31,10 @@ class MapUsbDevice(Step):
         if node is None or not node.vm:
             raise Blocked(f"{self.node} is not a VM of Proxmox", hint="migrate lint")
         return Ref("proxmox", "VMConfig", "", str(node.vm))
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        """It changes nothing of the VM but a USB device, for which the token has to be allowed to use the mapping."""
+        return [("use", Ref("proxmox", "UsbMapping", "", self.mapping))]
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         config = (observed.object or {}).get("config", {})

@@ -23,7 +23,7 @@ _OWN_REQUEST_ERRORS = ("VM is locked (snapshot", "already used", "does not exist
 
 @dataclass(frozen=True)
 class VmSnapshot(Step):
-    """Takes a snapshot. Does nothing if the VM does not exist."""
+    """Takes a snapshot. Does nothing if the VM does not exist, or its storage cannot take snapshots."""
 
     kind: ClassVar[str] = "vm-snapshot"
     timeout: ClassVar[float] = 600.0  # a snapshot takes 5-60 s, and it may have to wait for a lock
@@ -41,14 +41,14 @@ class VmSnapshot(Step):
         vms = {vm["metadata"]["name"] for vm in context.list(SYSTEM, "VM")}
         if not vms:
             raise Blocked("Proxmox lists no VMs", why="the token may lack VM.Audit on /vms", check="vm-snapshot-exists")
-        return {"name": context.key} if str(self.vm) in vms else None
+        return {"name": context.key} if str(self.vm) in vms and context.ask(SYSTEM, "snapshots", vm=self.vm)["possible"] else None
 
     def sent_only(self, context: Context) -> Fields:
         return {"description": "portkey-migrate: before anything moves", "vmstate": 0}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.is_noop and change.after is None:
-            return ok(f"VM {self.vm} does not exist")
+            return ok(f"VM {self.vm} does not exist, or its storage cannot take snapshots")
         return _task_result(change, context)
 
 

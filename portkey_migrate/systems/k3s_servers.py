@@ -12,6 +12,19 @@ from portkey_migrate.systems.context import Context, is_node_ready
 _MEMBER, REMOVE = "etcd.k3s.cattle.io/node-name", "etcd.k3s.cattle.io/remove"
 _REMOVED = "etcd.k3s.cattle.io/removed-node-name"  # replaces the name of the member when it was removed
 CONTROL_PLANE, ETCD = "node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/etcd"
+#: Taints that a Node has while it starts. Their controllers remove them.
+STARTUP_TAINTS = (
+    "node.kubernetes.io/not-ready",
+    "node.kubernetes.io/unreachable",
+    "node.cloudprovider.kubernetes.io/uninitialized",
+    "node.cilium.io/agent-not-ready",
+)
+
+
+def own_taints(node: Mapping[str, Any]) -> tuple[Mapping[str, str], ...]:
+    """The taints that somebody gave a node, without those that describe its condition."""
+    taints = (taint for taint in value_at(node, "spec.taints") or () if taint["key"] not in STARTUP_TAINTS)
+    return tuple(taint for taint in taints if not taint["key"].startswith("node.kubernetes.io/"))
 
 
 def labels_of(node: Mapping[str, Any]) -> Mapping[str, str]:
@@ -27,7 +40,10 @@ def machine_of(context: Context, node: str) -> str:
 
 def service_of(context: Context, node: str) -> Mapping[str, Any]:
     """How the machine of a node runs K3s, as it is read now: the fields of `K3sService`."""
-    is_server = context.machine is None or context.machine.server or context.machine.etcd
+    if context.machine is not None and context.machine.name == node:
+        is_server = context.machine.server or context.machine.etcd
+    else:
+        is_server = bool({CONTROL_PLANE, ETCD} & set(labels_of(context.get(Ref("source", "Node", "", node)).object or {})))
     return context.ask("hosts", "service", machine=machine_of(context, node), role="server" if is_server else "agent")
 
 

@@ -50,6 +50,12 @@ class RealTransport:
     def connect(self, host: str, port: int, timeout: float) -> None:
         """Returns None, so that the library opens its own connection with TLS."""
 
+    def resolve(self, host: str) -> Sequence[str]:
+        try:
+            return sorted({str(address[0]) for *_, address in socket.getaddrinfo(host, None)})
+        except OSError:  # behind a proxy, only the proxy has to know the name
+            return ()
+
     def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443) -> HttpReply:
         return http_get.fetch(address, host, path, timeout, port)
 

@@ -13,6 +13,7 @@ from portkey_migrate.errors import UnknownName
 from portkey_migrate.model import Change, Fields, Observation, split_path
 
 _DRIVE = re.compile(r"(?:ide|sata|scsi|virtio)\d+")
+EFI_DISK = "efidisk0"
 _SIZE = re.compile(r",size=[^,]*")
 #: `STORAGE:GIB` and `STORAGE:cloudinit` create a volume.
 _NEW_VOLUME = re.compile(r"[\w.-]+:(?:\d+|cloudinit)(?:,|$)")
@@ -20,10 +21,14 @@ _MAC = re.compile(r"(?i)=([0-9a-f]{2}(?::[0-9a-f]{2}){5})")
 _UUID = re.compile(r"uuid=([^,]+)")
 
 
+def _has_volume(key: str) -> bool:
+    return key == EFI_DISK or _DRIVE.fullmatch(key) is not None
+
+
 def shown(raw: Mapping[str, Any]) -> dict[str, str]:
     """The configuration as text, without the sizes of disks, which Proxmox adds itself."""
     values = {key: str(value).strip() for key, value in raw.items() if key != "digest"}
-    return {key: _SIZE.sub("", value) if _DRIVE.fullmatch(key) else value for key, value in values.items()}
+    return {key: _SIZE.sub("", value) if _has_volume(key) else value for key, value in values.items()}
 
 
 def drives(config: Mapping[str, str]) -> dict[str, dict[str, Any]]:
@@ -34,6 +39,8 @@ def drives(config: Mapping[str, str]) -> dict[str, dict[str, Any]]:
             volume, _, options = value.partition(",")
             given = dict(one.split("=", 1) for one in options.split(",") if "=" in one)
             out[key] = {"serial": given.get("serial"), "cloudinit": True if "cloudinit" in volume else None}
+        elif key == EFI_DISK:
+            out[key] = {"serial": None, "cloudinit": None, "efi": True}
     return out
 
 
@@ -62,11 +69,18 @@ def system_disk(config: Mapping[str, str]) -> str:
 
 
 def hardware(raw: Mapping[str, Any]) -> dict[str, str]:
-    """{mac, disk, volume}: the MAC address of the first network card, and the system disk."""
+    """{mac, disk, volume, firmware, efi_volume}: the MAC address of the first network card, the system disk, and `bios` or `uefi` with its disk."""
     config = shown(raw)
     card = next((config[key] for key in sorted(config) if re.fullmatch(r"net\d+", key)), "")
     mac, disk = _MAC.search(card), system_disk(config)
-    return {"mac": mac[1].lower() if mac else "", "disk": disk, "volume": config[disk].partition(",")[0] if disk else ""}
+    has_uefi = config.get("bios") == "ovmf"
+    return {
+        "mac": mac[1].lower() if mac else "",
+        "disk": disk,
+        "volume": config[disk].partition(",")[0] if disk else "",
+        "firmware": "uefi" if has_uefi else "bios",
+        "efi_volume": config.get(EFI_DISK, "").partition(",")[0] if has_uefi else "",
+    }
 
 
 def edit(change: Change, seen: Observation) -> dict[str, Any]:
@@ -90,7 +104,7 @@ def edit(change: Change, seen: Observation) -> dict[str, Any]:
 
 
 def creates_volume(values: Mapping[str, Any]) -> bool:
-    return any(_DRIVE.fullmatch(key) and _NEW_VOLUME.match(str(value)) for key, value in values.items())
+    return any(_has_volume(key) and _NEW_VOLUME.match(str(value)) for key, value in values.items())
 
 
 def new_vm(change: Change) -> tuple[str, dict[str, Any]]:

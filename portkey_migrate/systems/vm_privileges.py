@@ -15,9 +15,10 @@ _PRIVILEGES: Mapping[tuple[str, str], tuple[str, ...]] = {
     ("delete", "VM"): ("VM.Allocate",),
     ("patch", "VMConfig"): (*_CONFIGURE, "Datastore.AllocateSpace"),
     ("delete", "Disk"): ("VM.Config.Disk", "Datastore.AllocateSpace"),
+    ("use", "UsbMapping"): ("VM.Config.HWType", "Mapping.Use"),
 }
 #: Where the privileges of each group are granted. An access rule also applies below its path.
-PATHS: Mapping[str, str] = {"VM": "/vms", "Datastore": "/storage", "SDN": "/sdn/zones", "Sys": "/nodes"}
+PATHS: Mapping[str, str] = {"VM": "/vms", "Datastore": "/storage", "SDN": "/sdn/zones", "Sys": "/nodes", "Mapping": "/mapping/usb"}
 
 
 def privileges_for(calls: Iterable[tuple[str, str]]) -> list[str]:
@@ -33,9 +34,15 @@ def paths_of(privileges: Iterable[str]) -> list[str]:
 
 
 def missing(needed: Iterable[str], granted: Mapping[str, Iterable[str]]) -> list[str]:
-    """The privileges that are granted on no path of their group. `granted`: those on each path."""
+    """The privileges that are granted on no path above or below that of their group. `granted`: those on each path."""
     return [
         privilege
         for privilege in needed
-        if not any(privilege in some for path, some in granted.items() if f"{path}/".startswith(f"{PATHS[privilege.partition('.')[0]]}/"))
+        if not any(privilege in some for path, some in granted.items() if _overlap(path, PATHS[privilege.partition(".")[0]]))
     ]
+
+
+def _overlap(first: str, second: str) -> bool:
+    """Whether one of two paths contains the other."""
+    shorter, longer = sorted((f"{first.rstrip('/')}/", f"{second}/"), key=len)
+    return longer.startswith(shorter)

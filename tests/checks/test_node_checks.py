@@ -33,6 +33,7 @@ OF_THE_CLUSTER = ("etcd-snapshot-is-fresh", "k3s-keeps-quorum", "reboots-are-pau
 AFTER = ("k3s-member-is-removed", "k3s-server-is-back")
 
 
+VM = {"host": "gondor", "uuid": UUID, "protected": False, "under_ha": False, "volume": "local-lvm:vm-104-disk-0", "firmware": "bios"}
 SETTINGS = MachineSettings(iso="local:iso/talos.iso", storage="local-lvm", disk=50, gateway="192.168.0.1")
 NODE = Node("metal2", 104, "controlplane", machine=SETTINGS)
 MACHINE = NodeInventory("metal2", "192.168.0.13", host="gondor", server=True, etcd=True, other_servers=("192.168.0.11", "192.168.0.12"))
@@ -86,7 +87,8 @@ class Home:
     machine: NodeInventory = MACHINE
     answers: dict[str, Mapping[str, Any]] = field(
         default_factory=lambda: {
-            "vm": {"host": "gondor", "uuid": UUID},
+            "vm": dict(VM),
+            "output": {"stdout": "bios\n"},
             "storage": {"total": 500 * 2**30, "free": 200 * 2**30},
             "memory": {"total": 32 * 2**30, "free": 16 * 2**30},
             "iso": {"exists": True},
@@ -122,7 +124,14 @@ def home() -> Home:
     new.source.put(*(server(name) for name in SERVERS), pod("web"), pod("dns", owner="DaemonSet"), pod("db", "metal0", "12Gi"))
     kured = make_object("DaemonSet", "kured", "kube-system", annotations={"weave.works/kured-node-lock": '{"nodeID":"manual"}'}, spec={})
     new.source.put(kured)
+    reach_api_at(new, "192.168.0.100")
     return new
+
+
+def reach_api_at(home: Home, host: str, *addresses: str) -> None:
+    """The kubeconfig of K3s names this host, which resolves to these addresses."""
+    reply, ask = {"context": "k3s", "server": f"https://{host}:6443", "host": host, "addresses": addresses}, home.source.ask
+    home.source.ask = lambda question, **values: reply if question == "addresses" else ask(question, **values)
 
 
 def budget(app: str) -> dict[str, Any]:
@@ -175,6 +184,13 @@ FAULTS: list[tuple[str, Fault, str]] = [
     ("permissions-suffice", lambda h: h.answers.update(privileges={"/vms/104": ["VM.Audit"]}), "VM.PowerMgmt in Proxmox"),
     ("k3s-service-can-be-controlled", lambda h: h.answers.update(reachable={"reachable": False, "reason": "id 1000", "fix": ""}), "id 1000"),
     ("k3s-service-can-be-controlled", lambda h: h.answers.update(service=K3sService(fixed_server="/etc/zzz.yaml")._asdict()), "/etc/zzz.yaml"),
+    ("k3s-api-is-elsewhere", lambda h: reach_api_at(h, "192.168.0.13"), "which is metal2"),
+    ("k3s-api-is-elsewhere", lambda h: reach_api_at(h, "k3s.lan", "192.168.0.13"), "https://k3s.lan:6443, which is metal2"),
+    ("vm-can-be-changed", lambda h: h.answers["vm"].update(protected=True), "VM 104 is protected"),
+    ("vm-can-be-changed", lambda h: h.answers["vm"].update(under_ha=True), "managed by HA"),
+    ("vm-can-be-changed", lambda h: h.answers["vm"].update(volume="/dev/disk/by-id/nvme-1"), "could not attach its K3s disk again"),
+    ("machine-firmware-fits", lambda h: h.answers["vm"].update(firmware="uefi"), "started with BIOS"),
+    ("machine-firmware-fits", lambda h: h.answers.update(vm={}, output={"stdout": "uefi 1\n"}), "Secure Boot is on"),
     ("reboots-are-paused", lambda h: h.timers[0].update(active=True), "dnf-automatic.timer on metal0"),
     ("reboots-are-paused", lambda h: h.source.put(make_object("DaemonSet", "kured", "kube-system", spec={})), "kured"),
 ]
@@ -214,6 +230,32 @@ def test_member_without_the_condition_is_known_by_its_name(home: Home) -> None:
     assert not by_id("k3s-keeps-quorum").run(home.context()).passes
     old["metadata"]["annotations"] = {"etcd.k3s.cattle.io/node-name": "metal0-1a2b3c4d"}
     assert by_id("k3s-keeps-quorum").run(home.context()).passes
+
+
+def test_kubeconfig_may_name_the_last_server_and_a_tunnel_is_a_warning(home: Home) -> None:
+    check = by_id("k3s-api-is-elsewhere")
+    reach_api_at(home, "localhost", "127.0.0.1")
+    result = check.run(home.context())
+    assert (result.verdict, result.fix) == ("warn", "set `server: https://192.168.0.12:6443` in the kubeconfig of context k3s")
+    reach_api_at(home, "192.168.0.13")
+    home.machine = replace(MACHINE, other_servers=())
+    assert check.run(home.context()).verdict == "ok"
+
+
+def test_secure_boot_of_a_vm_is_no_obstacle(home: Home) -> None:
+    """Talos gets another EFI disk."""
+    home.answers.update(vm={**VM, "firmware": "uefi"}, output={"stdout": "uefi 1\n"})
+    assert by_id("machine-firmware-fits").run(home.context()).verdict == "ok"
+
+
+def test_task_checks_every_machine_of_the_plan(home: Home) -> None:
+    """When everything moves at once, an entry check of a node would run while all apps are down."""
+    home.answers["vm"] = {**VM, "protected": True}
+    context = home.context()
+    context.node = context.machine = None
+    context.plan = cast("Plan", SimpleNamespace(nodes={"metal0": Node("metal0", 0, "worker"), "metal2": NODE}))
+    assert by_id("vm-can-be-changed").run(context).fix == "qm set 104 --protection 0"
+    assert by_id("k3s-service-can-be-controlled").run(context).message == "machines checked: 2"
 
 
 # ---- capacity ----

@@ -81,6 +81,13 @@ def test_missing_privileges_of_the_token_are_named(tmp_path: Path, repo: Path) -
     assert "VM.Audit" not in found.result.message
 
 
+def test_usb_device_of_an_app_needs_its_mapping(tmp_path: Path, repo: Path) -> None:
+    """A rule on `/` applies to every path."""
+    proxmox = Answers(privileges={"/": ["VM.Audit", "SDN.Use"]})
+    (found,) = examination(tmp_path, repo, proxmox=proxmox)._proxmox()
+    assert ("Mapping.Use" in found.result.message, "SDN.Use" in found.result.message) == (True, False)
+
+
 def test_machine_with_an_unknown_host_key_gets_the_command_that_shows_it(tmp_path: Path, repo: Path) -> None:
     hosts = Answers(reachable={"reachable": False, "reason": "Host key verification failed.", "fix": "ssh root@192.168.0.13 true"})
     result = examination(tmp_path, repo, hosts=hosts)._machine("metal2", "192.168.0.13", "server")

@@ -45,6 +45,8 @@ class LabSystem:
         ], ""
 
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
+        if question == "snapshots":
+            return {"possible": pve(self.world)._feature(pve(self.world).vms[values["vm"]], None, {"feature": "snapshot"}, None)["hasFeature"]}
         raise AssertionError(f"no check here asks {question} {values}")
 
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:

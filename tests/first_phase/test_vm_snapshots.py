@@ -54,6 +54,15 @@ def test_vm_without_a_snapshot_is_named_with_the_command(portkey: PlannedWorld) 
     assert result.fix == "migrate advance task vm-snapshots"
 
 
+def test_storage_without_snapshots_is_a_warning(portkey: PlannedWorld) -> None:
+    """The task takes none there, so the check could never pass."""
+    for host in pve(portkey.world).hosts.values():
+        host.storages["local-lvm"].type = "lvm"
+    result = checks.by_id("vm-snapshot-exists").run(portkey.context())
+    assert (result.verdict, "metal2 (VM 104)" in result.message, result.fix.split()[0]) == ("warn", True, "vzdump")
+    assert VmSnapshot(104).desired(Observation(None), portkey.context()) is None
+
+
 def test_missing_snapshots_fail_only_one_of_the_two_checks(portkey: PlannedWorld) -> None:
     """The check of their age has nothing to measure."""
     results = run_checks(portkey)

@@ -157,6 +157,12 @@ def test_first_machines_become_control_planes_although_they_are_agents(home_of: 
         assert next(item.subject for phase in plan.phases for row in phase.items for item in row if item.subject.startswith("node/")) == "node/rack2"
 
 
+def test_server_that_the_kubeconfig_names_is_converted_last(home_of: HomeOf) -> None:
+    home = home_of("rack")
+    named = next(machine for machine in home.machines[:-1] if machine.server)
+    assert replace(home, api_addresses=("k3s.lan", named.address)).machines[-1] == named
+
+
 def test_first_machine_has_no_data_that_must_stay(home_of: HomeOf) -> None:
     def store(*nodes: str) -> Callable[[dict[str, Any]], None]:
         def change(objects: dict[str, Any]) -> None:

@@ -47,7 +47,8 @@ class FakeVms:
                 assert values["source"] == "active"
                 self.busy -= 1
                 ended = {"upid": "UPID:gondor:0001", "endtime": 1, "status": "OK"}
-                return [ended, {"upid": "UPID:gondor:0002"}] if self.busy >= 0 else [ended]
+                console = {"upid": "UPID:gondor:0003", "type": "vncproxy"}  # it is open all the time
+                return [ended, console, {"upid": "UPID:gondor:0002", "type": "qmconfig"}] if self.busy >= 0 else [ended, console]
             case ("nodes", "gondor", "qemu", vm, "status", "current"):
                 return {"status": self.status[vm]}
             case ("nodes", "gondor", "qemu", vm, "config"):

@@ -175,13 +175,13 @@ def test_detached_disk_is_deleted_by_its_volume() -> None:
 def test_new_vm_is_created_with_the_iso_and_can_be_deleted() -> None:
     fake = FakeVms()
     new = {"host": "rivendell", "ip": "192.168.0.14", "cpu": 4, "memory": 10240}
-    settings = replace(SETTINGS, bridge="vmbr7")
+    settings = replace(SETTINGS, bridge="vmbr7", vlan=20)
     context = context_for(fake, Node("metal3", 114, "worker", new, machine=settings), NodeInventory("metal3", "192.168.0.14", host="rivendell"))
     change, seen = change_of(CreateVm(114), context)
     context.systems["proxmox"].send(change, seen, "1")
     config = fake.vms["114"]
     assert (config["cores"], config["memory"], config["boot"], config["description"]) == ("4", "10240", "order=scsi0;ide2", KEY)
-    assert (config["ipconfig0"], config["net0"]) == ("ip=192.168.0.14/24,gw=192.168.0.1", "virtio,bridge=vmbr7")
+    assert (config["ipconfig0"], config["net0"]) == ("ip=192.168.0.14/24,gw=192.168.0.1", "virtio,bridge=vmbr7,tag=20")
     created = context.get(change.ref)
     assert created.uid == "new-114"
     context.systems["proxmox"].send(change.inverse, created, "2")
@@ -233,6 +233,7 @@ def test_system_disk_and_mac_of_a_vm_are_read() -> None:
     """A node's inventory contains them."""
     answer = context_for(FakeVms()).ask("proxmox", "vm", vm=104)
     assert answer == {
+        "firmware": "bios", "efi_volume": "", "protected": False, "under_ha": False,
         "host": "gondor", "status": "stopped", "uuid": "0f6c7a52-35f7-4ad2-9d23-000000000104", "mac": "bc:24:11:ad:b2:f3", "disk": "scsi0",
         "volume": "local-lvm:vm-104-disk-0",
     }  # fmt: skip

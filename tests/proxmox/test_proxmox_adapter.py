@@ -147,7 +147,7 @@ def test_read_is_not_repeated_for_a_command_that_must_not_wait(host: Host) -> No
 
 def test_privileges_of_the_token_are_read_by_path(host: Host) -> None:
     """Those on one path include what is granted above it."""
-    assert set(host.client().ask("privileges")) == {"/vms", "/storage", "/sdn/zones", "/nodes"}
+    assert set(host.client().ask("privileges")) == {"/vms", "/storage", "/sdn/zones", "/nodes", "/mapping/usb"}
     host.pve.privileges.discard("VM.Snapshot")
     granted = host.client().ask("privileges", path="/vms/104")
     assert "VM.PowerMgmt" in granted["/vms/104"]

@@ -181,6 +181,10 @@ class LabTransport:
             raise ConnectionRefusedError(f"{host}:{port}: {answer['error']}")
         return LabSocket(self._lab, chan, timeout)
 
+    def resolve(self, host: str) -> tuple[str, ...]:
+        """The API servers of the lab have names, and no addresses."""
+        return ()
+
     def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443) -> HttpReply:
         header = {"do": "fetch", "address": address, "host": host, "path": path, "timeout": timeout, "port": port}
         answer, body = self._lab.connection.ask(header)

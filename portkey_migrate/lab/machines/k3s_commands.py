@@ -166,6 +166,11 @@ def _start(world: Simulation, machine: Machine, disk: Disk, fields: Fields) -> R
 # ---- files ----
 
 
+@command(r"if \[ -d /sys/firmware/efi \]; then echo uefi .+; else echo bios; fi")
+def _firmware(_: Simulation, __: Machine, disk: Disk, ___: Fields) -> Result:
+    return done(f"{disk.content.get('firmware', 'bios')}\n")
+
+
 @command(rf"grep -sH '' {_CONFIG_FILE} {_CONFIG_FILE}\.d/\* \|\| true")
 def _configuration(_: Simulation, __: Machine, disk: Disk, ___: Fields) -> Result:
     return done("".join(f"{_CONFIG_FILE}:{key}: {json.dumps(value)}\n" for key, value in disk.content["config"].items()))

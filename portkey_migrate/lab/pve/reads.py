@@ -28,6 +28,7 @@ PRIVILEGES = {
     "/storage": ("Datastore.AllocateSpace", "Datastore.Audit"),
     "/sdn/zones": ("SDN.Use",),
     "/nodes": ("Sys.Audit",),
+    "/mapping/usb": ("Mapping.Use",),
 }  # fmt: skip
 
 
@@ -86,8 +87,12 @@ class Reads:
         return [{"node": node, "status": "online", "type": "node", "id": f"node/{node}"} for node in sorted(self.hosts)]
 
     def _node_status(self, _: Any, names: Mapping[str, str], *__: Any) -> Any:
+        """Most of the available memory holds caches, and is not free."""
         total, used = self.hosts[names["node"]].memory << 20, self._memory_in_use(names["node"]) << 20
-        return {"pveversion": "pve-manager/9.1.3/e5010dce", "memory": {"total": total, "used": used, "free": total - used}}
+        return {
+            "pveversion": "pve-manager/9.1.3/e5010dce",
+            "memory": {"total": total, "used": used, "available": total - used, "free": (total - used) // 4},
+        }
 
     def _resources(self, _: Any, __: Any, parameters: Values, ___: Any) -> Any:
         """Only resources that the user may see: an empty list can mean missing permissions."""
@@ -132,7 +137,7 @@ class Reads:
         return [one for one in self._storage(names).content() if wanted.items() <= one.items()]
 
     def _current(self, vm: Vm, *_: Any) -> Any:
-        state = {"vmid": vm.vmid, "name": vm.name, "status": vm.status, "qmpstatus": vm.status, "maxmem": vm.memory << 20}
+        state = {"vmid": vm.vmid, "name": vm.name, "status": vm.status, "qmpstatus": vm.status, "maxmem": vm.memory << 20, "ha": {"managed": 0}}
         return {**state, **({"agent": 1} if vm.has_agent else {}), **({"lock": vm.lock} if vm.lock else {})}
 
     def _config(self, vm: Vm, _: Any, parameters: Values, __: Any) -> Any:
@@ -146,8 +151,10 @@ class Reads:
         return {**dict(vms.typed(config)), **more, "digest": vm.digest}
 
     def _feature(self, vm: Vm, _: Any, parameters: Values, __: Any) -> Any:
-        """All storages of the lab can make snapshots."""
-        return {"hasFeature": int(parameters["feature"] in ("snapshot", "clone", "copy")), "nodes": [vm.node]}
+        """LVM without a thin pool cannot take snapshots."""
+        names = {value.partition(":")[0] for key, value in vm.config.items() if vms.is_drive(key) and not vms.is_cdrom(value)}
+        is_thick = any(storage.type == "lvm" for name, storage in self.hosts[vm.node].storages.items() if name in names)
+        return {"hasFeature": int(parameters["feature"] != "snapshot" or not is_thick), "nodes": [vm.node]}
 
     def _snapshots(self, vm: Vm, *_: Any) -> Any:
         out: list[dict[str, Any]] = []

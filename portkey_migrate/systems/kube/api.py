@@ -38,7 +38,7 @@ class Kube:
         self.side, self.context, self._clock, self._key = side, context, clock, hmac_key
         self._peers = peers if peers is not None else {}
         self._client = HttpClient(context.kubeconfig, context.name, transport, clock, unverified=context.unverified)
-        self.access = self._client.access
+        self.access, self.transport = self._client.access, transport
         self._sent: set[str] = set()
         self._lock = threading.Lock()
         self._read_versions = threading.local()

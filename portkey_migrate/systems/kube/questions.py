@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
+from urllib.parse import urlsplit
 
 from portkey_migrate.errors import UnknownName, Unreachable
 from portkey_migrate.model import value_at
@@ -103,6 +104,12 @@ def connection(kube: Kube) -> Mapping[str, Any]:
     return {"context": kube.context.name, "server": kube.access.server, "verified": kube.access.verified}
 
 
+def addresses(kube: Kube) -> Mapping[str, Any]:
+    """What `connection` returns, the `host` of the API server, and the `addresses` to which it resolves."""
+    host = urlsplit(kube.access.server).hostname or ""
+    return {**connection(kube), "host": host, "addresses": kube.transport.resolve(host)}
+
+
 def proxy(kube: Kube, *, namespace: str, pod: str, port: int | str, path: str) -> Mapping[str, Any]:
     """Sends a GET to a Pod through the API server, without ingress, Service and DNS: {status, body}."""
     where = f"{url('Pod', namespace, pod)}:{port}/proxy/{path.lstrip('/')}"
@@ -123,6 +130,7 @@ def kubectl(kube: Kube) -> Mapping[str, Any]:
 
 
 _QUESTIONS: Mapping[str, Callable[..., Mapping[str, Any]]] = {
+    "addresses": addresses,
     "can-i": can_i,
     "rules": rules,
     "connection": connection,

@@ -26,6 +26,8 @@ _POLL_INTERVAL = 1.0  # seconds
 _SNAPSHOT_LOCKS = frozenset({"snapshot", "snapshot-delete", "rollback"})
 _SHUTDOWN_TIMEOUT = 300  # seconds; K3s' containers may take 90 s to end
 _LONGEST_TASK = 600  # seconds to wait for a task of an earlier command
+#: How the types of tasks begin that change a VM. An open console is a task too, `vncproxy` (facts/proxmox#tasks).
+_CHANGING_TASKS = ("qm", "ha", "resize", "vzdump")
 _FORCED_AFTER = 90  # seconds after which the power of a VM is cut, if a step asks for that
 
 
@@ -132,7 +134,7 @@ class Proxmox:
 
     def _running_tasks(self, host: str, vm: str) -> builtins.list[str]:
         tasks = self.http.get(f"the tasks of VM {vm}", "nodes", host, "tasks", source="active", vmid=int(vm))
-        return [str(task["upid"]) for task in tasks if "endtime" not in task]
+        return [str(task["upid"]) for task in tasks if "endtime" not in task and str(task["type"]).startswith(_CHANGING_TASKS)]
 
     def roll_back(self, vm: str, name: str, token: str, *, start: bool = False) -> str:
         """Restores a snapshot and returns the task. No recipe uses this, because an etcd member with old data breaks its cluster.
@@ -173,9 +175,9 @@ class Proxmox:
         reply = self._of(vm, "the snapshots", "snapshot")
         return [{**one, "description": str(one.get("description") or "").strip()} for one in reply if one["name"] != "current"]
 
-    def status(self, vm: Mapping[str, Any]) -> str:
-        """`running` or `stopped`. The status in the list of all VMs can be some seconds old."""
-        return str(self._of(vm, "the status", "status", "current")["status"])
+    def status(self, vm: Mapping[str, Any]) -> dict[str, Any]:
+        """Its `status` is `running` or `stopped`. The one in the list of all VMs can be some seconds old."""
+        return dict(self._of(vm, "the status", "status", "current"))
 
     def configuration_of(self, vm: Mapping[str, Any]) -> dict[str, Any]:
         return dict(self._of(vm, "the configuration", "config"))
@@ -185,7 +187,7 @@ class Proxmox:
         config, digest = configuration.shown(raw), str(raw.get("digest", ""))
         match ref.kind:
             case "VM":
-                return Observation({"host": vm["node"], "status": self.status(vm), "config": config}, "", configuration.uuid(raw))
+                return Observation({"host": vm["node"], "status": self.status(vm)["status"], "config": config}, "", configuration.uuid(raw))
             case "VMConfig":
                 return Observation({"config": config, "drives": configuration.drives(config)}, digest)
             case "Disk":

@@ -20,12 +20,28 @@ def vms(proxmox: Proxmox) -> Mapping[str, Any]:
 
 
 def vm(proxmox: Proxmox, *, vm: int | str) -> Mapping[str, Any]:
-    """{host, status, uuid, mac, disk, volume}; {} if there is no such VM."""
+    """{host, status, uuid, protected, under_ha}, and what `vm_configuration.hardware` returns; {} if there is no such VM."""
     found = proxmox.vm(str(vm))
     if found is None:
         return {}
-    config = proxmox.configuration_of(found)
-    return {"host": found["node"], "status": proxmox.status(found), "uuid": configuration.uuid(config), **configuration.hardware(config)}
+    config, status = proxmox.configuration_of(found), proxmox.status(found)
+    return {
+        "host": found["node"],
+        "status": status["status"],
+        "uuid": configuration.uuid(config),
+        "protected": str(config.get("protection")) == "1",
+        "under_ha": bool((status.get("ha") or {}).get("managed")),
+        **configuration.hardware(config),
+    }
+
+
+def snapshots(proxmox: Proxmox, *, vm: int | str) -> Mapping[str, Any]:
+    """{possible}: whether the storages of a VM's disks can take a snapshot."""
+    found = proxmox.vm(str(vm))
+    if found is None:
+        raise Unreachable(f"VM {vm} does not exist")
+    reply = proxmox.http.get(f"the features of VM {vm}", "nodes", found["node"], "qemu", str(vm), "feature", feature="snapshot")
+    return {"possible": bool(reply["hasFeature"])}
 
 
 def task(proxmox: Proxmox, *, vm: int | str, name: str = "") -> Mapping[str, Any]:
@@ -39,9 +55,9 @@ def version(proxmox: Proxmox) -> Mapping[str, Any]:
 
 
 def memory(proxmox: Proxmox, *, host: str) -> Mapping[str, Any]:
-    """The memory of a host in bytes: {total, free}."""
+    """The memory of a host in bytes: {total, free}. Caches count as free, where Proxmox says how much is available."""
     found = proxmox.http.get(f"the memory of {host}", "nodes", host, "status")["memory"]
-    return {"total": int(found["total"]), "free": int(found["free"])}
+    return {"total": int(found["total"]), "free": int(found.get("available", found["free"]))}
 
 
 def storage(proxmox: Proxmox, *, host: str, storage: str) -> Mapping[str, Any]:
@@ -80,6 +96,7 @@ def run(proxmox: Proxmox, *, vm: int | str, line: str, token: str, timeout: floa
 _QUESTIONS: Mapping[str, Callable[..., Mapping[str, Any]]] = {
     "vms": vms,
     "vm": vm,
+    "snapshots": snapshots,
     "task": task,
     "version": version,
     "memory": memory,

@@ -156,6 +156,7 @@ class Commands:
         task, ends, lock, log, path = run
         clock, program = self.ports.clock, os.path.basename(words[0])  # noqa: PTH119 (a word of a command, not a path of ours)
         began, last, hosts, dropping = clock.monotonic(), deque[str](maxlen=_LAST_LINES), False, False
+        unmasked = deque[str](maxlen=_LAST_LINES)  # the same lines as in `last`, for decisions only
 
         def output(line: str) -> None:
             nonlocal hosts, dropping
@@ -164,6 +165,7 @@ class Commands:
                 return
             if line:
                 hosts = hosts or bool(_HOST_IN_RECAP.match(line))
+                unmasked.append(_COLOUR.sub("", line))
                 last.append(self._masked(line))
                 log.write(f"{last[-1]}\n")
             why, passed = last[-1] if last else "no output yet", clock.monotonic() - began
@@ -185,9 +187,10 @@ class Commands:
         if problem:
             lines = list(last) or [self._masked(line) for line in ran.stderr.splitlines()[-_LAST_LINES:]]
             self.say({"event": "output", "subject": f"task/{task}", "name": f"run:{task}", "lines": lines, "file": str(path)})
-            if any(_RELEASE_IS_PENDING in line for line in lines):
+            reported = list(unmasked) or ran.stderr.splitlines()[-_LAST_LINES:]
+            if any(_RELEASE_IS_PENDING in line for line in reported):
                 problem += ", because an earlier installation was interrupted. If none is running, remove the release with `helm uninstall`"
-            connection_failed = any(_CONNECTION_FAILED.search(line) for line in lines)
+            connection_failed = any(_CONNECTION_FAILED.search(line) for line in reported)
             raise CommandFailed(ran.code, f"{problem}{f': {_reason(lines)}' if lines else ''}", connection_failed=connection_failed)
 
     def _raise_if_stopped(self, code: int, task: str) -> None:

@@ -84,6 +84,8 @@ def test_release_of_a_killed_installation_is_not_done(console):
     "failure",
     [
         "The connection to the server 192.168.0.99:6443 was refused - did you specify the right host or port?",
+        "Error: could not read the secret: connection refused",  # shown with a word masked
+        pytest.param(f"Error: {'could not apply; ' * 400}connection refused", id="too long to be shown"),
         "Error: Kubernetes cluster unreachable: Get https://192.168.0.99:6443/version: dial tcp 192.168.0.99:6443: connect: connection refused",
         "Unable to connect to the server: EOF",
         "error: rpc error: code = DeadlineExceeded desc = context deadline exceeded",

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.engine.estimates import fill_in
 from portkey_migrate.engine.rollback_rows import is_switchover
+from portkey_migrate.results import FOR_THE_QUESTION
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.preconditions import Preconditions
@@ -93,7 +94,15 @@ class MoveHooks(Hooks):
 
     def question(self, text: str) -> str:
         question = fill_in(text, self.preconditions.subjects.journal.transitions(self.subject.id), self.method)
-        return " ".join([*(f"Warning: {warning}." for warning in dict.fromkeys(self.warnings)), question])
+        return " ".join([*(f"Warning: {warning}." for warning in dict.fromkeys(self.warnings)), question, *self._statements_of_checks()])
+
+    def _statements_of_checks(self) -> list[str]:
+        """They are read from the journal, because a check can have run in an earlier command, while K3s still answered."""
+        if self.transition.direction != "forward":
+            return []
+        journal = self.preconditions.subjects.journal
+        results = [*(record.result for record in journal.entry_checks(self.subject.id)), *(row.result for row in journal.rows(self.transition.id))]
+        return [str(result.values[FOR_THE_QUESTION]) for result in results if result is not None and FOR_THE_QUESTION in result.values]
 
     def seconds_until_rollback(self) -> float | None:
         """None also if the outage was too long before the command began: the operator knows it, so the command continues without a rollback."""

@@ -119,6 +119,9 @@ class Subjects:
     def _inventory_of(self, id_: str) -> Inventory | None:
         return self.inventory(self.find(id_))
 
+    def _expected_inventory(self, id_: str) -> Inventory | None:
+        return self.context(self.find(id_)).subject_inventory
+
     def _recorded(self, subject: Subject) -> Mapping[str, Any]:
         return next((transition.found for transition in reversed(self.journal.transitions(subject.id)) if transition.found), {})
 
@@ -175,7 +178,7 @@ class Subjects:
             changes={row.name: row.change for _, row in started_rows if row.change is not None},
             results=self._results(subject, started_rows), observations=self._node_observations(subject),
             node=entry if isinstance(entry, Node) else None,
-            recorded=self._inventory_of, reached=self.reached,
+            recorded=self._inventory_of, expected=self._expected_inventory, reached=self.reached,
         )  # fmt: skip
         context.discover = partial(kind.discover, entry, context, self.method(subject).guarantee.data)
         context.run_check = lambda id_: checks.by_id(id_).run(context.refresh())
@@ -194,7 +197,7 @@ class Subjects:
         return Context(
             id_, "", self.ports.clock, systems, self.ports.transport.fetch, self.ports.run, identity=identity, plan=self.plan,
             products=platforms.names(self.plan.platforms),
-            recorded=self._inventory_of, reached=self.reached,
+            recorded=self._inventory_of, expected=self._expected_inventory, reached=self.reached,
         )  # fmt: skip
 
     def has_expired(self, subject: Subject) -> bool:

@@ -11,7 +11,7 @@ from typing import Any
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.journal import file, formats
 from portkey_migrate.journal.read import reading, reading_as_stored
-from portkey_migrate.journal.rows import PINS_USED_BY, Pin, R, Row, Subject, Transition, columns, select
+from portkey_migrate.journal.rows import PINS_USED_BY, CheckRecord, Pin, R, Row, Subject, Transition, columns, select
 
 _NEWEST_RECIPE = 'SELECT recipe FROM transitions JOIN rollback_recipes ON "transition" = id WHERE subject = ? ORDER BY id DESC LIMIT 1'
 _WITHOUT_RECIPE = 'SELECT subject FROM transitions LEFT JOIN rollback_recipes ON "transition" = id GROUP BY subject HAVING COUNT(recipe) = 0'
@@ -57,6 +57,10 @@ class Queries:
     def transitions(self, subject_id: str) -> list[Transition]:
         """Oldest first."""
         return self._select(Transition, "WHERE subject = ? ORDER BY id", subject_id)
+
+    def entry_checks(self, subject_id: str) -> list[CheckRecord]:
+        """The newest result of each entry check of a subject."""
+        return list({record.check: record for record in self._select(CheckRecord, "WHERE subject = ? ORDER BY rowid", subject_id)}.values())
 
     def row(self, transition_id: int, n: int) -> Row:
         """Raises KeyError if it does not exist."""

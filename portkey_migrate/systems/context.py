@@ -54,6 +54,7 @@ class Context:
     #: side → the names of its products and of those that they extend (`platforms.names`)
     products: Mapping[str, Collection[str]] = field(default_factory=dict)
     recorded: Callable[[str], Inventory | None] = lambda _: None  # the inventory of any subject, as its latest transition recorded it
+    expected: Callable[[str], Inventory | None] = lambda _: None  # the same, but read from K3s for a subject that was not begun; can raise `Blocked`
     reached: Callable[[str, str], bool] = lambda *_: False  # whether any subject has reached a state
     target_has_writes: Callable[[], bool] = lambda: False  # whether a rollback has left writes on the volumes of Talos that K3s lacks
     copies: CopiedObjects | None = None  # of a task that copies objects

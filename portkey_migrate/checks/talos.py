@@ -7,16 +7,27 @@ from dataclasses import asdict
 from typing import Any
 
 from portkey_migrate.checks import CONVERSION, check
-from portkey_migrate.errors import Unreachable, Usage
+from portkey_migrate.errors import Blocked, Unreachable, Usage
 from portkey_migrate.model import Node, Ref, value_at
-from portkey_migrate.quoting import shell_line, shell_word
+from portkey_migrate.quoting import shell_line
 from portkey_migrate.results import CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.systems.context import Context, is_node_ready
+from portkey_migrate.systems.talos import settings_problems, state_of
 from portkey_migrate.systems.talos.configuration import Setup
-from portkey_migrate.systems.talos.machines import CONTROL_PLANE, address_of, control_planes, first_control_plane, mac_of
+from portkey_migrate.systems.talos.etcd_members import CONTROL_PLANE_LABEL
+from portkey_migrate.systems.talos.machines import (
+    CONTROL_PLANE,
+    address_of,
+    control_planes,
+    disks_to_erase,
+    first_control_plane,
+    hardware_of,
+    mac_of,
+    prefixed_address,
+    talosctl_line,
+)
 from portkey_migrate.systems.talos.output import minor
 
-_CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane"
 _BOOT, _INSTALL = 900.0, 1800.0  # seconds to start from the ISO; to download the image, install it and restart
 _MACHINES = Ref("talos", "Machine", "", "")
 _ETCD_SIZE = 3
@@ -74,12 +85,14 @@ def talos_secrets_are_backed_up(context: Context) -> CheckResult:
 
 @check(entry_checks=(CONVERSION,), scenario="talos-configuration-invalid", reads=("talos",), sources="facts/talos#machine-configuration")
 def talos_configuration_is_valid(context: Context) -> CheckResult:
-    """`talosctl validate` accepts the machine configuration of the node, or, for a task, of all nodes of the plan."""
+    """The versions and addresses of the plan fit together, and `talosctl validate` accepts the configuration of the node (for a task: of all)."""
     if context.plan is None:
         return unknown("the plan's nodes are not known here", cluster="talos")
     if talosctl_has_the_machines_version(context).verdict == "block":
         return skip("talosctl has another version", cluster="talos")
     nodes = [context.node] if context.node is not None else [*context.plan.nodes.values()]
+    if problems := [*dict.fromkeys(problem for node in nodes for problem in settings_problems.of_plan(context.plan, node))]:
+        return block("; ".join(problems), "correct it in phases/migration.yaml", value=len(problems), threshold=0, cluster="talos")
     results = {node.name: context.ask("talos", "validate", setup=asdict(_setup(context, node))) for node in nodes}
     invalid = {name: result["reason"] for name, result in results.items() if not result["valid"]}
     values = {"value": len(invalid), "threshold": 0, "cluster": "talos"}
@@ -90,10 +103,11 @@ def talos_configuration_is_valid(context: Context) -> CheckResult:
 
 
 def _setup(context: Context, node: Node) -> Setup:
-    """The configuration as far as it is known before the machine has started. Its prefix and its disk are examples."""
+    """The configuration as far as it is known before the machine has started. Its disk is an example, and so is what was not read yet."""
     assert context.plan is not None  # noqa: S101 (the caller has checked it)
-    address, mac = address_of(context, node) or "192.0.2.1", mac_of(context, node) or "02:00:00:00:00:01"
-    return Setup.of(node, context.plan, address=f"{address}/24", mac=mac, disk=node.install_disk or "/dev/sda")
+    address = prefixed_address(context, node) or f"{address_of(context, node) or '192.0.2.1'}/24"
+    mac = mac_of(context, node) or "02:00:00:00:00:01"
+    return Setup.of(node, context.plan, address=address, mac=mac, disk="/dev/sda", hardware=hardware_of(context, node))
 
 
 # ---- one machine ----
@@ -109,9 +123,9 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
     machine = context.ask("talos", "machine", address=address)
     values = {"value": machine["stage"], "threshold": "maintenance", "address": address, "cluster": "talos"}
     if machine["configured"]:
-        return block(f"{name} ({address}) has a configuration already", f"talosctl get machinestatus --nodes {shell_word(address)}", **values)
+        return block(f"{name} ({address}) has a configuration already", talosctl_line(context, address, "get", "machinestatus"), **values)
     if machine["stage"] != "maintenance":
-        return not_yet(f"Talos does not answer at {address}", watch=_MACHINES, waits_for="the machine to start from the ISO", **values)
+        return not_yet(f"{name} ({address}) {state_of(machine)}", watch=_MACHINES, waits_for="the machine to start from the ISO", **values)
     macs = context.ask("talos", "macs", address=address)["macs"]
     values |= {"value": ", ".join(macs), "threshold": wanted}
     if not wanted:
@@ -129,22 +143,21 @@ def _owner(context: Context, macs: Sequence[str]) -> str:
     return next((node.name for node in nodes if mac_of(context, node) in macs), "a machine that is not in the plan")
 
 
-@check(scenario="machine-with-two-disks", reads=("talos",), sources="facts/talos#the-right-disk")
+@check(scenario="machine-with-two-disks", reads=("talos", "proxmox"), sources="facts/talos#the-right-disk")
 def install_disk_is_known(context: Context) -> CheckResult:
-    """The machine has exactly one disk that Talos can be installed on, or the plan names the one to use."""
+    """Talos finds the disk that was chosen for it, and that disk is empty or was named in a question."""
     if context.node is None:
         return unknown("only a node has a machine", cluster="talos")
-    if context.node.config:
-        return skip("your own machine configuration names the disk", cluster="talos")
-    name, address = _machine(context)
-    disks, chosen = context.ask("talos", "disks", address=address)["writable"], context.node.install_disk
-    values = {"value": ", ".join(disks), "threshold": chosen or "one disk", "cluster": "talos"}
-    fix = f"add to {name} in phases/migration.yaml: install-disk: {disks[0] if disks else '/dev/…'}"
-    if chosen and chosen not in disks:
-        return block(f"{name} has no disk {chosen}; it has {', '.join(disks) or 'none'}", fix, **values)
-    if not chosen and len(disks) != 1:
-        return block(f"{name} has {len(disks)} disks that Talos could erase: {', '.join(disks)}" if disks else f"{name} has no disk", fix, **values)
-    return ok(f"Talos will be installed on {chosen or disks[0]}", **values)
+    try:
+        disks, name = disks_to_erase(context, context.node)
+    except Blocked as error:
+        return block(error.what, error.why, cluster="talos")
+    sent = context.changes.get(f"apply-config:{context.node.name}")
+    recorded = value_at(sent.sent_only, "setup.disk") if sent is not None and not context.node.config else None
+    if recorded and recorded not in (disks[0].name, *disks[0].links):
+        why = f"the recorded configuration names {recorded}, and the disk for Talos is {disks[0]}"
+        return block(why, f"migrate rollback node {context.node.name}", cluster="talos")
+    return ok(f"Talos will be installed on {' or '.join(map(str, disks))}", value=name, cluster="talos")
 
 
 @check(scenario="talos-not-installed", reads=("talos",), timeout=_INSTALL, sources="facts/talos#stages-of-a-machine")
@@ -154,7 +167,7 @@ def talos_runs_from_its_disk(context: Context) -> CheckResult:
     machine = context.ask("talos", "machine", address=address)
     values = {"value": machine["stage"], "threshold": " or ".join(_STARTED), "address": address, "cluster": "talos"}
     if not machine["configured"] or machine["stage"] not in _STARTED:
-        return not_yet(f"{name} is {machine['stage']}", watch=_MACHINES, waits_for="Talos to be installed", **values)
+        return not_yet(f"{name} {state_of(machine)}", watch=_MACHINES, waits_for="Talos to be installed", **values)
     disk = context.ask("talos", "system-disk", address=address)["disk"]
     if not disk:
         return not_yet(f"{name} still runs from the ISO", watch=_MACHINES, waits_for="Talos to start from its disk", **values)
@@ -171,7 +184,7 @@ def node_has_joined(context: Context) -> CheckResult:
     if node is None or not is_node_ready(node):
         watch = Ref("target", "Node", "", "")
         return not_yet(f"{name} is {'not in the cluster' if node is None else 'not Ready'}", watch=watch, waits_for="the node to be Ready", **values)
-    if _CONTROL_PLANE_LABEL in node["metadata"].get("labels", {}) or (context.node is not None and context.node.becomes == CONTROL_PLANE):
+    if CONTROL_PLANE_LABEL in node["metadata"].get("labels", {}) or (context.node is not None and context.node.becomes == CONTROL_PLANE):
         members = {one["name"]: one["learner"] for one in context.ask("talos", "members", address=address)["members"]}
         if members.get(name, True):
             state = "is still a learner of etcd" if name in members else "is no member of etcd"
@@ -256,10 +269,8 @@ def control_planes_accept_pods(context: Context) -> CheckResult:
     """Pods can run on the control planes of the new cluster. Otherwise all apps have to fit on its workers."""
     if not context.has_target:
         return ok("the new cluster does not exist yet", cluster="target")
-    nodes = [one for one in context.list("target", "Node") if _CONTROL_PLANE_LABEL in one["metadata"].get("labels", {})]
-    refusing = sorted(
-        one["metadata"]["name"] for one in nodes if any(taint["key"] == _CONTROL_PLANE_LABEL for taint in one["spec"].get("taints", ()))
-    )
+    nodes = [one for one in context.list("target", "Node") if CONTROL_PLANE_LABEL in one["metadata"].get("labels", {})]
+    refusing = sorted(one["metadata"]["name"] for one in nodes if any(taint["key"] == CONTROL_PLANE_LABEL for taint in one["spec"].get("taints", ())))
     values: dict[str, Any] = {"value": len(nodes) - len(refusing), "threshold": len(nodes), "cluster": "target"}
     if not refusing:
         return ok(f"{len(nodes)} control planes accept Pods", **values)
@@ -267,7 +278,9 @@ def control_planes_accept_pods(context: Context) -> CheckResult:
     if own:
         return warn(f"your own machine configuration keeps Pods away from {', '.join(refusing)}", **values)
     allow = '{"cluster": {"allowSchedulingOnControlPlanes": true}}'
-    fixes = [shell_line(["talosctl", "patch", "machineconfig", "--nodes", name, "--patch", allow]) for name in refusing]
+    fixes = [
+        talosctl_line(context, address, "patch", "machineconfig", "--patch", allow) for name, address in _control_planes(context) if name in refusing
+    ]
     return block(f"these control planes accept no Pods: {', '.join(refusing)}", fixes, **values)
 
 
@@ -285,9 +298,15 @@ def _etcd(context: Context) -> tuple[dict[str, bool], list[str]]:
     return members, answering
 
 
+def _list_members(context: Context, answering: Sequence[str]) -> str:
+    """The command that lists the members, on a control plane that answers if there is one."""
+    addresses = dict(_control_planes(context))
+    return talosctl_line(context, addresses.get(next(iter([*answering, *addresses]), ""), "ADDRESS"), "etcd", "members")
+
+
 def _control_planes(context: Context) -> Iterator[tuple[str, str]]:
     for node in context.list("target", "Node"):
-        if _CONTROL_PLANE_LABEL in node["metadata"].get("labels", {}):
+        if CONTROL_PLANE_LABEL in node["metadata"].get("labels", {}):
             yield node["metadata"]["name"], next(_internal_ips(node), "")
 
 
@@ -305,7 +324,9 @@ def talos_etcd_is_healthy(context: Context) -> CheckResult:
     sick = sorted(name for name in names if members.get(name, True) or name not in answering)
     values: dict[str, Any] = {"value": len(names) - len(sick), "threshold": len(names), "cluster": "talos"}
     if sick or not names:
-        return block(f"these control planes of Talos do not work in its etcd: {', '.join(sick) or 'all'}", "talosctl etcd members", **values)
+        return block(
+            f"these control planes of Talos do not work in its etcd: {', '.join(sick) or 'all'}", _list_members(context, answering), **values
+        )
     return ok(f"{len(names)} of {len(names)} members answer", **values)
 
 
@@ -317,7 +338,7 @@ def talos_etcd_has_3_of_3(context: Context) -> CheckResult:
     values = {"value": len(members) - len(missing), "threshold": _ETCD_SIZE, "cluster": "talos"}
     if len(members) != _ETCD_SIZE or missing:
         why = f"; not working: {', '.join(missing)}" if missing else ""
-        return block(f"the etcd of Talos has {len(members)} members, not {_ETCD_SIZE}{why}", "talosctl etcd members", **values)
+        return block(f"the etcd of Talos has {len(members)} members, not {_ETCD_SIZE}{why}", _list_members(context, answering), **values)
     return ok(f"{_ETCD_SIZE} of {_ETCD_SIZE} members answer: {', '.join(sorted(members))}", **values)
 
 
@@ -341,7 +362,7 @@ def talos_keeps_quorum(context: Context) -> CheckResult:
         return _ends_cluster(context, name).changed(values=values)
     if len(working) < needed:
         silent = ", ".join(sorted({*others} - {*working}))
-        return block(f"without {name}, the etcd of Talos loses its quorum: {silent} does not answer", "talosctl etcd members", **values)
+        return block(f"without {name}, the etcd of Talos loses its quorum: {silent} does not answer", _list_members(context, answering), **values)
     return ok(f"{len(working)} of {len(others)} other members answer", **values)
 
 

@@ -8,9 +8,11 @@ from typing import Any, ClassVar, Final
 from portkey_migrate.errors import Blocked
 from portkey_migrate.kinds import Kind
 from portkey_migrate.model import NEW_NODE, STOPPED_NODE, Entry, Node, NodeInventory, Ref
+from portkey_migrate.model.hardware import Hardware
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of
+from portkey_migrate.systems.talos.machines import survey
 
 NODE: Final = "node"
 
@@ -56,10 +58,13 @@ class Nodes(Kind):
             other_servers=_other_servers(context, entry.name),
             disk=vm.get("disk", ""),
             volume=vm.get("volume", ""),
+            hardware=survey(context, entry, address_of(node)),
         )
 
     def restore(self, recorded: Mapping[str, Any]) -> NodeInventory | None:
         values: dict[str, Any] = {key: tuple(value) if isinstance(value, list) else value for key, value in recorded.items()}
+        if values.get("hardware"):
+            values["hardware"] = Hardware.from_data(values["hardware"])
         return NodeInventory(**values) if recorded else None
 
     def typical(self, name: str, data: str) -> NodeInventory:

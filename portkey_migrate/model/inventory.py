@@ -9,6 +9,7 @@ from portkey_migrate.model.changes import (
     Fields,
     Ref,
 )
+from portkey_migrate.model.hardware import Hardware
 from portkey_migrate.tasks import CopiedObjects
 
 
@@ -160,6 +161,7 @@ class NodeInventory:
     other_servers: tuple[str, ...] = ()  # addresses of the other K3s servers
     disk: str = ""  # the key of its system disk in the VM's configuration, for example scsi0
     volume: str = ""  # the volume id of that disk
+    hardware: Hardware | None = None  # None: it is a new machine, or an earlier release began its move
 
     @property
     def is_last_server(self) -> bool:

@@ -10,6 +10,7 @@ from ipaddress import ip_interface
 from typing import NamedTuple
 
 from portkey_migrate.model import Cluster, Plan
+from portkey_migrate.systems.talos import settings_problems
 
 Found = tuple[str, str, str]  # file and line, the phase or "", the message
 _MIGRATION = "phases/migration.yaml:1"
@@ -65,6 +66,12 @@ def _each_cluster_has_its_own_vip(plan: Plan) -> Iterator[Found]:
     vip = plan.target.facts.get("vip")
     if vip and vip == plan.source.facts.get("vip"):
         yield _MIGRATION, "", f"source and target have the same address {vip}; give the target its own"
+
+
+def _settings_fit_talos(plan: Plan) -> Iterator[Found]:
+    """`talosctl validate` accepts these mistakes, so they would show on a machine that has left K3s."""
+    for problem in dict.fromkeys(problem for node in plan.nodes.values() for problem in settings_problems.of_plan(plan, node)):
+        yield _MIGRATION, "", problem
 
 
 def _addresses_differ(plan: Plan) -> Iterator[Found]:
@@ -132,6 +139,7 @@ RULES: dict[str, Callable[[Plan], Iterator[Found]]] = {
         _documents_agree,
         _pods_and_services_are_apart,
         _each_cluster_has_its_own_vip,
+        _settings_fit_talos,
         _addresses_differ,
         _etcd_outlives_a_member,
         _the_last_k3s_server_goes_last,

@@ -9,20 +9,27 @@ from portkey_migrate.checks import CONVERSION
 from portkey_migrate.items import Check, Confirm, Item, Question, Recipe, Undo, undo
 from portkey_migrate.model import Node, NodeInventory
 from portkey_migrate.recipes import Method
+from portkey_migrate.recipes.talos_disk import install, keep_k3s_disk, start_talos_iso
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.drain import Drain, RestartPod
 from portkey_migrate.steps.k3s_host import DisableK3s, JoinThrough, KeepK3sStopped, StartK3s, StopK3s
 from portkey_migrate.steps.machine import DetachDisk, EjectIso, PowerOff, PowerOn, prepare_for_talos
 from portkey_migrate.steps.node import Cordon, DeleteNode, RemoveEtcdMember
-from portkey_migrate.steps.talos import ApplyConfig, LeaveEtcd, MakeSecrets, ReplaceK3s
+from portkey_migrate.steps.talos import LeaveEtcd, MakeSecrets
 
 
 def forward(node: Node, machine: NodeInventory) -> Recipe:
     return {
         "drained": _empty(node.name, machine),
         "removed": _leave_k3s(node, machine),
-        "detached": keep_k3s_disk(node),
-        "installed": [Check("k3s-disk-is-detached"), MakeSecrets(), *start_talos_iso(node), install(node), Check("talos-runs-from-its-disk")],
+        "detached": keep_k3s_disk(node, machine),
+        "installed": [
+            Check("k3s-disk-is-detached"),
+            MakeSecrets(),
+            *start_talos_iso(node, machine),
+            install(node, machine),
+            Check("talos-runs-from-its-disk"),
+        ],
         "joined": join_talos(node),
     }
 
@@ -92,27 +99,6 @@ def _leave_k3s(node: Node, machine: NodeInventory) -> list[Item]:
         ]
     removed = [Check("k3s-member-is-removed")] if machine.etcd else []
     return [quorum, DisableK3s(name), *off, DeleteNode("source", name), *removed]
-
-
-def keep_k3s_disk(node: Node) -> list[Item]:
-    if node.vm:
-        return [DetachDisk(node.vm)]
-    if node.install_disk:
-        return [Question(f"Talos will be installed on {node.install_disk} of {node.name}. Is K3s on another disk?")]
-    question = (
-        f"Talos will replace K3s on the disk of {node.name}. The machine can then not return to K3s. To keep K3s, set `install-disk` in the plan."
-    )
-    return [Confirm(question, typed=True)]
-
-
-def install(node: Node) -> Item:
-    return ApplyConfig(node.name) if node.vm or node.install_disk else ReplaceK3s(node.name)
-
-
-def start_talos_iso(node: Node) -> list[Item]:
-    if node.vm:
-        return [*prepare_for_talos(node.vm), PowerOn(node.vm)]
-    return [Question(f"Start {node.name} from the Talos ISO, on a USB stick or over the network. Does it show the Talos maintenance screen?")]
 
 
 # ---- shared with method `create` ----

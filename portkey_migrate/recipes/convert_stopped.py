@@ -9,18 +9,19 @@ from portkey_migrate.checks import CONVERSION
 from portkey_migrate.items import Check, Item, Question, Recipe, Undo, undo
 from portkey_migrate.model import STOPPED_NODE, Node, NodeInventory
 from portkey_migrate.recipes import Method
-from portkey_migrate.recipes.convert import install, join_talos, keep_k3s_disk, start_talos_iso, switch_off
+from portkey_migrate.recipes.convert import join_talos, switch_off
+from portkey_migrate.recipes.talos_disk import install, keep_k3s_disk, start_talos_iso
 from portkey_migrate.steps.k3s_host import DisableK3s, StartAllOfK3s, StopK3s
 from portkey_migrate.steps.machine import DetachDisk, EjectIso, PowerOff, PowerOn, prepare_for_talos
 from portkey_migrate.steps.talos import MakeSecrets
 
 
 def forward(node: Node, machine: NodeInventory) -> Recipe:
-    disk, stop = keep_k3s_disk(node), [DisableK3s(node.name), StopK3s(node.name), switch_off(node)]
+    disk, stop = keep_k3s_disk(node, machine), [DisableK3s(node.name), StopK3s(node.name), switch_off(node)]
     return {
         # A disk of Proxmox can be detached only from a machine that is off. For any other disk, the operator decides before K3s stops.
         "detached": [Check("everything-is-exported"), *([*stop, *disk] if node.vm else [*disk, *stop])],
-        "installed": [MakeSecrets(), *start_talos_iso(node), install(node), Check("talos-runs-from-its-disk")],
+        "installed": [MakeSecrets(), *start_talos_iso(node, machine), install(node, machine), Check("talos-runs-from-its-disk")],
         "joined": join_talos(node),
     }
 

@@ -11,7 +11,16 @@ from portkey_migrate.quoting import shell_word
 from portkey_migrate.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.node import leaves_talos
-from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.context import Context, is_node_ready
+
+
+def _left_on_node(ref: Ref, context: Context) -> Observation:
+    """The Pods of a Talos node that is not Ready would never end. The rollback switches its machine off and deletes the Node, which removes them."""
+    if context.rolling_back and ref.system == "target":
+        node = context.get(Ref("target", "Node", "", ref.name)).object
+        if node is None or not is_node_ready(node):
+            return Observation({"pods": [], "blocked": [], "ending": []})
+    return context.get(ref)
 
 
 @dataclass(frozen=True)
@@ -35,6 +44,9 @@ class Drain(Step):
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [("create", self.ref(context))]
 
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        return _left_on_node(ref, context)
+
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"pods": []}
 
@@ -46,7 +58,7 @@ class Drain(Step):
         return leaves_talos(self.side, self.node, recorded_changes)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        left = context.get(change.ref).object or {}
+        left = _left_on_node(change.ref, context).object or {}
         if left["blocked"]:
             names = ", ".join(left["blocked"])
             return block(f"their disruption budgets forbid every eviction: {names}", f"kubectl get pdb -n {shell_word(names.partition('/')[0])}")
@@ -76,6 +88,13 @@ class RestartPod(Step):
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [("delete", Ref(self.side, "Pod", "", ""))]
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        return _left_on_node(ref, context)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        blocked = (_left_on_node(change.ref, context).object or {})["blocked"]
+        return not_yet(f"not restarted yet: {', '.join(blocked)}", Ref(self.side, "Drain", "", "")) if blocked else ok()
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"blocked": []}

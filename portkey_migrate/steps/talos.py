@@ -6,16 +6,26 @@ Nothing here can be undone by an opposite call: a machine leaves Talos when its 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import ClassVar
 
-from portkey_migrate.errors import Blocked
+from portkey_migrate.errors import Blocked, Unreachable
 from portkey_migrate.model import Change, Fields, Node, Observation, Ref
 from portkey_migrate.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.talos import state_of
 from portkey_migrate.systems.talos.configuration import Setup
-from portkey_migrate.systems.talos.machines import address_of, first_control_plane, mac_of
+from portkey_migrate.systems.talos.etcd_members import member_at
+from portkey_migrate.systems.talos.machines import (
+    CONTROL_PLANE,
+    address_of,
+    disks_to_erase,
+    first_control_plane,
+    hardware_of,
+    mac_of,
+    prefixed_address,
+)
 
 _EXISTS = {"exists": True}
 
@@ -74,7 +84,7 @@ class ApplyConfig(TalosStep):
 
     @property
     def required_checks(self) -> tuple[str, ...]:
-        return ("machine-is-in-maintenance", "installer-fits-the-machine", "install-disk-is-known")
+        return ("machine-is-in-maintenance", "installer-fits-the-machine", "install-disk-is-known", "talos-secrets-fit")
 
     def ref(self, context: Context) -> Ref:
         return Ref("talos", "Machine", address_of(context, planned_node(context, self.node)), self.node)
@@ -88,22 +98,26 @@ class ApplyConfig(TalosStep):
         address = address_of(context, node)
         if (context.get(self.ref(context)).object or {}).get("configured"):
             return {}
-        network = context.ask("talos", "network", address=address)
-        disk = node.install_disk or next(iter(context.ask("talos", "disks", address=address)["writable"]), "")
-        if context.plan is None or not network["address"] or not disk:
-            raise Blocked(f"{self.node} reports no disk, or not the address {address}", hint=f"talosctl get addresses --insecure --nodes {address}")
-        return {"setup": asdict(Setup.of(node, context.plan, address=network["address"], mac=mac_of(context, node), disk=disk))}
+        prefixed = prefixed_address(context, node) or context.ask("talos", "network", address=address)["address"]
+        if context.plan is None or not prefixed:
+            raise Blocked(f"{self.node} does not report the address {address}", hint=f"talosctl get addresses --insecure --nodes {address}")
+        try:
+            _, disk = disks_to_erase(context, node)
+        except Blocked:  # the required checks say why, and Talos accepts no configuration without a disk
+            disk = ""
+        setup = Setup.of(node, context.plan, address=prefixed, mac=mac_of(context, node), disk=disk, hardware=hardware_of(context, node))
+        return {"setup": asdict(setup)}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         machine = context.ask("talos", "machine", address=change.ref.namespace)
         if machine["configured"]:
             return ok(f"{self.node} has its configuration", stage=machine["stage"])
-        return not_yet(f"{self.node} is {machine['stage']}", watch=Ref("talos", "Machine", "", ""), waits_for="Talos to be installed")
+        return not_yet(f"{self.node} {state_of(machine)}", watch=Ref("talos", "Machine", "", ""), waits_for="Talos to be installed")
 
 
 @dataclass(frozen=True)
 class ReplaceK3s(ApplyConfig):
-    """The same for a machine whose only disk has K3s. Talos overwrites it."""
+    """The same for a disk that K3s or its system needs. Talos overwrites it."""
 
     kind: ClassVar[str] = "talos-config-over-k3s"
     one_way: ClassVar[bool] = True
@@ -194,11 +208,27 @@ class LeaveEtcd(TalosStep):
     def ref(self, context: Context) -> Ref:
         return Ref("talos", "Etcd", address_of(context, planned_node(context, self.node)), self.node)
 
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """Another control plane knows whether a machine that does not answer is a member, and removes it."""
+        if planned_node(context, self.node).becomes != CONTROL_PLANE:
+            return Observation(None)
+        try:
+            seen = context.get(ref)
+            members = context.ask("talos", "members", address=ref.namespace)["members"] if seen.object is not None else []
+        except Unreachable:
+            seen, members = Observation(None), []
+        if any(member["name"] == self.node for member in members):
+            return replace(seen, object={**_EXISTS, "last": len(members) == 1})
+        member = member_at(context, self.node, ref.namespace)
+        return Observation({**_EXISTS, **member}, ref.namespace, ref.namespace) if member is not None else Observation(None)
+
     def desired(self, observed: Observation, context: Context) -> Fields | None:
-        if observed.object is None:
-            return None
-        members = context.ask("talos", "members", address=self.ref(context).namespace)["members"]
-        return None if len(members) > 1 else _EXISTS
+        return _EXISTS if (observed.object or {}).get("last") else None
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.compare(self.observe(change.ref, context, attempted=True)) == "after":
+            return ok()
+        return not_yet(f"{self.node} is still a member of etcd", watch=Ref("talos", "Machine", "", ""), waits_for="etcd to remove it")
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return f"apply-config:{self.node}" in recorded_changes

@@ -2,14 +2,17 @@
 
 import json
 import subprocess
-from dataclasses import replace
+from dataclasses import asdict, replace
 
 import pytest
 import yaml
 
 from portkey_migrate import checks
+from portkey_migrate.plan import rules
 from portkey_migrate.ports import CommandResult
+from portkey_migrate.steps.talos import MakeSecrets
 from portkey_migrate.systems.talos.configuration import Setup
+from tests.e2e import programs
 from tests.talos.conftest import Home
 
 pytestmark = pytest.mark.world("subprocess")
@@ -21,8 +24,9 @@ def run(argv, timeout, stdin=""):
 
 
 @pytest.fixture
-def operator(tmp_path):
+def operator(tmp_path, monkeypatch):
     """The plan has Talos v1.12.3, and talosctl is a later release of 1.12."""
+    monkeypatch.setenv("PATH", str(programs.find("talosctl").parent), prepend=":")
     out = Home(tmp_path)
     out.talosctl = run
     out.systems["talos"] = out.new_talos()
@@ -84,3 +88,42 @@ def test_refused_patch_is_explained_without_its_values(operator, document, reaso
     patch(operator, document)
     result = validated(operator)
     assert (result.verdict, reason in result.message, "canary" in result.message) == ("block", True, False), result.message
+
+
+def test_versions_that_talos_would_refuse_after_the_drain_are_refused_before(operator):
+    node = operator.plan.nodes["metal2"]
+    operator.plan.nodes["metal2"] = replace(node, machine=replace(node.machine, installer="factory.talos.dev/nocloud-installer/abc:v1.11.5"))
+    operator.plan = replace(operator.plan, target=replace(operator.plan.target, facts={**operator.plan.target.facts, "kubernetes": "v1.36.0"}))
+    problems = ["Talos v1.12.3 runs Kubernetes 1.30 to 1.35, not v1.36.0", "the installer has Talos v1.11.5, and the plan has v1.12.3"]
+    assert (validated(operator).verdict, validated(operator).message) == ("block", "; ".join(problems))
+    assert [warning.message for warning in rules.warnings(operator.plan) if warning.rule == "settings-fit-talos"] == problems
+
+
+def test_card_with_dhcp_keeps_it(operator):
+    cards = [{"mac": f"bc:24:11:00:00:0{number}", "mtu": 0, "dhcp": number == 3, "addresses": [], "routes": []} for number in (2, 3)]
+    setup = Setup.of(operator.plan.nodes["metal2"], operator.plan, address="192.168.0.12/24", mac="bc:24:11:00:00:02", disk="/dev/sda")
+    assert operator.systems["talos"].ask("validate", setup={**asdict(setup), "cards": cards}) == {"valid": True, "reason": ""}
+    assert generated(operator, cards=cards)["DHCPv4Config"]["name"] == "net1"
+
+
+def test_own_configuration_needs_its_secrets(operator):
+    """With other secrets, `migrate` could not reach the machine after its disk was erased. The printed commands mend it."""
+
+    def secrets_fit():
+        return checks.by_id("talos-secrets-fit").run(operator.context("metal2"))
+
+    own = run(["talosctl", "gen", "config", "own", "https://192.168.0.99:6443", "--output-types", "controlplane", "--output", "-"], 60)
+    (operator.folder / "own.yaml").write_text(own.stdout)
+    operator.plan.nodes["metal2"] = replace(operator.plan.nodes["metal2"], config="own.yaml")
+    assert secrets_fit().message.startswith("`migrate` lacks the secrets of your own machine configuration own.yaml")
+    operator.run(MakeSecrets())
+    assert (secrets_fit().verdict, secrets_fit().message.partition(" than ")[0]) == ("block", "own.yaml was made from other secrets")
+    install, _, generate = secrets_fit().fix.splitlines()
+    subprocess.run(f"{generate} && {install.replace('YOUR/', '')}", shell=True, cwd=operator.folder, check=True)  # noqa: S602 (as the operator does)
+    assert secrets_fit().verdict == "ok"
+
+
+def test_cluster_that_exists_needs_its_secrets(operator):
+    operator.systems["target"] = object()
+    result = checks.by_id("talos-secrets-fit").run(operator.context("metal3"))
+    assert (result.verdict, "the Talos cluster that exists already" in result.message) == ("block", True)

@@ -52,6 +52,7 @@ def items_without_proxmox(install_disk: str) -> list[Item]:
 
 
 def test_machine_without_proxmox_is_switched_by_the_operator() -> None:
+    """In a move that an earlier release began, the inventory has no disks."""
     items = items_without_proxmox("/dev/sdb")
     assert sum(isinstance(item, Question) for item in items) == 3
     assert not [item.name for item in items if item.name.startswith(("power-", "attach-", "detach-", "insert-"))]

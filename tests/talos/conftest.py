@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.errors import Conflict, NoReply
-from portkey_migrate.model import Change, Cluster, MachineSettings, Node, NodeInventory, Plan
+from portkey_migrate.model import Change, Cluster, MachineSettings, Node, NodeInventory, Observation, Plan
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.talos import ApplyConfig, MakeSecrets
 from portkey_migrate.systems.context import Context
@@ -28,6 +28,10 @@ class Proxmox:
     """The MAC addresses of the VMs."""
 
     macs: Mapping[int, str]
+
+    def read(self, ref):
+        """Each VM has a disk with data, and the one that `migrate` has added."""
+        return Observation({"drives": {"scsi0": {"serial": None}, "scsi1": {"serial": "pm-1a2b-3"}}})
 
     def ask(self, question: str, *, vm: int) -> Mapping[str, Any]:
         assert question == "vm"
@@ -84,7 +88,7 @@ class Home:
         context = self.context(node)
         ref = step.ref(context)
         for n in range(attempts):
-            seen = context.get(ref)
+            seen = step.observe(ref, context, attempted=n > 0)
             after = step.desired(seen, context)
             change = Change(ref, None if seen.object is None else seen.fields(list(after or {})), after, step.sent_only(context))
             if change.is_noop:

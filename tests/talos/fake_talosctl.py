@@ -14,14 +14,16 @@ from portkey_migrate.ports import CommandResult
 
 TOO_EARLY = 2  # bootstraps that a machine refuses because it has just started
 RESTART = 2  # status requests that a machine does not answer after it got its configuration
-SUBCOMMANDS = ("gen secrets", "gen config", "etcd members", "etcd leave", "etcd snapshot")
+SUBCOMMANDS = ("gen secrets", "gen config", "etcd members", "etcd leave", "etcd remove-member", "etcd snapshot")
 
 
 @dataclass
 class Machine:
     mac: str
     disks: list[str] = field(default_factory=lambda: ["/dev/sda"])
+    content: dict[str, str] = field(default_factory=dict)  # the file system on a disk
     platform: str = "nocloud"  # of the ISO
+    links: dict[str, list[str]] = field(default_factory=dict)  # of a disk
     name: str = ""  # from its configuration; "": it is in maintenance
     role: str = ""
     configuration: str = ""
@@ -112,7 +114,7 @@ class Talosctl:
         assert words[:3] == ["kubeconfig", "-", "--merge=false"]
         return self.kubeconfig
 
-    def _get(self, kind: str, machine: Machine) -> str:
+    def _get(self, kind: str, machine: Machine) -> str:  # noqa: PLR0911 (one for each kind)
         match kind:
             case "machinestatus":
                 status = {"ready": not machine.name or machine.has_data, "unmetConditions": []}
@@ -129,7 +131,11 @@ class Talosctl:
                 others = _resource("loop0", dev_path="/dev/loop0", size=4096, readonly=True) + _resource(
                     "sr0", dev_path="/dev/sr0", size=1, cdrom=True
                 )
-                return others + "".join(_resource(disk[5:], dev_path=disk, size=53687091200, readonly=False, cdrom=False) for disk in machine.disks)
+                return others + "".join(
+                    _resource(disk[5:], dev_path=disk, size=53687091200, symlinks=machine.links.get(disk, [])) for disk in machine.disks
+                )
+            case "discoveredvolumes":
+                return "".join(_resource(disk[5:], dev_path=disk, name=machine.content.get(disk, "")) for disk in machine.disks)
         assert kind == "systemdisk"
         return _resource("system-disk", diskID="sda", devPath="/dev/sda") if machine.boots_from_disk else ""
 
@@ -142,6 +148,9 @@ class Talosctl:
                 f"192.168.0.12   {n:016x}   {one.name:<8}   https://x   {'' if one.learner else 'https://y':<11}   {str(one.learner).lower()}\n"
                 for n, one in enumerate(members)
             )
+        if command == "etcd remove-member":
+            [one for one in self.machines.values() if one.has_data][int(words[2], 16)].has_data = False
+            return ""
         if command == "etcd leave":
             machine.has_data = False
             return ""

@@ -151,14 +151,27 @@ def test_machine_that_starts_or_has_a_configuration_is_not_in_maintenance(home: 
         (["/dev/sda", "/dev/sdb"], "", "block"),
         (["/dev/sda", "/dev/sdb"], "/dev/sdb", "ok"),
         (["/dev/sda"], "/dev/sdb", "block"),
+        (["/dev/sda", "/dev/sdb"], "/dev/sda", "block"),
         ([], "", "block"),
     ],
 )
 def test_disk_to_install_on_is_certain(home: Home, disks: list[str], chosen: str, expected: str) -> None:
-    """A CD drive and a read-only disk do not count."""
-    home.machine("metal2").disks = disks
-    home.plan.nodes["metal2"] = replace(home.plan.nodes["metal2"], install_disk=chosen)  # type: ignore[index] # a dict in this test
+    """In a move whose inventory has no disks, because an earlier release began it. A CD drive and a read-only disk do not count."""
+    home.machine("metal2").disks, home.machine("metal2").content = disks, {"/dev/sda": "ext4"}
+    home.plan.nodes["metal2"] = replace(home.plan.nodes["metal2"], vm=0, install_disk=chosen)
     assert verdict(home, "install-disk-is-known", "metal2") == expected
+
+
+def test_vm_with_a_data_disk_gets_talos_on_its_new_disk(home):
+    """Linux names the data disk first, and the plan names it too."""
+    machine, link = home.machine("metal2"), "/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_drive-scsi"
+    machine.disks, machine.content = ["/dev/sda", "/dev/sdb"], {"/dev/sda": "ext4"}
+    home.plan.nodes["metal2"] = replace(home.plan.nodes["metal2"], install_disk="/dev/sda")
+    assert verdict(home, "install-disk-is-known", "metal2") == "block"
+    machine.links = {"/dev/sda": [f"{link}0"], "/dev/sdb": [f"{link}1"]}
+    assert verdict(home, "install-disk-is-known", "metal2") == "ok"
+    home.install("metal2")
+    assert f"disk: {link}1" in machine.configuration
 
 
 @pytest.mark.parametrize(
@@ -181,10 +194,16 @@ def test_installer_is_for_the_platform_of_the_machine(home: Home, started_from: 
         assert f"/{started_from}-installer" in str(result.fix)
 
 
-def test_own_configuration_names_the_disk(home: Home) -> None:
-    home.machine("metal2").disks = ["/dev/sda", "/dev/sdb"]
-    home.plan.nodes["metal2"] = replace(home.plan.nodes["metal2"], config="own.yaml")  # type: ignore[index] # a dict in this test
-    assert verdict(home, "install-disk-is-known", "metal2") == "skip"
+@pytest.mark.parametrize(
+    ("install", "expected"), [("{disk: /dev/sdb}", "ok"), ("{disk: /dev/sda}", "block"), ("{diskSelector: {size: '>= 10GB'}}", "block")]
+)
+def test_own_configuration_must_not_name_a_disk_with_data(home, install, expected):
+    machine = home.machine("metal2")
+    machine.disks, machine.content = ["/dev/sda", "/dev/sdb"], {"/dev/sda": "ext4"}
+    machine.links = {"/dev/sdb": ["/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_pm-1a2b-3"]}
+    (home.folder / "own.yaml").write_text(f"machine: {{install: {install}}}")
+    home.plan.nodes["metal2"] = replace(home.plan.nodes["metal2"], config="own.yaml")
+    assert verdict(home, "install-disk-is-known", "metal2") == expected
 
 
 def test_talos_runs_from_its_disk(home: Home) -> None:

@@ -87,7 +87,9 @@ def test_configuration_of_a_control_plane(home: Home) -> None:
         "apiServer": {"certSANs": ["192.168.0.99", "192.168.0.12"]},
     }
     assert (made["HostnameConfig"]["hostname"], made["HostnameConfig"]["auto"]) == ("metal2", "off")
-    assert made["LinkAliasConfig"]["selector"] == {"match": 'mac(link.permanent_addr) == "bc:24:11:00:00:02"'}
+    assert made["LinkAliasConfig"]["selector"] == {
+        "match": 'mac(link.permanent_addr) == "bc:24:11:00:00:02" || mac(link.hardware_addr) == "bc:24:11:00:00:02"'
+    }
     assert made["LinkConfig"]["addresses"] == [{"address": "192.168.0.12/24"}]
     assert made["LinkConfig"]["routes"] == [{"gateway": "192.168.0.1"}]
     assert made["ResolverConfig"]["nameservers"] == [{"address": "192.168.0.1"}]
@@ -133,7 +135,7 @@ def test_machine_is_configured_once(home: Home) -> None:
     """While it installs Talos it does not answer, which is neither the old nor the new state."""
     home.run(MakeSecrets())
     assert home.run(ApplyConfig("metal2"), "metal2")
-    with pytest.raises(Unreachable, match="Talos does not answer on metal2"):
+    with pytest.raises(Unreachable, match=r"metal2 \(192.168.0.12\) does not answer"):
         home.context("metal2").get(Ref("talos", "Machine", "192.168.0.12", "metal2"))
     home.machine("metal2").silent = 0
     assert not home.run(ApplyConfig("metal2"), "metal2")

@@ -38,6 +38,7 @@ class Machine:
     memory: int = 27000  # MiB
     devices: tuple[str, ...] = ()  # passed-through hardware: the address or the mapping, for example 10c4:ea60
     disks: dict[str, Disk] = field(default_factory=dict)  # attached disks by volume
+    slots: dict[str, str] = field(default_factory=dict)  # of a VM: volume → its key in Proxmox, such as scsi0
     boots: list[str] = field(default_factory=list)
     boots_next: str = ""  # the device that somebody has chosen for the next boot alone
     on: bool = True

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, cast
 
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.machines import ISO, Disk, Machine, Machines, System, machines_of
+from portkey_migrate.lab.machines import ISO, Disk, Machine, Machines, System, hardware, machines_of
 from portkey_migrate.lab.machines import etcd as etcd_members
 from portkey_migrate.lab.machines.talos_config import Config
 from portkey_migrate.lab.platform import clusters
@@ -86,9 +86,11 @@ class Talos:
         return next((disk for disk in self.machines.machines[one.machine].disks.values() if disk.system == NAME), None)
 
     def devices(self, machine: Machine) -> dict[str, Disk]:
-        """Disks by device. Those of a VM are sda, sdb … in their order."""
-        virtual = iter("abcdefgh")
-        return {disk.volume if disk.volume.startswith("/dev/") else f"/dev/sd{next(virtual)}": disk for disk in machine.disks.values()}
+        return hardware.devices(machine)
+
+    def disk_named(self, machine: Machine, name: str) -> Disk | None:
+        """The installer follows links."""
+        return next((disk for device, disk in self.devices(machine).items() if name in (device, hardware.link(machine, disk))), None)
 
     def cluster_of(self, one: Running) -> Cluster | None:
         """The etcd cluster whose data is on the machine's disk."""
@@ -162,7 +164,8 @@ class Talos:
         if self._current(machine, boot) is None:
             return
         computer = self.machines.machines[machine]
-        disk = self.devices(computer)[Config(documents).install_disk]
+        disk = self.disk_named(computer, Config(documents).install_disk)
+        assert disk is not None  # noqa: S101 (no installation begins without it)
         disk.system, disk.content = NAME, {"config": documents}
         if self.is_lost_after_installation:
             self.stop(computer, clean=True)

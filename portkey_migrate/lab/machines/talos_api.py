@@ -20,14 +20,14 @@ import yaml
 from portkey_migrate.lab import command_line as options
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import token
-from portkey_migrate.lab.machines import Machine, talos_config
+from portkey_migrate.lab.machines import Machine, hardware, talos_config
 from portkey_migrate.lab.machines.talos import Running
 from portkey_migrate.lab.machines.talos_command import Command, Object, Result, TalosError, rpc_error
 from portkey_migrate.lab.machines.talos_config import Config, ConfigError
 
 #: An option of the lab: when a command that tries again has started.
 STARTED = "lab-started"
-_LINK = "ens18"  # the network card of a VM
+_STICK = "/dev/sdz"
 _LEAVE_INTERVAL, _LEAVE_TIMEOUT = 10.0, 300.0
 
 
@@ -82,7 +82,7 @@ class Requests(Command):
         one = self._node()
         resources: dict[str, Callable[[Running], list[tuple[str, str, str, Object]]]] = {
             "machinestatus": self._machine_status, "machinestatuses": self._machine_status, "links": self._links,
-            "addresses": self._addresses, "platformmetadata": self._platform, "disks": self._disks,
+            "addresses": self._addresses, "platformmetadata": self._platform, "disks": self._disks, "discoveredvolumes": self._volumes,
             "systemdisk": self._system_disk, "systemdisks": self._system_disk,
         }  # fmt: skip
         if kind not in resources:
@@ -120,7 +120,7 @@ class Requests(Command):
         mac = self._machine(one).mac.lower()
         links = (
             ("dummy0", "ether", "dummy", "8a:11:22:33:44:55", "down"),
-            (_LINK, "ether", "", mac, "up"),
+            (hardware.CARD, "ether", "", mac, "up"),
             ("lo", "loopback", "", "00:00:00:00:00:00", "unknown"),
         )
         out = []
@@ -132,7 +132,7 @@ class Requests(Command):
 
     def _addresses(self, one: Running) -> list[tuple[str, str, str, Object]]:
         """The machine's network and the local one. The lab's networks have 256 addresses."""
-        links = (("lo", "127.0.0.1/8", "host"), *((_LINK, f"{address}/24", "global") for address in self.talos.addresses(one)))
+        links = (("lo", "127.0.0.1/8", "host"), *((hardware.CARD, f"{address}/24", "global") for address in self.talos.addresses(one)))
         type_ = "AddressStatuses.net.talos.dev"
         return [
             ("network", type_, f"{link}/{address}", {"address": address, "linkName": link, "family": "inet4", "scope": scope})
@@ -143,16 +143,29 @@ class Requests(Command):
         type_, machine = "Disks.block.talos.dev", self._machine(one)
         out = [("runtime", type_, "loop0", {"dev_path": "/dev/loop0", "size": 75_853_824, "pretty_size": "76 MB", "readonly": True, "cdrom": False})]
         for device, disk in self.talos.devices(machine).items():
-            size, bus = (
-                disk.gib * 1024**3,
-                {"model": "QEMU HARDDISK", "transport": "virtio"} if device.startswith("/dev/sd") else {"transport": "nvme"},
-            )
-            spec = {"dev_path": device, "size": size, "pretty_size": f"{size / 1e9:.0f} GB", "readonly": False, "cdrom": False, **bus}
+            serial = hardware.serial(machine, disk)
+            identity = {"symlinks": [hardware.link(machine, disk)], **({"serial": serial} if serial else {})}
+            spec = {"dev_path": device, "size": disk.gib * 1024**3, "readonly": False, "cdrom": False, "model": hardware.model(disk), **identity}
             out.append(("runtime", type_, Path(device).name, spec))
+        if self._has_stick(one):
+            spec = {"dev_path": _STICK, "size": 16 * 10**9, "readonly": False, "cdrom": False, "model": "Flash Drive", "transport": "usb"}
+            out.append(("runtime", type_, Path(_STICK).name, spec))
         if "iso" in machine.boots:
             spec = {"dev_path": "/dev/sr0", "size": 325_058_560, "pretty_size": "325 MB", "readonly": False, "cdrom": True, "model": "QEMU DVD-ROM"}
             out.append(("runtime", type_, "sr0", {**spec, "transport": "ata"}))
         return out
+
+    def _has_stick(self, one: Running) -> bool:
+        """A machine that is no VM gets the ISO on a USB stick."""
+        return one.config is None and "iso" not in self._machine(one).boots
+
+    def _volumes(self, one: Running) -> list[tuple[str, str, str, Object]]:
+        found: list[Object] = [{"dev_path": _STICK, "type": "disk", "name": "iso9660", "label": "TALOS_V1_12_3"}] if self._has_stick(one) else []
+        for device, disk in self.talos.devices(self._machine(one)).items():
+            found.append({"dev_path": device, "type": "disk", "name": "gpt" if disk.system else ""})
+            if disk.system:
+                found.append({"dev_path": f"{device}1", "type": "partition", "parent_dev_path": device, "name": "xfs"})
+        return [("runtime", "DiscoveredVolumes.block.talos.dev", Path(volume["dev_path"]).name, volume) for volume in found]
 
     def _system_disk(self, one: Running) -> list[tuple[str, str, str, Object]]:
         if one.stage in ("maintenance", "installing"):
@@ -178,7 +191,7 @@ class Requests(Command):
             raise TalosError("the lab changes no configuration of an installed machine: not built yet")
         if self.arguments.on("dry-run"):
             return {"stderr": "Dry run summary:\nNode is running in maintenance mode and does not have a config yet.\n"}
-        if config.install_disk not in self.talos.devices(self._machine(one)):
+        if self.talos.disk_named(self._machine(one), config.install_disk) is None:
             one.stage = "maintenance"  # the installation fails, and the machine tries again for ever
             return {}
         self.talos.install(one, config)

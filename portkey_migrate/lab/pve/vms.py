@@ -250,8 +250,8 @@ def connect(vm: Vm, storages: Mapping[str, Storage]) -> None:
     machine.boots = [device for key in boot_order(config) if is_drive(key) and (device := _bootable(storages, config[key])) is not None]
     if machine.on:
         return
-    drives = (drive_file(value) for key, value in config.items() if is_drive(key) and not is_cdrom(value))
-    machine.disks = {file: storages[file.partition(":")[0]].volumes[file].disk for file in drives}
+    machine.slots = {drive_file(value): key for key, value in config.items() if is_drive(key) and not is_cdrom(value)}
+    machine.disks = {file: storages[file.partition(":")[0]].volumes[file].disk for file in machine.slots}
     mac = re.search(r"=([0-9A-Fa-f:]{17})", config.get("net0", ""))
     machine.mac = mac[1].lower() if mac else ""
     machine.cpu, machine.memory = int(config.get("cores", "1")), vm.memory

@@ -29,7 +29,14 @@ _KILLED = -9
 #: Errors after which the command may have had an effect.
 _IN_DOUBT = ("code = Unavailable", "code = DeadlineExceeded", "code = Canceled", "EOF")
 #: Errors that mean "not now" or "done before": the machine has to be read again.
-_AGAIN = ("not available yet", "not in sync yet", "code = AlreadyExists")
+_AGAIN = ("not available yet", "not in sync yet", "code = AlreadyExists", "member not found")
+
+
+def state_of(machine: Mapping[str, Any]) -> str:
+    """What a machine does, to follow its name in a sentence. `machine`: the answer to the question `machine`."""
+    if machine.get("foreign"):
+        return "has a certificate from other secrets than those of `migrate`"
+    return "does not answer as a Talos machine" if machine["stage"] == "absent" else f"is {machine['stage']}"
 
 
 class Talos:
@@ -48,7 +55,7 @@ class Talos:
         if ref.kind == "Machine":
             machine = self._talosctl.machine(ref.namespace)
             if machine["stage"] == "absent":
-                raise Unreachable(f"Talos does not answer on {ref.name} ({ref.namespace})")
+                raise Unreachable(f"{ref.name} ({ref.namespace}) {state_of(machine)}")
             return Observation(machine, str(machine["stage"]), ref.namespace)
         uid = ""  # of what exists
         if ref.kind in _FILES:
@@ -71,12 +78,14 @@ class Talos:
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
         """The questions, their arguments and their answers.
 
-        `version` → {version} of talosctl; `secrets` → {file, exists, copy, copied}; `validate` (setup) → {valid, reason};
-        `machine` (address) → {stage, ready, configured}, with the stage `absent` if Talos does not answer.
+        `version` → {version} of talosctl; `secrets` → {file, exists, authority, copy, copied}; `validate` (setup) → {valid, reason};
+        `machine` (address) → {stage, ready, configured}, with the stage `absent` if Talos does not answer, and `foreign` if that is because of
+        its certificate; `command` (address, words) → {argv}, a command of talosctl for the operator.
 
-        Of a machine in maintenance: `macs` (address) → {macs}; `disks` (address) → {writable}; `network` (address) → {address}, as 192.168.0.12/24;
+        Of a machine in maintenance: `macs` (address) → {macs}; `disks` (address) → {disks}; `network` (address) → {address}, as 192.168.0.12/24;
         `platform` (address) → {platform} of the image that it was started from, such as metal, or "".
-        Of an installed one: `system-disk` (address) → {disk}, "" while it runs from the ISO; `members` (address) → {members: [{id, name, learner}]}.
+        Of an installed one: `system-disk` (address) → {disk}, "" while it runs from the ISO; `members` (address) → {members: a list of {id, name,
+        learner, addresses}}.
         """
         talosctl = self._talosctl
         answers: dict[str, Callable[[], Mapping[str, Any]]] = {
@@ -84,6 +93,7 @@ class Talos:
             "secrets": self._secrets,
             "validate": lambda: talosctl.validate(Setup.from_data(values["setup"])),
             "machine": lambda: talosctl.machine(values["address"]),
+            "command": lambda: {"argv": [*talosctl.words, *values["words"], *talosctl.access(values["address"])]},
             "macs": lambda: talosctl.macs(values["address"]),
             "network": lambda: talosctl.network(values["address"]),
             "platform": lambda: talosctl.platform(values["address"]),
@@ -99,7 +109,8 @@ class Talos:
         digest = self._files.digest(SECRETS)
         copied = self._backup is not None and digest == PrivateFolder(self._backup).digest(SECRETS)
         copy = str(self._backup / SECRETS) if self._backup is not None else ""
-        return {"file": str(self._files.file(SECRETS)), "exists": bool(digest), "copy": copy, "copied": bool(digest) and copied}
+        file, authority = str(self._files.file(SECRETS)), self._talosctl.authority()
+        return {"file": file, "exists": bool(digest), "authority": authority, "copy": copy, "copied": bool(digest) and copied}
 
     # ---- changes ----
 
@@ -118,6 +129,8 @@ class Talos:
                 self._change(ref, ["apply-config", "--insecure", "--nodes", ref.namespace, "--file", "/dev/stdin"], configuration)
             case "Etcd", "create":
                 self._change(ref, ["bootstrap", *access(ref.namespace)])
+            case "Etcd", "delete" if seen.object is not None and "through" in seen.object:
+                self._change(ref, ["etcd", "remove-member", seen.object["member"], *access(seen.object["through"])])
             case "Etcd", "delete":
                 self._change(ref, ["etcd", "leave", *access(ref.namespace)])
             case "EtcdSnapshot", "create":

@@ -7,19 +7,23 @@ whose installation has begun.
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from portkey_migrate.model import Node, Plan, value_at
+from portkey_migrate.model.hardware import Hardware
+from portkey_migrate.systems.talos import network
 from portkey_migrate.systems.talos.documents import documents_in
 
-#: The name of the network link in the configuration. A link keeps it even if Linux gives it another name.
+#: The name of the main card in the configuration. A link keeps it even if Linux gives it another name.
 _LINK = "net0"
 #: talosctl would take this image in its own version, which can be a later one than the plan's.
 _INSTALLER = "ghcr.io/siderolabs/installer"
 _LOCAL_PATH, _LONGHORN = "local-path-provisioner", "/var/lib/longhorn"
+_SECOND_METRIC = 2048  # a default route that DHCP gives another card comes after that of the main card
+_UNREAD = Hardware()
 _ROLES = {"controlplane": "control-plane", "worker": "worker"}
 
 
@@ -43,19 +47,34 @@ class Setup:
     services: str = ""
     patches: tuple[str, ...] = ()  # files
     own: str = ""  # the operator's own machine configuration, which is used as it is
+    cards: tuple[Mapping[str, Any], ...] = ()  # what the old system had besides `address` and `gateway`, see `network.cards`
 
     @classmethod
-    def of(cls, node: Node, plan: Plan, *, address: str, mac: str, disk: str) -> Setup:
-        facts, home = plan.target.facts, Path(plan.home)
+    def of(cls, node: Node, plan: Plan, *, address: str, mac: str, disk: str, hardware: Hardware = _UNREAD) -> Setup:
+        facts, home, own_address = plan.target.facts, Path(plan.home), address.partition("/")[0]
         return cls(
-            node.name, node.becomes, address, mac.lower(), disk, plan.name, facts.get("vip", ""), facts.get("talos", ""), facts.get("kubernetes", ""),
-            node.machine.gateway, node.machine.nameserver, node.machine.installer, facts.get("pods", ""), facts.get("services", ""),
-            tuple(str(home / patch) for patch in node.machine.patches), str(home / node.config) if node.config else "",
-        )  # fmt: skip
+            name=node.name,
+            role=node.becomes,
+            address=address,
+            mac=mac.lower(),
+            disk=disk,
+            cluster=plan.name,
+            vip=facts.get("vip", ""),
+            talos=facts.get("talos", ""),
+            kubernetes=facts.get("kubernetes", ""),
+            gateway=node.machine.gateway or network.gateway(hardware, own_address),
+            nameserver=node.machine.nameserver,
+            installer=node.machine.installer,
+            pods=facts.get("pods", ""),
+            services=facts.get("services", ""),
+            patches=tuple(str(home / patch) for patch in node.machine.patches),
+            own=str(home / node.config) if node.config else "",
+            cards=() if network.is_patched(node, plan) else tuple(network.cards(hardware, own_address, plan)),
+        )
 
     @classmethod
     def from_data(cls, data: Mapping[str, Any]) -> Setup:
-        return cls(**{**data, "patches": tuple(data["patches"])})
+        return cls(**{**data, "patches": tuple(data["patches"]), "cards": tuple(data.get("cards", ()))})
 
     @property
     def endpoint(self) -> str:
@@ -79,16 +98,14 @@ class Setup:
         """A patch of several YAML documents, each written as JSON. See facts/talos#machine-configuration."""
         address = self.address.partition("/")[0]
         patched = [document for file in self.patches for document in documents_in(file)]
-        network = {key: [value] for key, value in (("podSubnets", self.pods), ("serviceSubnets", self.services)) if value}
-        cluster: dict[str, Any] = {"network": {"cni": {"name": "none"}, **network}, "proxy": {"disabled": True}}
+        subnets = {key: [value] for key, value in (("podSubnets", self.pods), ("serviceSubnets", self.services)) if value}
+        cluster: dict[str, Any] = {"network": {"cni": {"name": "none"}, **subnets}, "proxy": {"disabled": True}}
         if self.role == "controlplane":
             cluster |= {"allowSchedulingOnControlPlanes": True, "apiServer": {"certSANs": [self.vip, address]}}
-        link: dict[str, Any] = {"addresses": [{"address": self.address}], **({"routes": [{"gateway": self.gateway}]} if self.gateway else {})}
         documents: list[Mapping[str, Any]] = [
             {"machine": {"certSANs": [self.vip, address], **_longhorn_mount(patched)}, "cluster": cluster},
             _document("HostnameConfig", hostname=self.name, auto="off"),
-            _document("LinkAliasConfig", name=_LINK, selector={"match": f'mac(link.permanent_addr) == "{self.mac}"'}),
-            _document("LinkConfig", name=_LINK, **link),
+            *self._links(),
         ]
         if self.nameserver:
             documents.append(_document("ResolverConfig", nameservers=[{"address": self.nameserver}]))
@@ -97,6 +114,21 @@ class Setup:
         if not any(document.get("kind") == "UserVolumeConfig" and document.get("name") == _LOCAL_PATH for document in patched):
             documents.append(_document("UserVolumeConfig", name=_LOCAL_PATH, volumeType="directory"))
         return _yaml(documents)
+
+    def _links(self) -> Iterator[Mapping[str, Any]]:
+        """One `LinkConfig` ends DHCP on all cards, so each card gets its own. See facts/talos#the-network-of-a-machine."""
+        main, *others = self.cards or ({"mtu": 0, "dhcp": False, "addresses": [], "routes": []},)
+        default = [{"gateway": self.gateway}] if self.gateway else []
+        main = {**main, "mac": self.mac, "addresses": [self.address, *main["addresses"]], "routes": [*default, *main["routes"]]}
+        for number, card in enumerate((main, *others)):
+            name = f"net{number}"
+            # Some cards have no permanent address.
+            match = " || ".join(f'mac(link.{field}) == "{card["mac"]}"' for field in ("permanent_addr", "hardware_addr"))
+            yield _document("LinkAliasConfig", name=name, selector={"match": match})
+            values = {"mtu": card["mtu"], "addresses": [{"address": address} for address in card["addresses"]], "routes": card["routes"]}
+            yield _document("LinkConfig", name=name, **{key: value for key, value in values.items() if value})
+            if card["dhcp"]:
+                yield _document("DHCPv4Config", name=name, routeMetric=_SECOND_METRIC, ignoreHostname=True)
 
 
 def _longhorn_mount(patched: Sequence[Mapping[str, Any]]) -> dict[str, Any]:

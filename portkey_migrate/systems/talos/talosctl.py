@@ -11,18 +11,22 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 from portkey_migrate.errors import Blocked, SendRefused, Unreachable, Usage
 from portkey_migrate.model import Plan, value_at
 from portkey_migrate.ports import NOT_FOUND, CommandResult, RunCommand
 from portkey_migrate.quoting import shell_line
+from portkey_migrate.systems.hardware import is_boot_medium, is_disk
 from portkey_migrate.systems.talos import output
 from portkey_migrate.systems.talos.configuration import Setup
+from portkey_migrate.systems.talos.documents import documents_in
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
 
 SECRETS, TALOSCONFIG = "secrets.yaml", "talosconfig"
 READ, WRITE = 15.0, 60.0  # seconds
 _ETCD_DATA = "/var/lib/etcd"
+_NO_CONNECTION = ("while dialing", "DeadlineExceeded")
 
 
 class Talosctl:
@@ -31,6 +35,7 @@ class Talosctl:
     def __init__(self, run: RunCommand, words: Sequence[str], plan: Plan, files: PrivateFolder) -> None:
         self._run, self.words, self._plan, self._files = run, tuple(words), plan, files
         self._version, self._lock = "", threading.Lock()
+        self._has_credentials = False
         self.talos = plan.target.facts.get("talos", "")
 
     def run(self, arguments: Sequence[str], timeout: float = READ, stdin: str = "") -> CommandResult:
@@ -55,12 +60,19 @@ class Talosctl:
     def access(self, address: str) -> list[str]:
         """The options for a configured machine. The client's certificate is made from the secrets when it is first needed."""
         with self._lock:
-            if not self._files.digest(TALOSCONFIG):
-                if not self._files.digest(SECRETS):
-                    # The operator has created this cluster, so talosctl finds the credentials by itself.
-                    return ["--endpoints", address, "--nodes", address]
-                self._make_talosconfig()
-        return ["--talosconfig", str(self._files.file(TALOSCONFIG)), "--endpoints", address, "--nodes", address]
+            if self._files.digest(SECRETS) and not self._has_credentials:
+                if self._files.digest(TALOSCONFIG) and self.authority() not in self._files.file(TALOSCONFIG).read_text(encoding="utf-8"):
+                    self._files.delete(TALOSCONFIG)  # the operator has replaced the secrets
+                if not self._files.digest(TALOSCONFIG):
+                    self._make_talosconfig()
+                self._has_credentials = True
+        # Without the file, the operator has created this cluster, and talosctl finds the credentials by itself.
+        credentials = ["--talosconfig", str(self._files.file(TALOSCONFIG))] if self._files.digest(TALOSCONFIG) else []
+        return [*credentials, "--endpoints", address, "--nodes", address]
+
+    def authority(self) -> str:
+        """The certificate of the CA of Talos' API in the secrets, in base64; "" if there is none."""
+        return next((str(value_at(document, "certs.os.crt") or "") for document in documents_in(self._files.file(SECRETS))), "")
 
     def _make_talosconfig(self) -> None:
         vip = self._plan.target.facts.get("vip", "")
@@ -98,13 +110,16 @@ class Talosctl:
 
     def machine(self, address: str) -> dict[str, Any]:
         """A configured machine answers only with credentials, one in maintenance only without them."""
+        errors = []
         for configured in (True, False):
             access = self.access(address) if configured else ["--insecure", "--nodes", address]
             ran = self.run(["get", "machinestatus", *access, "--output", "json"])
             found = next(iter(output.resources(ran.stdout)), None) if ran.code == 0 else None
             if found is not None:
                 return {"stage": value_at(found, "spec.stage"), "ready": value_at(found, "spec.status.ready") is True, "configured": configured}
-        return {"stage": "absent", "ready": False, "configured": False}
+            errors.append(ran.stderr)
+        is_foreign = "x509: certificate signed by unknown authority" in errors[0] and not any(sign in errors[1] for sign in _NO_CONNECTION)
+        return {"stage": "absent", "ready": False, "configured": False, "foreign": is_foreign}
 
     def macs(self, address: str) -> dict[str, Any]:
         links = [one["spec"] for one in self._maintenance("links", address)]
@@ -121,8 +136,18 @@ class Talosctl:
         return {"platform": next((str(value_at(one, "spec.platform") or "") for one in found), "")}
 
     def disks(self, address: str) -> dict[str, Any]:
-        disks = [one["spec"] for one in self._maintenance("disks", address)]
-        return {"writable": [str(one["dev_path"]) for one in disks if not one.get("readonly") and not one.get("cdrom") and one.get("size")]}
+        """The disks that Talos could be installed on, without the medium that it was started from."""
+        volumes = [resource["spec"] for resource in self._maintenance("discoveredvolumes", address)]
+        found = []
+        for disk in (resource["spec"] for resource in self._maintenance("disks", address)):
+            name, size = str(disk["dev_path"]), int(disk.get("size") or 0)
+            own = [volume for volume in volumes if name in (volume.get("dev_path"), volume.get("parent_dev_path"))]
+            is_medium = any(is_boot_medium(volume.get("name") or "", volume.get("label") or "") for volume in own)
+            if disk.get("readonly") or disk.get("cdrom") or is_medium or not is_disk(name, disk.get("transport") or "", size):
+                continue
+            identity = {key: str(disk.get(key) or "").strip() for key in ("model", "serial", "wwid")}
+            found.append({"name": name, "size": size, **identity, "links": tuple(disk.get("symlinks") or ()), "content": _content(own)})
+        return {"disks": found}
 
     def system_disk(self, address: str) -> dict[str, Any]:
         found = self._resources("systemdisk", address, self.access(address))
@@ -130,7 +155,7 @@ class Talosctl:
 
     def members(self, address: str) -> dict[str, Any]:
         rows = output.table(self._read(["etcd", "members", *self.access(address)], f"the etcd members of {address}"))
-        return {"members": [{"id": one["ID"], "name": one["HOSTNAME"], "learner": one["LEARNER"] == "true"} for one in rows]}
+        return {"members": [_member(row) for row in rows]}
 
     def has_etcd_data(self, address: str) -> bool:
         """`talosctl bootstrap` refuses a machine by the same folder. Unlike the members, it can be read while etcd restarts."""
@@ -150,3 +175,14 @@ class Talosctl:
         if ran.code:
             raise Unreachable(f"{what} cannot be read", why=output.error_line(ran))
         return ran.stdout
+
+
+def _content(volumes: Sequence[Mapping[str, Any]]) -> tuple[str, ...]:
+    """What Talos has discovered on a disk and its partitions. A disk that it has not probed does not count as empty."""
+    file_systems = sorted({str(volume["name"]) for volume in volumes if volume.get("name") not in (None, "", "gpt")})
+    return tuple(file_systems) or (("partitions",) if len(volumes) > 1 else () if volumes else ("not probed",))
+
+
+def _member(row: Mapping[str, str]) -> dict[str, Any]:
+    addresses = [urlsplit(url).hostname for url in row["PEER URLS"].split(",")]
+    return {"id": row["ID"], "name": row["HOSTNAME"], "learner": row["LEARNER"] == "true", "addresses": addresses}

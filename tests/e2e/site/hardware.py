@@ -122,4 +122,5 @@ def _write(file, value):
 
 def _link(link, target):
     link.parent.mkdir(parents=True, exist_ok=True)
+    link.unlink(missing_ok=True)  # of two disks with one serial, the later one gets the link
     link.symlink_to(os.path.relpath(target, link.parent))

@@ -1,0 +1,80 @@
+"""The disks and the network of a machine, as its old system reported them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+
+@dataclass(frozen=True)
+class Disk:
+    """A disk of a machine. Its name can differ from one start to the next, so it is recognized by its serial, its WWID or its links."""
+
+    name: str  # /dev/sda
+    size: int  # bytes
+    model: str = ""
+    serial: str = ""
+    wwid: str = ""
+    links: tuple[str, ...] = ()  # below /dev/disk
+    content: tuple[str, ...] = ()  # file systems and other signatures, such as ext4; (): it is empty
+    mounts: tuple[str, ...] = ()
+    has_k3s: bool = False  # the old system or K3s needs it to start
+    has_talos: bool = False
+
+    @property
+    def lasting_name(self) -> str:
+        """A name for the plan that stays the same, if the disk has one."""
+        return min((link for link in self.links if link.startswith("/dev/disk/by-id/")), default=self.name)
+
+    def __str__(self) -> str:
+        mounted = f" at {', '.join(self.mounts[:3])}" if self.mounts else ""
+        content = "K3s" if self.has_k3s else "Talos" if self.has_talos else f"{', '.join(self.content)}{mounted}" if self.content else "empty"
+        facts = (f"{self.size / 1e9:.0f} GB", self.model, self.serial and f"serial {self.serial}", content)
+        return f"{self.name} ({', '.join(filter(None, facts))})"
+
+
+@dataclass(frozen=True)
+class Route:
+    destination: str  # a network, or `default`
+    gateway: str
+
+
+@dataclass(frozen=True)
+class Link:
+    """A network card, or a link that is built on cards, such as a bond."""
+
+    name: str
+    mac: str = ""  # the permanent address of a card
+    kind: str = ""  # bond, bridge, vlan, wireguard …; "": a card
+    mtu: int = 1500
+    addresses: tuple[str, ...] = ()  # with the length of the prefix
+    leased: bool = False  # its IPv4 address comes from DHCP
+    routes: tuple[Route, ...] = ()
+    master: str = ""  # the bond or bridge that it is part of
+
+
+@dataclass(frozen=True)
+class Hardware:
+    disks: tuple[Disk, ...] = ()  # without boot media, and without disks from the network
+    links: tuple[Link, ...] = ()  # without those of containers
+    erased: tuple[str, ...] = ()  # names of the disks that the installation of Talos may erase; (): a VM gets a new one, or none is certain
+    unread: str = ""  # why the machine could not be read
+
+    @property
+    def erased_disks(self) -> list[Disk]:
+        return [disk for disk in self.disks if disk.name in self.erased]
+
+    def link_with(self, address: str) -> Link | None:
+        return next((link for link in self.links if any(own.partition("/")[0] == address for own in link.addresses)), None)
+
+    @classmethod
+    def from_data(cls, data: Mapping[str, Any]) -> Hardware:
+        """Restores what `dataclasses.asdict` and JSON have made of it."""
+        disks = tuple(Disk(**_with_tuples(disk)) for disk in data["disks"])
+        links = tuple(Link(**_with_tuples({**link, "routes": [Route(**route) for route in link["routes"]]})) for link in data["links"])
+        return cls(disks, links, tuple(data["erased"]), data["unread"])
+
+
+def _with_tuples(data: Mapping[str, Any]) -> dict[str, Any]:
+    return {key: tuple(value) if isinstance(value, list) else value for key, value in data.items()}

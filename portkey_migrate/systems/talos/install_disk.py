@@ -1,0 +1,127 @@
+"""Which disk the installation of Talos erases (facts/talos#the-right-disk).
+
+The disk is chosen on the old system, and found again by its identity when the machine runs the Talos ISO. Each function raises `Blocked` where
+the disk is not certain.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import Any
+
+from portkey_migrate.errors import Blocked
+from portkey_migrate.model import Node, value_at
+from portkey_migrate.model.hardware import Disk, Hardware
+from portkey_migrate.quoting import shell_line
+from portkey_migrate.systems.talos.documents import documents_in
+
+_BY_ID = "/dev/disk/by-id/"
+
+
+def own_install(node: Node, home: str) -> Mapping[str, Any] | None:
+    """The part `machine.install` of the operator's own configuration. None: the node has no such configuration."""
+    if not node.config:
+        return None
+    parts = (value_at(document, "machine.install") for document in documents_in(Path(home) / node.config))
+    return next((part for part in parts if isinstance(part, Mapping)), {})
+
+
+def named(disks: Sequence[Disk], node: Node, own: Mapping[str, Any] | None) -> list[Disk]:
+    """The disks that the plan's words can mean. Only a `diskSelector` can mean several, because of its keys only `serial` is compared."""
+    selector = (own or {}).get("diskSelector")
+    if isinstance(selector, Mapping):
+        name, found = "that its diskSelector matches", [disk for disk in disks if fnmatchcase(disk.serial, str(selector.get("serial") or "*"))]
+    elif name := node.install_disk if own is None else str(own.get("disk") or ""):
+        found = [disk for disk in disks if name in (disk.name, *disk.links)]
+    elif len(disks) > 1:
+        raise Blocked(
+            f"{node.name} has {len(disks)} disks, and the plan does not say which one Talos gets: {_listed(disks)}", why=_advice(disks, node)
+        )
+    else:
+        name, found = "for Talos", [*disks]
+    if not found:
+        raise Blocked(f"{node.name} has no disk {name}; it has {_listed(disks)}", why=_advice(disks, node))
+    return found
+
+
+def chosen(hardware: Hardware, node: Node, own: Mapping[str, Any] | None) -> list[Disk]:
+    """The disks of the old system that the installation may erase."""
+    if used := next((disk for disk in hardware.disks if disk.has_talos), None):
+        erase = shell_line(["wipefs", "--all", used.lasting_name])
+        raise Blocked(
+            f"{used} of {node.name} has Talos already, so the Talos ISO would halt",
+            why=f"save what you need from it, then run on {node.name}: {erase}",
+        )
+    found = named(hardware.disks, node, own)
+    for disk in found:
+        if len(hardware.disks) > 1 and not _identity(disk, hardware.disks):
+            raise Blocked(
+                f"{disk} of {node.name} has no serial, WWID or link in {_BY_ID} of its own, so it could be confused with another disk",
+                why="give the disk a serial number, or disconnect the other disks until Talos is installed",
+            )
+    return found
+
+
+def found_again(old: Disk, before: Sequence[Disk], now: Sequence[Disk], node: Node) -> Disk:
+    """The disk that Talos reports for a disk of the old system. `before`, `now`: all disks, as each system reports them."""
+    identity = _identity(old, before)
+    same = [disk for disk in now if identity & _identifiers(disk)]
+    if not same and len(before) == len(now) == 1 and not (old.serial and now[0].serial):
+        same = [*now]  # the only disk of the machine
+    if len(same) != 1 or same[0].size != old.size:
+        raise Blocked(
+            f"Talos does not find {old} of {node.name} for certain; it finds {_listed(now)}",
+            why="connect the disks as they were when K3s ran, and remove other ones",
+        )
+    if same[0].content and not old.content:
+        raise Blocked(f"{old} of {node.name} is not empty any more: Talos finds {same[0]}", why=f"migrate rollback node {node.name}")
+    return same[0]
+
+
+def new_disk_of_vm(drives: Mapping[str, str], now: Sequence[Disk], node: Node) -> Disk:
+    """The disk that `migrate` has added to a VM. `drives`: its key in Proxmox, such as scsi1, and its serial."""
+    endings = tuple(f"_{ending}" for key, serial in drives.items() for ending in (f"drive-{key}", serial))
+    same = [disk for disk in now if disk.serial in drives.values() or any(link.startswith(_BY_ID) and link.endswith(endings) for link in disk.links)]
+    found = same or now
+    if len(found) != 1 or found[0].content:
+        raise Blocked(
+            f"Talos does not find the new, empty disk of {node.name} for certain; it finds {_listed(now)}",
+            why=f"compare them with the disks in: qm config {node.vm}",
+        )
+    return found[0]
+
+
+def name_in_configuration(disk: Disk, now: Sequence[Disk]) -> str:
+    """A link of the disk if it has one of its own: that still leads to it if the machine restarts before the installation."""
+    return min((name for name in _identity(disk, now) if name.startswith(_BY_ID)), default=disk.name)
+
+
+def _identifiers(disk: Disk) -> set[str]:
+    """Lsblk prints a WWID as 0x5002538…, and Talos as naa.5002538…."""
+    wwid = disk.wwid.strip().lower().removeprefix("0x").removeprefix("naa.").removeprefix("eui.")
+    names = {f"serial {disk.serial}" if disk.serial else "", f"wwid {wwid}" if wwid.strip("0") else ""}
+    return {*names, *(link for link in disk.links if link.startswith(_BY_ID))} - {""}
+
+
+def _identity(disk: Disk, disks: Collection[Disk]) -> set[str]:
+    """What tells a disk from the others. A link that is made from a shared serial or WWID leads to any of its disks."""
+    own = _identifiers(disk)
+    shared = {name for other in disks if other is not disk for name in own & _identifiers(other)}
+    values = [name.partition(" ")[2].lower() or name for name in shared]
+    return {name for name in own - shared if not (name.startswith(_BY_ID) and any(value in name.lower() for value in values))}
+
+
+def _listed(disks: Sequence[Disk]) -> str:
+    return "; ".join(map(str, disks)) or "none"
+
+
+def _advice(disks: Sequence[Disk], node: Node) -> str:
+    """Proposes only a disk that is empty."""
+    if node.config:
+        return f"correct machine.install in {node.config}"
+    empty = [disk for disk in disks if not disk.content]
+    if len(empty) == 1:
+        return f"for the empty disk, add to {node.name} in phases/migration.yaml: install-disk: {empty[0].lasting_name}"
+    return f"choose the disk that Talos erases, and add to {node.name} in phases/migration.yaml: install-disk: {_BY_ID}NAME"

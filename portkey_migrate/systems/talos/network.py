@@ -1,0 +1,94 @@
+"""The network that a machine gets on Talos: that of its old system, as far as cards with addresses and routes can express it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from ipaddress import ip_interface, ip_network
+from pathlib import Path
+from typing import Any
+
+from portkey_migrate.model import Node, Plan, value_at
+from portkey_migrate.model.hardware import Hardware, Link
+from portkey_migrate.systems.talos.documents import documents_in
+
+_K3S_PODS = "10.42.0.0/16"
+_LINK_DOCUMENTS = ("LinkAliasConfig", "LinkConfig", "BondConfig", "BridgeConfig", "VLANConfig", "DHCPv4Config")
+_DEFAULT = "default"
+_USUAL_MTU = 1500
+
+
+def main_card(hardware: Hardware, address: str) -> Link | None:
+    """The card with the node's address. A bridge on one card counts as that card. None: the address is on a bond, a VLAN or a tunnel."""
+    link = hardware.link_with(address)
+    if link is not None and link.kind == "bridge":
+        ports = [port for port in hardware.links if port.master == link.name]
+        return replace(link, kind="", mac=ports[0].mac) if len(ports) == 1 and not ports[0].kind else None
+    return link if link is not None and not link.kind else None
+
+
+def with_prefix(hardware: Hardware, address: str) -> str:
+    """An address with the prefix that it has on the machine, or that its network has there; "" if the machine is not in that network."""
+    own = (ip_interface(own) for link in hardware.links for own in link.addresses)
+    wanted = ip_interface(address).ip
+    networks = sorted((other for other in own if wanted in other.network), key=lambda other: (other.ip != wanted, other.network.prefixlen))
+    return f"{address}/{networks[0].network.prefixlen}" if networks else ""
+
+
+def gateway(hardware: Hardware, address: str) -> str:
+    """The default gateway of the link with this address; "" if it has none."""
+    link = hardware.link_with(address)
+    return next((route.gateway for route in (link.routes if link is not None else ()) if route.destination == _DEFAULT), "")
+
+
+def is_patched(node: Node, plan: Plan) -> bool:
+    """Whether the operator's patches configure links. Then `migrate` configures only the node's address."""
+    documents = (document for file in node.machine.patches for document in documents_in(Path(plan.home) / file))
+    return any(document.get("kind") in _LINK_DOCUMENTS or value_at(document, "machine.network.interfaces") for document in documents)
+
+
+def not_reproduced(hardware: Hardware, address: str) -> list[Link]:
+    """The links with addresses that Talos does not get."""
+    main = main_card(hardware, address)
+    return [link for link in hardware.links if link.kind and link.addresses and (main is None or link.name != main.name)]
+
+
+def cards(hardware: Hardware, address: str, plan: Plan) -> list[dict[str, Any]]:
+    """What each card gets besides the node's address and its gateway, the main card first: {mac, mtu, addresses, routes, dhcp}."""
+    main = main_card(hardware, address)
+    if main is None:
+        return []
+    others = [link for link in hardware.links if not link.kind and link.name != main.name and _own_addresses(link, address)]
+    default = gateway(hardware, address)
+    return [
+        {
+            "mac": link.mac,
+            "mtu": link.mtu if link.mtu != _USUAL_MTU else 0,
+            "dhcp": link.leased and link is not main,
+            "addresses": [] if link.leased and link is not main else _own_addresses(link, address),
+            "routes": [*_routes(link, default, plan)],
+        }
+        for link in (main, *others)
+    ]
+
+
+def _own_addresses(link: Link, main: str) -> list[str]:
+    """One address for each further network. Others are virtual addresses of kube-vip or keepalived, which move between machines."""
+    interfaces = [ip_interface(address) for address in link.addresses]
+    networks, out = {own.network for own in interfaces if str(own.ip) == main}, []
+    for own in interfaces:
+        if own.network not in networks and own.network.num_addresses > 1:
+            networks.add(own.network)
+            out.append(str(own))
+    return out
+
+
+def _routes(link: Link, default: str, plan: Plan) -> Iterator[Mapping[str, str]]:
+    """Routes through other routers than the default one, without those to the Pods of K3s."""
+    pods = ip_network(plan.source.facts.get("pods") or _K3S_PODS, strict=False)
+    for route in link.routes:
+        if route.destination == _DEFAULT:
+            if not default:
+                yield {"gateway": route.gateway}
+        elif route.gateway != default and ip_network(route.destination).network_address not in pods:
+            yield {"destination": str(ip_network(route.destination)), "gateway": route.gateway}

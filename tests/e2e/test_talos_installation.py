@@ -1,0 +1,243 @@
+"""From the disks and the network that a real sshd, lsblk and ip report to the installation with the real talosctl."""
+
+from copy import deepcopy
+from dataclasses import asdict, replace
+from json import dumps, loads
+
+import pytest
+
+from portkey_migrate import checks, recipes
+from portkey_migrate.items import Confirm, Question
+from portkey_migrate.kinds.node import KIND
+from portkey_migrate.model import Change, Cluster, MachineSettings, Node, Observation, Plan
+from portkey_migrate.steps.talos import ApplyConfig, MakeSecrets
+from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.real import RealClock, RealRun
+from portkey_migrate.systems.talos import Talos
+from tests.e2e import programs
+from tests.e2e.site import hardware
+from tests.e2e.site.k3s_host import UNIT
+from tests.e2e.site.network import COMPUTER, run
+from tests.e2e.site.waiting import wait_for
+from tests.e2e.test_k3s_host import connect
+
+FACTS = {"vip": "192.168.1.99", "pods": "10.44.0.0/16", "services": "10.45.0.0/16", "talos": "v1.12.3", "kubernetes": "v1.34.3"}
+PI_HOLE = "192.168.1.53"
+BY_ID = "/dev/disk/by-id/ata-Test_SSD_"
+
+
+def data_disk(name="sdb", serial="S300"):
+    return hardware.Disk(name, serial, format="gpt", partitions=[hardware.Partition(f"{name}1", hardware.GIB, "ext4", "77aa", mount="/srv/photos")])
+
+
+def connect_talos(plan, folder):
+    talosctl = [str(programs.find("talosctl"))]
+    return Talos(RealRun(), RealClock(), plan, talosctl=talosctl, credentials=folder / "private", backup=None, snapshots=folder)
+
+
+class K3s:
+    """The API of a cluster with one node, and a Service for DNS."""
+
+    def __init__(self, machine):
+        addresses = [{"type": "InternalIP", "address": machine.address}]
+        labels = {"node-role.kubernetes.io/control-plane": "true"}
+        self.node = {"metadata": {"name": machine.name, "labels": labels}, "status": {"addresses": addresses}}
+
+    def read(self, _ref):
+        return Observation(self.node)
+
+    def list(self, kind, _namespace=""):
+        return [self.node if kind == "Node" else {"status": {"loadBalancer": {"ingress": [{"ip": PI_HOLE}]}}}], ""
+
+
+class Conversion:
+    """The checks and steps of one machine, with the inventory as the journal returns it."""
+
+    def __init__(self, host, talos, folder, facts=None, **settings):
+        self.host, self.talos, machine = host, talos, host.machine
+        node = Node(machine.name, 0, "controlplane", **{"mac": machine.mac, **settings})
+        target = Cluster("talos", facts={**FACTS, **(facts or {})})
+        plan = Plan("home", "UTC", Cluster("k3s"), target, {node.name: node}, {}, {}, (), {}, frozenset(), "", str(folder))
+        systems = {"source": K3s(machine), "hosts": connect(host, folder, "admin", "sudo"), "talos": connect_talos(plan, folder)}
+        self.context = Context(f"node/{node.name}", "pm-1a2b-3", RealClock(), systems, None, RealRun(), plan=plan, node=node)
+        self.context.machine = KIND.restore(loads(dumps(asdict(KIND.discover(node, self.context, "")))))
+        self.recipe = recipes.methods()["convert"].forward(node, self.context.machine)
+        (self.step,) = (item for item in self.recipe["installed"] if isinstance(item, ApplyConfig))
+
+    def check(self, id_):
+        return checks.by_id(id_).run(self.context.refresh())
+
+    def start_iso(self, **names):
+        """`names`: the name that Talos gives to a disk, by its name on K3s."""
+        self.host.stop()
+        for disk in self.talos.disks:
+            for partition in disk.partitions:
+                partition.name = partition.name.replace(disk.name, names.get(disk.name, disk.name))
+            disk.name = names.get(disk.name, disk.name)
+        self.talos.start_from_iso()
+
+    def install(self):
+        for step in (MakeSecrets(), self.step):
+            assert [self.check(id_).message for id_ in step.required_checks if not self.check(id_).passes] == []
+            change = Change(step.ref(self.context), None if step is not self.step else {}, {}, loads(dumps(step.sent_only(self.context))))
+            self.context.systems["talos"].send(change, Observation(None), "1.1#1")
+        wait_for("Talos on its disk", lambda: self.check("talos-runs-from-its-disk").passes)
+
+
+@pytest.fixture
+def conversion(k3s_host, talos, tmp_path):
+    talos.disks = deepcopy(talos.disks)  # several tests have the same parameters
+    return lambda *facts, **settings: Conversion(k3s_host, talos, tmp_path, *facts, **settings)
+
+
+def ip(machine, *commands):
+    run(*machine.enter, "ip", "-batch", "-", input="\n".join(commands) + "\n")
+
+
+# ---- disks ----
+
+
+@pytest.mark.parametrize("install_disk", ["", "/dev/sda"])
+def test_only_disk_is_erased_after_a_typed_question_although_a_stick_is_there(conversion, talos, install_disk):
+    move = conversion(install_disk=install_disk)
+    (question,) = move.recipe["detached"]
+    assert (question.typed, move.step.one_way) == (True, True)
+    assert "replace K3s on /dev/sda (275 GB, Test SSD, serial S100, K3s)" in question.question
+    (start,) = (item.question for item in move.recipe["installed"] if isinstance(item, Question))
+    assert all(words in start for words in ("remove the stick", talos.machine.address, talos.machine.mac))
+    move.start_iso()
+    move.install()
+    assert talos.system_disk.serial == "S100"
+
+
+@pytest.mark.parametrize("disks", [[hardware.k3s_disk(), hardware.empty_disk()]])
+@pytest.mark.parametrize("install_disk", ["/dev/sdb", f"{BY_ID}S200"])
+def test_chosen_disk_is_found_although_talos_swaps_the_names(conversion, talos, install_disk):
+    move = conversion(install_disk=install_disk)
+    assert ([(type(item), item.typed) for item in move.recipe["detached"]], move.step.one_way) == ([(Confirm, False)], False)
+    move.start_iso(sda="sdb", sdb="sda")
+    move.install()
+    assert talos.system_disk.serial == "S200"
+
+
+@pytest.mark.parametrize(
+    ("disks", "proposed"),
+    [([hardware.k3s_disk(), data_disk()], "/dev/disk/by-id/NAME"), ([hardware.k3s_disk(), data_disk(), hardware.empty_disk("sdc")], f"{BY_ID}S200")],
+)
+def test_disk_with_content_is_never_proposed(conversion, proposed):
+    result = conversion().check("disk-for-talos-is-certain")
+    assert (result.verdict, result.fix.partition("install-disk: ")[2]) == ("block", proposed)
+    assert "/dev/sdb (275 GB, Test SSD, serial S300, ext4 at /srv/photos)" in result.message
+
+
+@pytest.mark.parametrize("disks", [[hardware.k3s_disk(), data_disk()]])
+def test_disk_with_data_is_named_in_a_typed_question(conversion):
+    move = conversion(install_disk="/dev/sdb")
+    (question,) = move.recipe["detached"]
+    assert (question.typed, "ext4 at /srv/photos" in question.question, move.step.one_way) == (True, True, False)
+
+
+@pytest.mark.parametrize("disks", [[hardware.k3s_disk(), data_disk()]])
+def test_disk_with_the_data_folder_of_k3s_counts_as_that_of_k3s(conversion, k3s_host):
+    unit = UNIT.format(name="k3s.service", arguments="server --data-dir /srv/photos/k3s")
+    k3s_host.systemd.install("k3s.service", unit, active=True)
+    assert conversion(install_disk="/dev/sdb").step.one_way
+
+
+USED = hardware.empty_disk()
+USED.format, USED.partitions = "gpt", hardware.talos_partitions(USED)
+
+
+@pytest.mark.parametrize(
+    ("disks", "reason"),
+    [
+        ([hardware.k3s_disk(), hardware.Disk("sdb", "0123456789"), hardware.Disk("sdc", "0123456789")], "could be confused with another disk"),
+        ([hardware.k3s_disk(), hardware.boot_stick("sdb")], "has no disk /dev/sdb"),
+        ([hardware.k3s_disk(), USED], "the Talos ISO would halt"),
+    ],
+)
+def test_unusable_disk_is_refused_while_k3s_runs(conversion, reason):
+    result = conversion(install_disk="/dev/sdb").check("disk-for-talos-is-certain")
+    assert (result.verdict, reason in result.message) == ("block", True), result.message
+
+
+@pytest.mark.parametrize("disks", [[hardware.k3s_disk(), hardware.empty_disk()]])
+@pytest.mark.parametrize(("change", "reason"), [({"format": "ext4"}, "is not empty any more"), ({"serial": "S9", "wwid": ""}, "does not find")])
+def test_disk_that_has_changed_since_is_not_erased(conversion, talos, change, reason):
+    move = conversion(install_disk="/dev/sdb")
+    talos.disks[1] = replace(talos.disks[1], **change)
+    move.start_iso()
+    result = move.check("install-disk-is-known")
+    assert (result.verdict, reason in result.message) == ("block", True), result.message
+
+
+# ---- network ----
+
+
+def test_prefix_routes_and_other_cards_reach_the_installed_machine(conversion, talos, machine):
+    """The plan has no gateway, the card has no permanent MAC address, and K3s has virtual addresses and routes of its own on it."""
+    ip(
+        machine,
+        "address flush dev eth0 scope global",
+        f"address add {machine.address}/22 dev eth0",
+        "address add 192.168.1.100/32 dev eth0",
+        "address add 192.168.1.101/22 dev eth0",
+        f"route replace default via {COMPUTER}",
+        "route add 10.9.0.0/24 via 192.168.1.2",
+        "route add 10.42.1.0/24 via 192.168.1.31",
+        "link add storage mtu 9000 type veth peer name storage-peer",
+        "address add 10.10.0.30/24 dev storage",
+        "link add cni0 type bridge",
+        "address add 10.42.0.1/24 dev cni0",
+    )
+    talos.has_permanent_mac = False
+    move = conversion()
+    assert move.check("network-fits-talos").passes
+    move.start_iso()
+    move.install()
+    main, storage = talos.documents("LinkConfig")
+    assert main["addresses"] == [{"address": f"{machine.address}/22"}]
+    assert main["routes"] == [{"gateway": COMPUTER}, {"destination": "10.9.0.0/24", "gateway": "192.168.1.2"}]
+    assert (storage["addresses"], storage["mtu"]) == ([{"address": "10.10.0.30/24"}], 9000)
+
+
+def test_network_that_talos_would_not_get_is_refused(conversion, machine):
+    ip(machine, "link add ceph link eth0 type macvlan", "address add 10.10.0.30/24 dev ceph")
+    result = conversion().check("network-fits-talos")
+    assert (result.verdict, result.message) == ("block", "Talos does not get the macvlan ceph of shed (10.10.0.30/24)")
+
+
+def test_addresses_that_do_not_fit_the_machine_are_refused(conversion, machine):
+    def problem(*facts, **settings):
+        result = conversion(*facts, **settings).check("network-fits-talos")
+        assert result.verdict == "block"
+        return result.message
+
+    assert problem({"vip": "192.168.2.99"}) == "the virtual address 192.168.2.99 is not in the network 192.168.1.0/24 of shed"
+    assert problem({"vip": machine.address}) == f"the virtual address {machine.address} is the address of shed"
+    assert "the network of pods, 192.168.0.0/16, contains addresses of your own network" in problem({"pods": "192.168.0.0/16"})
+    assert problem(machine=MachineSettings(gateway="192.168.2.1")).startswith("the gateway 192.168.2.1 is not in the network")
+    assert problem(machine=MachineSettings(nameserver=PI_HOLE)).startswith(f"the name server {PI_HOLE} is on K3s")
+    assert problem(mac="02:00:00:00:00:99").endswith(f"is {machine.mac}, not 02:00:00:00:00:99")
+
+
+def test_machine_that_cannot_be_read_blocks(conversion, k3s_host):
+    k3s_host.stop()
+    result = conversion().check("disk-for-talos-is-certain")
+    assert (result.verdict, "shed cannot be reached" in result.message) == ("unknown", True), result.message
+
+
+# ---- credentials ----
+
+
+def test_printed_command_works_and_other_secrets_are_named_as_the_reason(conversion, tmp_path):
+    move = conversion()
+    move.start_iso()
+    move.install()
+    assert "booting" in run("sh", "-c", move.check("machine-is-in-maintenance").fix)
+
+    (tmp_path / "private/secrets.yaml").unlink()
+    system = move.context.systems["talos"]
+    system.send(Change(MakeSecrets().ref(move.context), None, {}), Observation(None), "1.1#2")
+    move.context.systems["talos"] = connect_talos(move.context.plan, tmp_path)
+    assert move.check("talos-runs-from-its-disk").message == "shed has a certificate from other secrets than those of `migrate`"

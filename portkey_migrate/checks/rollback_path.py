@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from portkey_migrate.checks import CUTOVER, PROTECTION, RELEASE, check
 from portkey_migrate.checks.app import inventory_of
-from portkey_migrate.checks.node_disk import only_node
+from portkey_migrate.checks.claims import claims_have_their_volumes, volume_in_use
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.results import CheckResult, block, ok
 from portkey_migrate.systems.context import Context, is_node_ready
+from portkey_migrate.systems.machine_data import only_node
 from portkey_migrate.systems.names import ARGOCD, FENCE, MADE_BY_FIELD
 from portkey_migrate.tasks import MOVE_INGRESS_ADDRESS
 
@@ -29,7 +30,7 @@ def rollback_is_possible(context: Context) -> CheckResult:
     wanted += [Ref("source", *name.split("/")) for name in inventory.deployed_by]
     wanted += [member.ref("source") for member in inventory.members]
     wanted += [Ref("source", "PersistentVolumeClaim", volume.namespace, volume.claim) for volume in inventory.volumes]
-    wanted += [Ref("source", "PersistentVolume", "", volume.volume) for volume in inventory.volumes]
+    wanted += [Ref("source", "PersistentVolume", "", volume_in_use(context, volume)) for volume in inventory.volumes]
     for ref in wanted:
         observed = context.get(ref)
         if observed.object is None or observed.deleting:
@@ -44,6 +45,8 @@ def rollback_is_possible(context: Context) -> CheckResult:
     moved = next((name for name, task in tasks.items() if task.method == MOVE_INGRESS_ADDRESS and context.reached(f"task/{name}", "done")), "")
     if moved:
         missing.append("the address that users reach has moved to Talos")
+    if not missing and not (claims := claims_have_their_volumes(context)).passes:
+        return claims.changed(message=f"claims-have-their-volumes: {claims.message}")
     values = {"value": len(missing), "threshold": 0, "nodes": len(schedulable), "cluster": "source"}
     if missing:
         fix = "kubectl uncordon NODE" if not schedulable else f"migrate rollback task {moved}" if moved else ""

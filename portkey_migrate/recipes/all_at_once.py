@@ -13,7 +13,16 @@ from portkey_migrate.items import Check, Recipe, undo
 from portkey_migrate.model import AT_ONCE, App, AppInventory
 from portkey_migrate.recipes import Method, copy, database, handover, shared, singleton, stateless
 from portkey_migrate.recipes.all_at_once_tasks import BEGIN
-from portkey_migrate.recipes.stop_and_start import OUTAGE_STATES, SOURCE_HAS_ENDED, back_up, by_hand, count_and_dump, snapshot_of_files
+from portkey_migrate.recipes.stop_and_start import (
+    OUTAGE_STATES,
+    SOURCE_HAS_ENDED,
+    back_up,
+    by_hand,
+    count_and_dump,
+    keeps_claims,
+    snapshot_of_files,
+    start_source,
+)
 from portkey_migrate.steps.fence import Fence
 from portkey_migrate.steps.namespace import MakeNamespace, copy_secrets
 from portkey_migrate.steps.temporary import RemoveTemporary
@@ -31,6 +40,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "quiesced": [
             *source.gitops.pause(inventory),
             *source.gitops.check_paused(),
+            *map(Check, keeps_claims(inventory)),
             *count_and_dump(app, inventory),
             *(Fence("source", namespace, on=True) for namespace in namespaces),
             *scale("source", inventory, up=False),
@@ -66,7 +76,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
         "prepared": [
             *undo((Fence("source", namespace, on=True) for namespace in inventory.namespaces), required_checks=SOURCE_HAS_ENDED),
             *by_hand(app, "k3s"),
-            *undo(scale("source", inventory, up=False), required_checks=SOURCE_HAS_ENDED),
+            *start_source(inventory),
             *([Check("source-answers")] if inventory.hosts else []),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
             *undo(source.gitops.pause(inventory)),

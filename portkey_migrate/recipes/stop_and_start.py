@@ -34,6 +34,17 @@ def _start_target(inventory: AppInventory) -> list[Scale | Suspend]:
     return scale("target", inventory, up=True, required_checks=source.volumes.no_writer(inventory), switchover=is_switchover)
 
 
+def keeps_claims(inventory: AppInventory) -> tuple[str, ...]:
+    """The check before an app is scaled to 0. Only a StatefulSet can delete its claims."""
+    return ("statefulsets-keep-their-claims",) if inventory.volumes and any(member.kind == "StatefulSet" for member in inventory.members) else ()
+
+
+def start_source(inventory: AppInventory) -> list[Item]:
+    """Starts the app on K3s again. A StatefulSet would create an empty claim in place of a missing one."""
+    has_volumes = ("claims-have-their-volumes",) if inventory.volumes else ()
+    return undo(scale("source", inventory, up=False), required_checks=(*SOURCE_HAS_ENDED, *has_volumes))
+
+
 def count_and_dump(app: App, inventory: AppInventory) -> list[Item]:
     """What has to be complete on the target, and dumps of the databases."""
     return [
@@ -124,14 +135,14 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *source.ingress.close(inventory),
             *undo(lead_to_target(inventory)),
             *undo(Fence("target", namespace, on=False) for namespace in namespaces),
-            *undo(_start_target(inventory)),
+            *undo(_start_target(inventory), required_checks=keeps_claims(inventory)),
             *(Check(check) for check in target.volumes.no_writer(inventory)),
             *target.volumes.restore_point(inventory, "rb"),
             *source.volumes.stop_copies(inventory, "again", "last"),
             *undo(source.volumes.block_writer(inventory), required_checks=SOURCE_HAS_ENDED),
             *undo((Fence("source", namespace, on=True) for namespace in namespaces), required_checks=SOURCE_HAS_ENDED),
             *by_hand(app, "k3s"),
-            *undo(scale("source", inventory, up=False), required_checks=SOURCE_HAS_ENDED),
+            *start_source(inventory),
             *source.volumes.check_one_writer(inventory),
             *undo(stop_leading_to_source(inventory)),
             *lead_back_to_source(inventory),

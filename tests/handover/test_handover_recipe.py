@@ -75,7 +75,8 @@ def test_target_starts_only_after_the_source_is_quiet() -> None:
 def test_source_starts_only_after_its_pods_have_ended() -> None:
     """This applies to the quota, the replicas and the blocklist entry."""
     required_checks = {item.step.name: item.required_checks for item in BACK["prepared"] if isinstance(item, Undo) and item.required_checks}
-    steps = {"fence-on:source/vaultwarden", "scale-to-0:source/vaultwarden", "blocklist:ceph/csi-vol-1"}
+    assert required_checks.pop("scale-to-0:source/vaultwarden") == ("source-pods-have-ended", "claims-have-their-volumes")
+    steps = {"fence-on:source/vaultwarden", "blocklist:ceph/csi-vol-1"}
     assert required_checks == dict.fromkeys(steps, ("source-pods-have-ended",))
     assert METHOD.rollback_checks == ("source-pods-have-ended",)
 

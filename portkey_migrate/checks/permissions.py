@@ -23,8 +23,8 @@ _OF_THE_CLUSTER = ("Node", "Deployment", "Ingress")
 _OF_THE_SOURCE = ("Pod", "Service", "EndpointSlice", "Secret", "StatefulSet", "ResourceQuota")
 _OF_STORAGE = ("PersistentVolume", "StorageClass", "VolumeAttachment", "Job")
 #: For the conversion of a machine: what a drain moves, and what would be lost with the disk.
-_OF_DRAINED_NODES = ("Node", "Pod", "PodDisruptionBudget", "PersistentVolume")
-_OF_K3S_SERVERS = ("DaemonSet", "Ingress", "EndpointSlice")
+_OF_DRAINED_NODES = ("Node", "Pod", "PodDisruptionBudget", "PersistentVolume", "Deployment", "StatefulSet", "DaemonSet", "CronJob")
+_OF_K3S_SERVERS = ("Ingress", "EndpointSlice", "Service", "PersistentVolumeClaim")
 _SCALED = ("Deployment", "StatefulSet")
 _FIX = "apply the roles that `migrate roles` prints"
 _FIX_OPTIONAL = "uncomment these rules in the roles that `migrate roles` prints, then apply the roles"

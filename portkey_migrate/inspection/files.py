@@ -17,6 +17,7 @@ from portkey_migrate.inspection.phases import Phase, Row, phases
 from portkey_migrate.inspection.products import LONGHORN
 from portkey_migrate.inspection.yaml_text import decide, entry, value
 from portkey_migrate.model import API_VERSION, value_at
+from portkey_migrate.systems.machine_data import leave_behind_lines
 from portkey_migrate.systems.names import ARGOCD
 
 _TALOS, _KUBERNETES = "v1.12.3", "v1.35.0"
@@ -66,6 +67,9 @@ def migration(home: Home) -> str:
             "nodes: # in the order of their conversion",
         ]
         lines += [f"  {_node(machine, becomes[machine.name])}" for machine in home.machines]
+        if home.data_without_app:
+            lines += ["", "# No app takes this data to Talos. Uncomment what may be lost with its machine."]
+            lines += [f"# {line}" for line in leave_behind_lines(home.data_without_app)]
     else:
         lines += [
             *([""] if lines[-1] else []),

@@ -12,8 +12,10 @@ from portkey_migrate.inspection.components import components
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.machines import Machine, find_machines
 from portkey_migrate.inspection.methods import Proposal, propose
-from portkey_migrate.inspection.products import Products, recognize
+from portkey_migrate.inspection.products import LOCAL_PATH, NFS, Products, recognize
 from portkey_migrate.model import value_at
+from portkey_migrate.systems.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
+from portkey_migrate.systems.nfs import share_of
 
 
 @dataclass(frozen=True)
@@ -42,9 +44,23 @@ class Home:
         """Of the source and of the target. What a new cluster lacks is installed as on K3s."""
         source = recognize(self.source)
         found = recognize(self.target) if self.target is not None else Products("none", "", "")
-        return source, Products(
-            found.gitops if found.gitops != "none" else source.gitops, found.ingress or source.ingress, found.volumes or source.volumes
-        )
+        volumes = found.volumes or (LOCAL_PATH if source.volumes == NFS and self._nfs_ends_with_k3s else source.volumes)
+        return source, Products(found.gitops if found.gitops != "none" else source.gitops, found.ingress or source.ingress, volumes)
+
+    @cached_property
+    def _nfs_ends_with_k3s(self) -> bool:
+        """Whether machines of K3s serve all NFS volumes."""
+        shares = [share for volume in self.source.all("PersistentVolume") if (share := share_of(volume))]
+        return bool(shares) and all(map(MachineData(self.source).nfs_machines, shares))
+
+    @cached_property
+    def data_without_app(self) -> list[Data]:
+        """Data on the machines that get Talos, which no app of the plan takes along and no app's `leave-behind` asks about."""
+        copied = {
+            (CLAIMS, f"{claim.namespace}/{claim.name}") for app in self.apps if self.proposals[app.name].method == "copy" for claim in app.claims
+        }
+        known = copied | {(HOST_PATHS, folder) for app in self.apps for folder in app.folders}
+        return [data for data in MachineData(self.source).on_k3s() if (data.key, data.name) not in known] if self.converts_machines else []
 
     @cached_property
     def proposals(self) -> dict[str, Proposal]:
@@ -59,7 +75,8 @@ class Home:
     def missing(self) -> list[str]:
         """Components that run on K3s and not on Talos."""
         there = components(self.target) if self.target is not None else []
-        return [name for name in components(self.source) if name not in there]
+        useless = ["nfs-subdir-external-provisioner"] if self._nfs_ends_with_k3s else []
+        return [name for name in components(self.source) if name not in (*there, *useless)]
 
     def addresses(self, side: str) -> list[str]:
         """The addresses of the ingress."""
@@ -95,6 +112,8 @@ def left_out(home: Home) -> Iterator[str]:
             f"{first.name} has to become a Talos machine before an app can move, but the data of {_listed(first.data)} is only on its disk. "
             "Move this data to another machine of K3s first."
         )
+    if lost := sorted({data.what for data in home.data_without_app}):
+        yield f"No app takes this data to Talos. Move it, or name it in `leave-behind`, before its machine is converted: {_listed(lost)}."
     used = {(claim.namespace, claim.name) for app in home.apps for claim in app.claims}
     unused = [
         f"{one['metadata']['namespace']}/{one['metadata']['name']}"

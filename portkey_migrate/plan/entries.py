@@ -256,6 +256,22 @@ class AllAtOnceEntry(Entry):
     )
 
 
+ClaimName = Annotated[str, AfterValidator(_matches(r"[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/NAME"))]
+NfsFolder = Annotated[str, AfterValidator(_matches(r"\S+:/.*", "should be SERVER:/PATH"))]
+
+
+class LeaveBehindEntry(Entry):
+    """Data on the machines of K3s that is not copied, and may be lost when they get Talos."""
+
+    claims: list[ClaimName] = Field(default_factory=list, description="PersistentVolumeClaims, each as NAMESPACE/NAME.")
+    volumes: list[Text] = Field(default_factory=list, description="PersistentVolumes that have no claim.")
+    host_paths: list[Annotated[str, AfterValidator(_matches(r"/.*", _PATH_RULE))]] = Field(
+        default_factory=list, description="Folders and files that Pods mount with `hostPath`."
+    )
+    nfs: list[NfsFolder] = Field(default_factory=list, description="Folders that a machine serves with NFS, each as SERVER:/PATH.")
+    ceph: list[Name] = Field(default_factory=list, description="Namespaces in which Rook runs the OSDs and monitors of Ceph.")
+
+
 class MigrationFile(Entry):
     """`phases/migration.yaml`: the two clusters and their nodes."""
 
@@ -272,6 +288,7 @@ class MigrationFile(Entry):
         None, description="Stops everything, converts all machines, and starts everything on Talos. Without it, apps and machines move one by one."
     )
     nodes: dict[Name, NodeEntry] = Field(default_factory=dict)
+    leave_behind: LeaveBehindEntry = Field(LeaveBehindEntry(), description="Data that may be lost when the machines get Talos.")
     notify: dict[Name, Annotated[list[Annotated[Name, Field(json_schema_extra={"enum": list(MESSAGE_KINDS)})]], Field(min_length=1)]] = Field(
         default_factory=dict, description="Channels, each with the messages that it gets. Their addresses are in your own settings, not in the plan."
     )

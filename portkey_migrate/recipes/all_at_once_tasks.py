@@ -17,7 +17,14 @@ def _begin(task: Task, inventory: None) -> Recipe:
     # What would stop the first machine is found while all apps still run.
     before = ("exports-are-elsewhere", "talosctl-has-the-machines-version", "talos-configuration-is-valid", "etcd-snapshot-is-fresh")
     machines = ("talos-secrets-fit", "disk-for-talos-is-certain", "network-fits-talos")
-    return {"done": [*map(Check, (*before, *machines)), *downloads(task), Check("downtime-is-within-limit"), Confirm(question, typed=True)]}
+    return {
+        "done": [
+            *map(Check, ("data-on-machines-is-in-the-plan", *before, *machines)),
+            *downloads(task),
+            Check("downtime-is-within-limit"),
+            Confirm(question, typed=True),
+        ]
+    }
 
 
 def _export(task: Task, inventory: None) -> Recipe:

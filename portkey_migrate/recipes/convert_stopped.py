@@ -47,7 +47,7 @@ METHOD = Method(
     outage_states=(),
     kind="node",
     entry_checks={"detached": CONVERSION},
-    skipped_checks=("drained-pods-come-back", "k3s-keeps-quorum", "node-disk-has-no-data", "pods-fit-on-other-nodes", "reboots-are-paused"),
+    skipped_checks=("drained-pods-come-back", "k3s-keeps-quorum", "pods-fit-on-other-nodes", "reboots-are-paused"),
     rollback_checks=("k3s-disk-is-kept",),
     words={
         "moves": "K3s stops, the machine gets Talos, and joins the new cluster",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import takewhile
 from pathlib import Path
 from typing import Any
@@ -63,13 +63,18 @@ class Viewer:
         For an app that runs on the target, it also measures how much was written there.
         """
         if subject is None and "target" not in self.subjects.connect()[0]:
-            return run_checks(self.subjects.phase_context("K3s"), "K3s", [checks.by_id("clusters-are-different")], lambda _: None)
+            return run_checks(self.subjects.phase_context("K3s"), "K3s", self._checks_of_k3s(), lambda _: None)
         if subject is None:
             self.subjects.new_context = sharing(all_namespaces=True)
             apps = [self.subjects.find(f"app/{name}") for name in self.plan.apps]
             return [record for app in apps if self.subjects.is_built(app) for record in self.preflight(app.id)]
         known = self.subjects.find(subject)
         return [*self._entry_checks(known), *self._written(known)]
+
+    def _checks_of_k3s(self) -> list[checks.CheckDefinition]:
+        """Data on a machine only warns if machines are converted one by one: there is time to move it until its own machine is next."""
+        data = replace(checks.by_id("data-on-machines-is-in-the-plan"), blocks=self.plan.all_at_once is not None)
+        return [checks.by_id("clusters-are-different"), *([data] if self.plan.nodes else [])]
 
     def record_written(self, records: Sequence[CheckRecord], state: Path) -> None:
         """Records the measurements among these results for `migrate status`, unless another command holds the lock or the journal is read-only."""

@@ -12,7 +12,7 @@ import pytest
 
 from portkey_migrate.checks import CONVERSION, by_id, registry
 from portkey_migrate.engine.planned_calls import calls_of
-from portkey_migrate.model import App, MachineSettings, Node, NodeInventory, Plan, Volume
+from portkey_migrate.model import App, MachineSettings, Node, NodeInventory, Plan
 from portkey_migrate.plan.windows import parse_window
 from portkey_migrate.ports import CommandResult, HttpReply
 from portkey_migrate.recipes import methods
@@ -21,7 +21,7 @@ from portkey_migrate.systems.k3s_service import K3sService
 from portkey_migrate.systems.placement import quantity, requests_of
 from portkey_migrate.systems.vm_privileges import privileges_for
 
-from .conftest import INVENTORY, Cluster, make_object
+from .conftest import Cluster, make_object
 
 UUID = "0f6c7a52-35f7-4ad2-9d23-000000000104"
 NOW = datetime(2026, 1, 10, 8, tzinfo=UTC)
@@ -164,7 +164,7 @@ FAULTS: list[tuple[str, Fault, str]] = [
     ("node-disk-has-no-data", lambda h: h.source.put(host_path("/srv/files")), "/srv/files"),
     (
         "node-disk-has-no-data",
-        lambda h: h.target.put(make_object("PersistentVolume", "media", "", spec={"nfs": {"server": "192.168.0.13"}}, status={"phase": "Bound"})),
+        lambda h: h.target.put(make_object("PersistentVolume", "media", "", spec={"nfs": {"server": "192.168.0.13", "path": "/media"}})),
         "NFS export for volume media",
     ),
     ("etcd-snapshot-is-fresh", lambda h: h.copies.clear(), "no snapshot"),
@@ -383,14 +383,3 @@ def test_check_without_a_node_does_not_claim_that_it_is_converted(home: Home, id
     context = home.context()
     context.node = context.machine = None
     assert by_id(id_).run(context).passes == (id_ in OF_THE_CLUSTER)
-
-
-def test_volume_of_an_app_that_has_moved_may_stay_on_the_disk(home: Home) -> None:
-    """Its files were copied to Talos."""
-    home.source.put(local_volume("metal2"))
-    context = home.context()
-    context.plan = cast("Plan", SimpleNamespace(apps={"notes": None}))
-    context.recorded = lambda _: replace(INVENTORY, volumes=(Volume("notes", "data", "pvc-1", "1Gi", "local-path"),))
-    assert not by_id("node-disk-has-no-data").run(context).passes
-    context.reached = lambda subject, state: (subject, state) == ("app/notes", "committed")
-    assert by_id("node-disk-has-no-data").run(context.refresh()).passes

@@ -300,7 +300,7 @@ class TransitionRunner:
 
     def _read_object(self, row: Row, step: Step, deadline: float) -> Observation:
         """Reads the row's object. Retries while the system cannot be read, or while an earlier object of that name is being deleted."""
-        pause = 0.0  # a single lost reply costs no downtime
+        began, pause = self.context.clock.monotonic(), 0.0  # a single lost reply costs no downtime
         while True:
             is_over = self.context.clock.monotonic() > deadline
             try:
@@ -311,6 +311,8 @@ class TransitionRunner:
                 if is_over:
                     raise NotVerified(f"{row.name}: {error.what}", row=row, name=row.name, result=unknown(error.what), check="") from error
                 self.journal.flush()
+                if pause:
+                    self._report_wait(row.name, error.what, self.context.clock.monotonic() - began, "an answer")
                 self.context.clock.sleep(pause)
                 pause = RETRY_INTERVAL
                 continue

@@ -16,7 +16,9 @@ from portkey_migrate.quoting import shell_word
 from portkey_migrate.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.vm_configuration import boot_order, drives, free_key, system_disk
+from portkey_migrate.systems.talos.machines import prefixed_address
+from portkey_migrate.systems.talos.network import main_card
+from portkey_migrate.systems.vm_configuration import boot_order, card_number, drives, free_key, system_disk
 
 SYSTEM = "proxmox"
 #: Errors of a Proxmox task if an earlier request of `migrate` was successful.
@@ -210,11 +212,11 @@ class ConfigureForTalos(VmStep):
     kind: ClassVar[str] = "configure-for-talos"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        config, settings = _config(observed, self.vm), _settings(context)
+        config = _config(observed, self.vm)
         disk = next((key for key, drive in drives(config).items() if (drive["serial"] or "").startswith("pm-")), system_disk(config))
         devices = [device for device in (disk, _cd_drive(config)) if device]
         legacy = {"config.bootdisk": None} if "bootdisk" in config else {}  # Proxmox removes it when it gets a boot order
-        return {**_hardware(), "config.boot": _order(devices), **_network(_machine(context), settings), **legacy}
+        return {**_hardware(), "config.boot": _order(devices), **_network(context, config), **legacy}
 
 
 @dataclass(frozen=True)
@@ -243,7 +245,7 @@ class CreateVm(VmStep):
             "config.ide0": f"{settings.storage}:cloudinit",
             "config.boot": _order(["scsi0", "ide2"]),
         }
-        return {**_hardware(), **hardware, **devices, **_network(_machine(context), settings), "config.onboot": 1}
+        return {**_hardware(), **hardware, **devices, **_network(context, {}), "config.onboot": 1}
 
 
 def prepare_for_talos(vm: int) -> list[Step]:
@@ -305,11 +307,19 @@ def _hardware() -> Fields:
     return {"config.agent": "0", "config.balloon": "0", "config.cpu": "host", "config.scsihw": "virtio-scsi-pci"}
 
 
-def _network(machine: NodeInventory, settings: MachineSettings) -> Fields:
-    address = f"ip={machine.address}/{prefix_length(machine.address, settings.gateway)},gw={settings.gateway}"
-    return {"config.ipconfig0": address, **({"config.nameserver": settings.nameserver} if settings.nameserver else {})}
+def _network(context: Context, config: Mapping[str, str]) -> Fields:
+    """The ISO gets the address on the card that had it on K3s. Files of the operator for cloud-init would win over these settings."""
+    machine, settings = _machine(context), _settings(context)
+    card = main_card(machine.hardware, machine.address) if machine.hardware is not None else None
+    known = prefixed_address(context, context.node) if context.node is not None else ""
+    address = known or f"{machine.address}/{prefix_length(machine.address, settings.gateway)}"
+    return {
+        f"config.ipconfig{card_number(config, card.mac) if card is not None else 0}": f"ip={address},gw={settings.gateway}",
+        **({"config.nameserver": settings.nameserver} if settings.nameserver else {}),
+        **({"config.cicustom": None} if "cicustom" in config else {}),
+    }
 
 
 def prefix_length(address: str, gateway: str) -> int:
-    """The length of the network's prefix: 24, or less if the gateway is outside of that network."""
+    """The length of the network's prefix if no machine in it was read: 24, or less if the gateway is outside of that network."""
     return next(length for length in range(24, -1, -1) if ip_address(gateway) in ip_network(f"{address}/{length}", strict=False))

@@ -68,6 +68,11 @@ def system_disk(config: Mapping[str, str]) -> str:
     return next((key for key in candidates if key in disks), "")
 
 
+def card_number(config: Mapping[str, str], mac: str) -> int:
+    """N of the card `netN` with this MAC address; 0 if there is none."""
+    return next((int(key[3:]) for key, value in config.items() if re.fullmatch(r"net\d+", key) and mac in value.lower()), 0)
+
+
 def hardware(raw: Mapping[str, Any]) -> dict[str, str]:
     """{mac, disk, volume, firmware, efi_volume}: the MAC address of the first network card, the system disk, and `bios` or `uefi` with its disk."""
     config = shown(raw)

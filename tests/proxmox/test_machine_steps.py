@@ -10,9 +10,20 @@ import pytest
 
 from portkey_migrate.errors import Blocked, Conflict, NoReply, SendRefused, Unreachable
 from portkey_migrate.model import Change, Cluster, MachineSettings, Node, NodeInventory, Observation, Plan, Ref
+from portkey_migrate.model.hardware import Hardware, Link
 from portkey_migrate.ports import CommandResult, HttpReply
 from portkey_migrate.steps import Step
-from portkey_migrate.steps.machine import CreateVm, DeleteK3sDisk, DetachDisk, EjectIso, PowerOff, PowerOn, prefix_length, prepare_for_talos
+from portkey_migrate.steps.machine import (
+    ConfigureForTalos,
+    CreateVm,
+    DeleteK3sDisk,
+    DetachDisk,
+    EjectIso,
+    PowerOff,
+    PowerOn,
+    prefix_length,
+    prepare_for_talos,
+)
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.proxmox import Proxmox, http_client
 from portkey_migrate.systems.vm_privileges import privileges_for
@@ -170,6 +181,20 @@ def test_detached_disk_is_deleted_by_its_volume() -> None:
     run([DeleteK3sDisk("metal2")], context)
     assert fake.destroyed == ["local-lvm:vm-104-disk-9"]
     assert "unused0" in fake.vms["104"]
+
+
+def test_iso_gets_the_address_on_the_card_and_with_the_prefix_that_it_had():
+    """Also if the operator's own file for cloud-init describes the network."""
+    fake = FakeVms()
+    fake.vms["104"] |= {"net1": "virtio=BC:24:11:00:00:77,bridge=vmbr1", "cicustom": "network=local:snippets/net.yaml"}
+    before = dict(fake.vms["104"])
+    links = (Link("ens19", "bc:24:11:00:00:77", addresses=("192.168.0.13/22",)),)
+    context = context_for(fake, inventory=replace(INVENTORY, hardware=Hardware(links=links)))
+    (undo,) = run([ConfigureForTalos(104)], context)
+    assert (fake.vms["104"]["ipconfig1"], fake.vms["104"].get("ipconfig0")) == ("ip=192.168.0.13/22,gw=192.168.0.1", before.get("ipconfig0"))
+    assert "cicustom" not in fake.vms["104"]
+    context.systems["proxmox"].send(undo, context.get(undo.ref), "undo")
+    assert fake.vms["104"] == before
 
 
 def test_new_vm_is_created_with_the_iso_and_can_be_deleted() -> None:

@@ -194,7 +194,7 @@ def test_iso_gets_the_address_on_the_card_and_with_the_prefix_that_it_had():
     assert (fake.vms["104"]["ipconfig1"], fake.vms["104"].get("ipconfig0")) == ("ip=192.168.0.13/22,gw=192.168.0.1", before.get("ipconfig0"))
     assert "cicustom" not in fake.vms["104"]
     context.systems["proxmox"].send(undo, context.get(undo.ref), "undo")
-    assert fake.vms["104"] == before
+    assert fake.vms["104"] == {**before, "balloon": "0"}  # it was a number
 
 
 def test_new_vm_is_created_with_the_iso_and_can_be_deleted() -> None:

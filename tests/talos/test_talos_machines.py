@@ -16,6 +16,7 @@ from portkey_migrate.steps.talos import ApplyConfig, Bootstrap, FetchKubeconfig,
 from portkey_migrate.systems.talos import output
 
 from .conftest import Home
+from .test_talos_checks import Api
 
 SECRETS = Ref("talos", "Secrets", "", "portkey")
 
@@ -172,6 +173,32 @@ def test_control_plane_leaves_etcd_unless_it_is_the_last_member(home: Home) -> N
     assert home.run(LeaveEtcd("metal1"), "metal1")
     assert not home.run(LeaveEtcd("metal2"), "metal2")
     assert [home.machine(name).has_data for name in ("metal1", "metal2")] == [False, True]
+
+
+def test_member_whose_talos_does_not_answer_is_removed_by_another_one(home):
+    home.install("metal1", "metal2")
+    home.systems["target"] = Api(("metal1", "metal2"))
+    home.machine("metal1").has_data = home.machine("metal2").has_data = True
+    home.machine("metal1").on = False
+    assert home.run(LeaveEtcd("metal1"), "metal1")
+    assert [home.machine(name).has_data for name in ("metal1", "metal2")] == [False, True]
+    assert not home.run(LeaveEtcd("metal1"), "metal1")
+
+
+@pytest.mark.parametrize("name", ["metal1", "metal3"])
+def test_machine_that_is_still_in_maintenance_has_no_etcd_to_leave(home, name):
+    home.install("metal2")
+    home.systems["target"] = Api(("metal2",))
+    home.machine("metal2").has_data = True
+    assert not home.run(LeaveEtcd(name), name)
+
+
+def test_silent_member_is_not_taken_for_gone_while_no_other_one_answers(home):
+    home.install("metal1", "metal2")
+    home.systems["target"] = Api(("metal1", "metal2"))
+    home.machine("metal1").on = home.machine("metal2").on = False
+    with pytest.raises(Unreachable, match="neither metal1 nor another control plane"):
+        home.run(LeaveEtcd("metal1"), "metal1")
 
 
 def test_snapshot_of_etcd_is_in_the_folder_of_the_plan(home: Home) -> None:

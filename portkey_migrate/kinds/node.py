@@ -11,7 +11,7 @@ from portkey_migrate.model import NEW_NODE, STOPPED_NODE, Entry, Node, NodeInven
 from portkey_migrate.model.hardware import Hardware
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of
+from portkey_migrate.systems.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of, own_taints
 from portkey_migrate.systems.talos.machines import survey
 
 NODE: Final = "node"
@@ -58,6 +58,9 @@ class Nodes(Kind):
             other_servers=_other_servers(context, entry.name),
             disk=vm.get("disk", ""),
             volume=vm.get("volume", ""),
+            efi_volume=vm.get("efi_volume", ""),
+            labels=dict(labels),
+            taints=own_taints(node),
             hardware=survey(context, entry, address_of(node)),
         )
 

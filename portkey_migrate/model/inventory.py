@@ -161,6 +161,9 @@ class NodeInventory:
     other_servers: tuple[str, ...] = ()  # addresses of the other K3s servers
     disk: str = ""  # the key of its system disk in the VM's configuration, for example scsi0
     volume: str = ""  # the volume id of that disk
+    efi_volume: str = ""  # the volume id of its EFI disk, if it is a VM with UEFI
+    labels: Mapping[str, str] = field(default_factory=dict)  # of its Node
+    taints: tuple[Mapping[str, str], ...] = ()  # those that somebody gave its Node
     hardware: Hardware | None = None  # None: it is a new machine, or an earlier release began its move
 
     @property

@@ -15,7 +15,15 @@ def _begin(task: Task, inventory: None) -> Recipe:
         "K3s disk."
     )
     # What would stop the first machine is found while all apps still run.
-    before = ("exports-are-elsewhere", "talosctl-has-the-machines-version", "talos-configuration-is-valid", "etcd-snapshot-is-fresh")
+    before = (
+        "exports-are-elsewhere",
+        "talosctl-has-the-machines-version",
+        "talos-configuration-is-valid",
+        "etcd-snapshot-is-fresh",
+        "k3s-service-can-be-controlled",
+        "vm-can-be-changed",
+        "machine-firmware-fits",
+    )
     machines = ("talos-secrets-fit", "disk-for-talos-is-certain", "network-fits-talos")
     return {
         "done": [

@@ -12,9 +12,10 @@ from portkey_migrate.recipes import Method
 from portkey_migrate.recipes.talos_disk import install, keep_k3s_disk, start_talos_iso
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.drain import Drain, RestartPod
+from portkey_migrate.steps.efi_disk import replace_efi_disk
 from portkey_migrate.steps.k3s_host import DisableK3s, JoinThrough, KeepK3sStopped, StartK3s, StopK3s
 from portkey_migrate.steps.machine import DetachDisk, EjectIso, PowerOff, PowerOn, prepare_for_talos
-from portkey_migrate.steps.node import Cordon, DeleteNode, RemoveEtcdMember
+from portkey_migrate.steps.node import Cordon, DeleteNode, RemoveEtcdMember, RestoreLabelsAndTaints
 from portkey_migrate.steps.talos import LeaveEtcd, MakeSecrets
 
 
@@ -40,23 +41,24 @@ def back(node: Node, machine: NodeInventory) -> Recipe:
     return {
         "k3s": [
             *leave_talos(node),
-            *_start_k3s_disk(node),
-            *([JoinThrough(name)] if machine.server else []),
+            *_start_k3s_disk(node, machine),
+            *([JoinThrough(name)] if machine.etcd else []),
             StartK3s(name),
             Check("k3s-server-is-back"),
             Undo(KeepK3sStopped(name)),
             Undo(DisableK3s(name)),
+            *([RestoreLabelsAndTaints(name)] if machine.labels else []),
             Undo(Cordon("source", name)),
         ]
     }
 
 
-def _start_k3s_disk(node: Node) -> list[Item]:
+def _start_k3s_disk(node: Node, machine: NodeInventory) -> list[Item]:
     """K3s does not start with the machine: `DisableK3s` is undone later."""
     vm, leave = node.vm, DeleteNode("target", node.name)
     if not vm:
         return [Question(f"Switch {node.name} off and start it from its K3s disk again. Does it run?", StopK3s(node.name).name), leave]
-    configuration = [DetachDisk(vm), *prepare_for_talos(vm)]
+    configuration = [DetachDisk(vm), *replace_efi_disk(vm, machine), *prepare_for_talos(vm)]
     return [Undo(PowerOn(vm)), leave, Undo(EjectIso(vm)), *undo(configuration), Undo(PowerOff(vm))]
 
 
@@ -121,7 +123,7 @@ METHOD = Method(
     outage_states=(),
     kind="node",
     entry_checks={"drained": CONVERSION},
-    rollback_checks=("k3s-removes-no-member", "talos-keeps-quorum", "k3s-disk-is-kept", "k3s-disk-is-detached"),
+    rollback_checks=("k3s-removes-no-member", "talos-keeps-quorum", "k3s-disk-is-kept", "k3s-disk-is-detached", "vm-can-be-changed"),
     words={
         "moves": "the machine leaves K3s, gets Talos on a new disk, and joins the new cluster",
         "back": "what runs on it moves to other nodes, the K3s disk is attached again, and the machine joins K3s",

@@ -11,6 +11,7 @@ from portkey_migrate.model import STOPPED_NODE, Node, NodeInventory
 from portkey_migrate.recipes import Method
 from portkey_migrate.recipes.convert import join_talos, switch_off
 from portkey_migrate.recipes.talos_disk import install, keep_k3s_disk, start_talos_iso
+from portkey_migrate.steps.efi_disk import replace_efi_disk
 from portkey_migrate.steps.k3s_host import DisableK3s, StartAllOfK3s, StopK3s
 from portkey_migrate.steps.machine import DetachDisk, EjectIso, PowerOff, PowerOn, prepare_for_talos
 from portkey_migrate.steps.talos import MakeSecrets
@@ -29,14 +30,15 @@ def forward(node: Node, machine: NodeInventory) -> Recipe:
 def back(node: Node, machine: NodeInventory) -> Recipe:
     """Nothing is undone on Talos, because all its machines return to K3s. The servers of K3s then find each other again."""
     name = node.name
-    return {"k3s": [*_start_k3s_disk(node), StartAllOfK3s(name), Undo(DisableK3s(name))]}
+    return {"k3s": [*_start_k3s_disk(node, machine), StartAllOfK3s(name), Undo(DisableK3s(name))]}
 
 
-def _start_k3s_disk(node: Node) -> list[Item]:
+def _start_k3s_disk(node: Node, machine: NodeInventory) -> list[Item]:
     vm = node.vm
     if not vm:
         return [Question(f"Switch {node.name} off and start it from its K3s disk again. Does it run?", StopK3s(node.name).name)]
-    return [Undo(PowerOn(vm)), Undo(EjectIso(vm)), *undo([DetachDisk(vm), *prepare_for_talos(vm)]), Undo(PowerOff(vm))]
+    configuration = [DetachDisk(vm), *replace_efi_disk(vm, machine), *prepare_for_talos(vm)]
+    return [Undo(PowerOn(vm)), Undo(EjectIso(vm)), *undo(configuration), Undo(PowerOff(vm))]
 
 
 METHOD = Method(
@@ -48,7 +50,7 @@ METHOD = Method(
     kind="node",
     entry_checks={"detached": CONVERSION},
     skipped_checks=("drained-pods-come-back", "k3s-keeps-quorum", "pods-fit-on-other-nodes", "reboots-are-paused"),
-    rollback_checks=("k3s-disk-is-kept",),
+    rollback_checks=("k3s-disk-is-kept", "vm-can-be-changed"),
     words={
         "moves": "K3s stops, the machine gets Talos, and joins the new cluster",
         "back": "the machine gets its K3s disk again, and K3s starts as it was stopped",

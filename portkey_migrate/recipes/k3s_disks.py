@@ -8,6 +8,7 @@ from __future__ import annotations
 from portkey_migrate.items import Check, Confirm, Recipe
 from portkey_migrate.model import Task
 from portkey_migrate.recipes import Method
+from portkey_migrate.steps.efi_disk import DeleteK3sEfiDisk
 from portkey_migrate.steps.machine import DeleteK3sDisk
 from portkey_migrate.steps.temporary import RemoveTemporary
 from portkey_migrate.steps.vm import DropOldSnapshot
@@ -22,7 +23,7 @@ def forward(task: Task, temporary: CopiedObjects | None) -> Recipe:
             Check("only-own-snapshots-hold-k3s-disks"),
             Confirm("The disks of K3s are destroyed. After that, no machine and no app can be rolled back to K3s.", typed=True),
             *(DropOldSnapshot(vm) for vm in task.vms for _ in range(2)),
-            *(DeleteK3sDisk(node) for node in task.nodes),
+            *(delete(node) for node in task.nodes for delete in (DeleteK3sDisk, DeleteK3sEfiDisk)),
             *(RemoveTemporary(*text.split("/")) for text in (temporary.objects if temporary is not None else ())),
         ]
     }

@@ -5,6 +5,7 @@ from __future__ import annotations
 from portkey_migrate.items import Confirm, Item, Question
 from portkey_migrate.model import Node, NodeInventory
 from portkey_migrate.model.hardware import Disk
+from portkey_migrate.steps.efi_disk import replace_efi_disk
 from portkey_migrate.steps.machine import DetachDisk, PowerOn, prepare_for_talos
 from portkey_migrate.steps.talos import ApplyConfig, ReplaceK3s
 from portkey_migrate.systems.talos.network import main_card
@@ -40,7 +41,7 @@ def keep_k3s_disk(node: Node, machine: NodeInventory) -> list[Item]:
 def start_talos_iso(node: Node, machine: NodeInventory) -> list[Item]:
     """Talos runs in memory, so the stick can go at once. If it stayed, a later start could end at the ISO, which halts (facts/talos#the-iso)."""
     if node.vm:
-        return [*prepare_for_talos(node.vm), PowerOn(node.vm)]
+        return [*replace_efi_disk(node.vm, machine), *prepare_for_talos(node.vm), PowerOn(node.vm)]
     card = main_card(machine.hardware, machine.address) if machine.hardware is not None else None
     mac = card.mac if card is not None else node.mac
     order = "" if _destroys_k3s(node, machine) else " Put the disk for Talos before that of K3s in the boot order."

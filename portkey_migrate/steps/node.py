@@ -1,4 +1,4 @@
-"""Nodes of both clusters: cordons and deletes them, and removes their member from K3s' etcd."""
+"""Nodes of both clusters: cordons and deletes them, restores their labels, and removes their member from K3s' etcd."""
 
 from __future__ import annotations
 
@@ -6,10 +6,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar
 
-from portkey_migrate.model import Change, Fields, Observation, Ref, Side, escape_key
+from portkey_migrate.errors import Blocked, Unreachable
+from portkey_migrate.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.k3s_servers import REMOVE
+from portkey_migrate.systems.k3s_servers import REMOVE, STARTUP_TAINTS, labels_of
 
 _REMOVE = f"metadata.annotations.{escape_key(REMOVE)}"
 
@@ -88,6 +89,52 @@ class DeleteNode(Step):
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return leaves_talos(self.side, self.node, recorded_changes)
+
+
+@dataclass(frozen=True)
+class RestoreLabelsAndTaints(Step):
+    """Gives a Node that K3s has registered again the labels and taints that it had before it was deleted.
+
+    Part of a rollback (facts/k3s#what-a-returning-node-loses).
+    """
+
+    kind: ClassVar[str] = "restore-labels-and-taints"
+    timeout: ClassVar[float] = 300.0
+    node: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.node}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("source", "Node", "", self.node)
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """The list of taints is written as a whole, so the step waits until the controllers have removed theirs."""
+        observed = context.get(ref)
+        starting = [taint["key"] for taint in value_at(observed.object, "spec.taints") or () if taint["key"] in STARTUP_TAINTS]
+        if starting and "spec.taints" in self.desired(observed, context):
+            raise Unreachable(f"{self.node} still has the taint {starting[0]}")
+        return observed
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        """A label that the Node has again keeps its new value."""
+        if context.machine is None or observed.object is None:
+            raise Blocked(f"K3s has no node {self.node}", hint="kubectl get nodes")
+        labels, taints = labels_of(observed.object), value_at(observed.object, "spec.taints") or []
+        present = {(taint["key"], taint["effect"]) for taint in taints}
+        lost = [taint for taint in context.machine.taints if (taint["key"], taint["effect"]) not in present]
+        return {
+            **{f"metadata.labels.{escape_key(key)}": value for key, value in context.machine.labels.items() if key not in labels},
+            **({"spec.taints": [*taints, *lost]} if lost else {}),
+        }
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """It restores what the Node had."""
+        return ()
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return DeleteNode("source", self.node).name in recorded_changes
 
 
 def leaves_talos(side: Side, node: str, recorded_changes: Mapping[str, Change]) -> bool:

@@ -95,7 +95,7 @@ def test_machine_is_verified_before_its_configuration_and_the_bootstrap() -> Non
 def test_rollback_of_a_machine_is_checked_before_it_begins() -> None:
     """The last control plane of Talos stays while apps need it, and a machine without its K3s disk cannot return."""
     assert recipes.methods()["convert"].rollback_checks == (
-        "k3s-removes-no-member", "talos-keeps-quorum", "k3s-disk-is-kept", "k3s-disk-is-detached",
+        "k3s-removes-no-member", "talos-keeps-quorum", "k3s-disk-is-kept", "k3s-disk-is-detached", "vm-can-be-changed",
     )  # fmt: skip
     assert recipes.methods()[NEW_NODE].rollback_checks == ("talos-keeps-quorum",)
     assert (

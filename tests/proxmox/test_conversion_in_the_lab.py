@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,7 @@ from portkey_migrate.checks import by_id
 from portkey_migrate.lab import worlds
 from portkey_migrate.model import Change, MachineSettings, Node, NodeInventory, Ref
 from portkey_migrate.ports import CommandResult
+from portkey_migrate.steps.efi_disk import AttachNewEfiDisk
 from portkey_migrate.steps.machine import DetachDisk, PowerOff, prepare_for_talos
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.hosts import Hosts, over_ssh
@@ -70,6 +72,22 @@ def test_k3s_disk_that_was_attached_again_is_found(context: Context) -> None:
     result = by_id("k3s-disk-is-detached").run(context)
     assert (result.verdict, result.fix) == ("block", "qm set 104 --delete scsi7")
     assert by_id("k3s-disk-is-kept").run(context).passes
+
+
+def test_undo_does_not_destroy_the_efi_disk_of_k3s(host: Host, context: Context) -> None:
+    """Somebody has attached it again by hand, in the place of the new one."""
+    step, ref = AttachNewEfiDisk(104), Ref("proxmox", "VMConfig", "", "104")
+    send(context, change_of(PowerOff(104), context)[0], "off")
+    change, _ = change_of(step, context)
+    send(context, change, step.name)
+    assert change.inverse.compare(step.observe(ref, context, attempted=False)) == "before"
+    context.machine = replace(INVENTORY, efi_volume=host.pve.vms[104].config["efidisk0"].partition(",")[0])
+    assert change.inverse.compare(step.observe(ref, context, attempted=False)) == "after"
+
+
+def test_caches_of_a_host_count_as_free_memory(host: Host, context: Context) -> None:
+    used = sum(vm.memory for vm in host.pve.vms.values() if vm.node == "gondor")
+    assert context.ask("proxmox", "memory", host="gondor")["free"] == (host.pve.hosts["gondor"].memory - used) * 2**20
 
 
 def test_units_of_a_machine_are_read(host: Host, context: Context, tmp_path: Path) -> None:

@@ -1,6 +1,7 @@
 """VMs, and how their configuration changes.
 
-Reproduces facts/proxmox#detached-disks, facts/proxmox#boot-order, facts/proxmox#passed-through-devices and facts/simplifications#proxmox-ve.
+Reproduces facts/proxmox#detached-disks, facts/proxmox#boot-order, facts/proxmox#passed-through-devices, facts/proxmox#protection and
+facts/simplifications#proxmox-ve.
 """
 
 from __future__ import annotations
@@ -103,6 +104,9 @@ def check_privileges(keys: Collection[str], values: Mapping[str, str], vmid: int
             if "mapping=" not in value:
                 noun = "real" if key.startswith("usb") else "non-mapped"
                 raise PveError(500, f"only root can set '{key}' config for {noun} devices")
+            if "Mapping.Use" not in privileges:
+                mapping = value.partition("mapping=")[2].partition(",")[0]
+                raise PveError(403, f"Permission check failed (/mapping/{'usb' if key.startswith('usb') else 'pci'}/{mapping}, Mapping.Use)")
             needed = "VM.Config.HWType"
         elif is_drive(key) or key.startswith("unused"):
             needed = "VM.Config.CDROM" if is_cdrom(value) else "VM.Config.Disk"
@@ -128,6 +132,8 @@ def update(
         value = vm.expected.get(key)
         if value is None:
             continue  # it only warns: cannot delete 'X' - not set in current configuration!
+        if vm.config.get("protection") == "1" and (is_drive(key) or key.startswith("unused")):
+            raise PveError(500, f"can't remove drive '{key}' - protection mode enabled")
         if key in order:
             order.remove(key)
             vm.pending["boot"] = _printed_order(order)
@@ -250,7 +256,7 @@ def connect(vm: Vm, storages: Mapping[str, Storage]) -> None:
     machine.boots = [device for key in boot_order(config) if is_drive(key) and (device := _bootable(storages, config[key])) is not None]
     if machine.on:
         return
-    machine.slots = {drive_file(value): key for key, value in config.items() if is_drive(key) and not is_cdrom(value)}
+    machine.slots = {drive_file(value): key for key, value in config.items() if is_drive(key) and not is_cdrom(value) and key != "efidisk0"}
     machine.disks = {file: storages[file.partition(":")[0]].volumes[file].disk for file in machine.slots}
     mac = re.search(r"=([0-9A-Fa-f:]{17})", config.get("net0", ""))
     machine.mac = mac[1].lower() if mac else ""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.items import Undo
 from portkey_migrate.model import Observation, Ref
-from portkey_migrate.results import CheckResult, warn
+from portkey_migrate.results import CheckResult, ok, warn
 from portkey_migrate.steps import Step
 
 if TYPE_CHECKING:
@@ -21,6 +21,8 @@ def result_if_deleted(row: Row, item: Step | Undo, ref: Ref, seen: Observation) 
     patches = row.change.call == "patch" if row.change is not None else isinstance(item, Step) and item.verbs == Step.verbs
     if ref.system != "target" or not patches or (seen.object is not None and not seen.deleting):
         return None
+    if ref.kind == "Node":  # Talos creates it, and not `migrate`
+        return ok(f"{ref.name} is not in the new cluster")
     return warn(f"{ref} was deleted outside of `migrate`, so nothing is left to undo", "", **{_DELETED: True})
 
 

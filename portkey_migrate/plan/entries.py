@@ -231,7 +231,7 @@ class NodeEntry(MachineEntry):
     becomes: Literal["controlplane", "worker"]
     new: NewNode | None = None
     install_disk: Annotated[str, AfterValidator(_matches(r"/dev/\S+", "should be a disk such as /dev/nvme1n1"))] | None = Field(
-        None, description="Disk for Talos. Required if the machine has more than one."
+        None, description="Disk for Talos, as the old system names it. Required if a machine without `vm` has more than one."
     )
     config: RelativePath | None = Field(None, description="Your own machine configuration. `migrate` applies it as it is.")
     accept_waiting: list[Name] = Field(

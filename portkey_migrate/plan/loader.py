@@ -393,8 +393,9 @@ def _mapping(value: Any, key: str) -> dict[str, Any]:
 
 
 def _node(name: str, entry: NodeEntry, defaults: MachineEntry, doc: Document) -> Node:
-    """A node with the settings of all machines, where it has none of its own."""
+    """A node with the settings of all machines, where it has none of its own. Its patches follow those of all machines."""
     chosen = {key: getattr(entry, key) if getattr(entry, key) is not None else getattr(defaults, key) for key in MachineEntry.model_fields}
+    chosen["patches"] = [*(patch for patch in defaults.patches or () if patch not in (entry.patches or ())), *(entry.patches or ())]
     settings: dict[str, Any] = {key: tuple(value) if isinstance(value, list) else value for key, value in chosen.items() if value is not None}
     return Node(
         name=name,

@@ -1,0 +1,28 @@
+"""A machine returns to K3s although its Talos does not answer."""
+
+import pytest
+
+from tests.lab_operator import lab_operator
+
+pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
+
+
+def succeeds(operator, command):
+    result = operator.run_command(*command.split())
+    assert result.code == 0, result
+    return result
+
+
+def test_worker_that_never_starts_is_rolled_back(tmp_path):
+    """The new cluster exists, and the wait for the machine is shown."""
+    with lab_operator(tmp_path, "portkey-start") as operator:
+        for subject in ("task vm-snapshots", "task k3s-etcd-snapshot", "task pause-k3s-reboots"):
+            succeeds(operator, f"advance {subject} -y")
+        succeeds(operator, "advance node metal2 --to installed -y")
+        for subject in ("task bootstrap-etcd", "task install-cilium", "node metal2"):
+            succeeds(operator, f"advance {subject} -y")
+        operator.lab.ask("scenario", name="machine-lost-after-installation", app="metal2")
+        failed = operator.run_command("advance", "node", "metal3", "-y")
+        assert (failed.code, operator.states()["node/metal3"]) == (3, "absent"), failed
+        assert "waiting for an answer: metal3 (192.168.0.14) does not answer" in failed.err
+        assert "outside of `migrate`" not in failed.err

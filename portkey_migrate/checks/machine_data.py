@@ -35,7 +35,7 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     return _judge(context, _data_on(context, machines), machines, {name: context.recorded(f"app/{name}") for name in moved})
 
 
-@check(scenario="data-on-node-disk", reads=("source",), sources=_SOURCES)
+@check(real_case="test_claims.py::test_data_without_an_app_stops_the_downtime_before_it_begins", reads=("source",), sources=_SOURCES)
 def data_on_machines_is_in_the_plan(context: Context) -> CheckResult:
     """All data on the machines that get Talos belongs to an app whose volumes are copied, or the plan leaves it behind."""
     plan = context.plan

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -30,7 +31,8 @@ _TEMPLATES = {
 _HOSTNAME = "kubernetes.io/hostname"
 _CEPH_DAEMONS = ("rook-ceph-osd", "rook-ceph-mon")  # values of the label `app`
 _LONGHORN = "driver.longhorn.io"
-_TRIAL_CLAIM = "pm-trial-"  # holds a second copy of an exported volume
+#: Claims with a second copy: of a trial restore, and the clone and the cache of VolSync. Their volumes can outlast them.
+_COPIES = re.compile(r"pm-trial-.*|volsync-.*-(src|cache)")
 #: Folders of the platform, with all below them. What Longhorn and Rook keep in theirs is found by their volumes and daemons.
 _PLATFORM_FOLDERS = (
     "/etc/ceph",
@@ -115,8 +117,9 @@ class MachineData:
         for volume in self.cluster.list("source", "PersistentVolume"):
             name, reference = str(volume["metadata"]["name"]), value_at(volume, "spec.claimRef") or {}
             owners = {owner["kind"] for owner in claims.get(name, {}).get("ownerReferences") or ()}
-            # An ephemeral claim ends with its Pod in any case, and those of VolSync hold a cache or a clone.
-            if owners & {"Pod", "ReplicationSource"} or str(reference.get("name")).startswith(_TRIAL_CLAIM):
+            is_discarded = (value_at(volume, "status.phase"), value_at(volume, "spec.persistentVolumeReclaimPolicy")) == ("Released", "Delete")
+            # An ephemeral claim ends with its Pod in any case.
+            if "Pod" in owners or is_discarded or _COPIES.fullmatch(str(reference.get("name"))):
                 continue
             place, machines = self._place_of(volume)
             claim = f"{reference.get('namespace')}/{reference.get('name')}"

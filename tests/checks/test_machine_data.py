@@ -122,7 +122,8 @@ HARMLESS = {
     "socket": [workload(folder("/opt/agent.sock", type="Socket"))],
     "volume of a trial restore": [local("metal2", claim="pm-trial-0123456789")],
     "ephemeral claim": [local("metal2"), owned_claim("Pod")],
-    "cache of VolSync": [local("metal2"), owned_claim("ReplicationSource")],
+    "cache of VolSync": [local("metal2", claim="volsync-src-notes-cache")],
+    "volume that is being deleted": [local("metal2", phase="Released", persistentVolumeReclaimPolicy="Delete")],
 }
 
 

@@ -229,7 +229,10 @@ def test_log_that_cannot_be_read_is_not_taken_for_a_missing_snapshot(home, statu
     assert (result.verdict, result.message.partition(":")[0]) == (verdict, "restic has ended, and its result cannot be read")
 
 
-def test_apps_that_begin_together_create_one_repository(home):
+@pytest.mark.parametrize("has_password", [False, True])
+def test_apps_that_begin_together_create_one_repository(home, has_password):
+    if has_password:
+        PrivateFolder(home.folder / "key").create(PASSWORD, "of an earlier repository")
     home.clock.slept = lambda: time.sleep(0.05)
     together = threading.Barrier(4)
 

@@ -13,7 +13,8 @@ from pathlib import Path
 from portkey_migrate.errors import UnsafeFile
 
 #: How the names of the files in state/ begin.
-_OWN_FILES = ("journal.db", "hmac.key", "lock", "log.jsonl", "undo", "runs", "charts", "lab", "guard", "seen", "home")
+_OWN_FILES = ("journal.db", "hmac.key", "lock", "log.jsonl", "undo", "runs", "charts", "lab", "guard", "seen", "home", ".gitignore")
+_IGNORED_IN_A_SHARED_FOLDER = b"/.gitignore\n/journal.db*\n/hmac.key*\n/lock\n/log.jsonl\n/undo/\n/runs/\n"
 
 
 def refuse_linked_folder(folder: Path) -> None:
@@ -84,6 +85,13 @@ def make_folder(folder: Path) -> None:
         sync_folder(folder.parent)
     elif all(file.name.startswith(_OWN_FILES) for file in folder.iterdir()):  # `--state /tmp` must not lock others out
         folder.chmod(0o700)
+
+
+def ignore_in_git(state: Path) -> None:
+    """Writes a `.gitignore`, so that `git add` beside the plan takes no journal and no key. One of the operator is kept."""
+    if not os.path.lexists(state / ".gitignore"):
+        is_shared = any(not file.name.startswith(_OWN_FILES) for file in state.iterdir())  # `--state .` must not hide the plan
+        replace(state / ".gitignore", _IGNORED_IN_A_SHARED_FOLDER if is_shared else b"*\n")
 
 
 def _refuse(path: Path, status: os.stat_result) -> None:

@@ -112,6 +112,7 @@ class Journal(CreatedObjects):
             flock = Flock.take(state, holder)
             if flock is None:
                 raise _locked_error(state, path)  # noqa: TRY301 - the handler below releases the lock for all errors
+            state_files.ignore_in_git(state)
             if not path.exists():
                 create(path, world, ids)
             meta = dict(file.read_metadata(path, world))

@@ -21,7 +21,6 @@ from portkey_migrate.errors import (
     MigrateError,
     NewerSchema,
     NotAJournal,
-    OlderSchema,
     OtherEnvironment,
     Unreachable,
     UnsafeFile,
@@ -164,8 +163,6 @@ def metadata_of(db: sqlite3.Connection, path: Path) -> Mapping[str, str]:
         raise NotAJournal(f"{path} is not a complete journal", why=f"its schema is {schema}")
     if schema not in formats.readable():
         what = f"{path} has format {schema}, and this version reads {formats.described()}"
-        if schema < formats.CURRENT:
-            raise OlderSchema(what, why="use the version that wrote it to finish or roll back, then move the file away", schema=schema)
         names = dict(db.execute("SELECT name, value FROM meta WHERE name IN ('made', 'upgraded')"))
         version = names.get("upgraded") or names.get("made", "a newer version")
         raise NewerSchema(what, why=f"portkey-migrate {version} wrote it. Install that version or a newer one", schema=schema)

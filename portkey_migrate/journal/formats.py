@@ -21,6 +21,12 @@ _KEY, _UNNAMED = "format", 2
 Part = Literal["inventory", "item", "change", "result", "recipe"]
 
 
+def _convert_format_1(db: sqlite3.Connection) -> None:
+    from portkey_migrate.journal import format_1  # imported here, because `migrate status` has to start fast
+
+    format_1.convert(db)
+
+
 def _add_rollback_recipes(db: sqlite3.Connection) -> None:
     """The table is filled by `engine/rollback_recipes.py`, which needs the plan."""
     db.execute(
@@ -36,7 +42,7 @@ def _add_rollback_recipes(db: sqlite3.Connection) -> None:
 
 
 #: By format: the function that turns its tables into those of the next one.
-UPGRADES: Final[Mapping[int, Callable[[sqlite3.Connection], None]]] = {2: _add_rollback_recipes}
+UPGRADES: Final[Mapping[int, Callable[[sqlite3.Connection], None]]] = {1: _convert_format_1, 2: _add_rollback_recipes}
 
 #: By format and part: the function that turns that JSON into the JSON of the next format. Rows are never rewritten.
 CONVERSIONS: Final[dict[tuple[int, Part], Callable[[dict[str, Any]], dict[str, Any]]]] = {}

@@ -19,6 +19,7 @@ from portkey_migrate.journal.read import reading_as_stored
 
 #: All tables except `lock`, which has no influence on what a command does.
 TABLES: Final = ("meta", "pins", "subjects", "transitions", "rows", "made", "check_results", "rollback_recipes")
+_TABLES_OF_FORMAT_1: Final = ("answers",)
 
 
 class Seal:
@@ -34,7 +35,7 @@ class Seal:
         stored = ""
         schema = db.execute("SELECT type, name, sql FROM sqlite_master").fetchall()
         self._sum = sum(self._row("schema", *cells) for cells in schema)
-        for table in {name for _, name, _ in schema}.intersection(TABLES):  # an older format has fewer tables
+        for table in {name for _, name, _ in schema}.intersection(TABLES + _TABLES_OF_FORMAT_1):  # each format has only some of them
             for cells in db.execute(f"SELECT * FROM {table}"):
                 if table == "meta" and cells[0] == trust.SEAL:
                     stored = cells[1]

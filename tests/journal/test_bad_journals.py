@@ -15,7 +15,6 @@ from portkey_migrate.errors import (
     MigrateError,
     NewerSchema,
     NotAJournal,
-    OlderSchema,
     OtherEnvironment,
     Unreachable,
 )
@@ -79,7 +78,6 @@ UNUSABLE: dict[str, tuple[Callable[[Path], None], type[MigrateError], int]] = {
     "folder": (folder, NotAJournal, 8),
     "database of another program": (database_of_another_program, NotAJournal, 8),
     "another application_id": (journal_edited_with("PRAGMA application_id = 1"), NotAJournal, 8),
-    "older schema": (journal_edited_with("PRAGMA user_version = 1"), OlderSchema, 8),
     "newer schema": (journal_edited_with("PRAGMA user_version = 99"), NewerSchema, 8),
     "no schema": (journal_edited_with("PRAGMA user_version = 0"), NotAJournal, 8),
     "journal of the lab": (journal_of_the_lab, OtherEnvironment, 8),
@@ -197,7 +195,7 @@ def test_only_the_owner_has_access_to_the_files(journal: Journal, begin: Begin, 
     journal.write_runbook("app/a", "# Rollback\n")
     modes = {path.name: stat.S_IMODE(path.stat().st_mode) for path in state.rglob("*")}
     assert stat.S_IMODE(state.stat().st_mode) == 0o700
-    assert {"journal.db", "journal.db-wal", "journal.db-shm", "lock", "hmac.key", "undo", "app-a.md"} == set(modes)
+    assert {"journal.db", "journal.db-wal", "journal.db-shm", "lock", "hmac.key", "undo", "app-a.md", ".gitignore"} == set(modes)
     assert {0o600, 0o700} == set(modes.values())
     assert modes["undo"] == 0o700
 

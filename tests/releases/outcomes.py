@@ -2,7 +2,7 @@
 
 from portkey_migrate.journal import load
 from portkey_migrate.rehearsal import subjects
-from portkey_migrate.rehearsal.run import SETTLE_SECONDS
+from portkey_migrate.rehearsal.run import ROLLED_BACK, SETTLE_SECONDS
 from tests.releases.stories import SOAK
 
 MAX_COMMANDS = 6
@@ -10,6 +10,7 @@ FIRST_STATES = {"planned", "todo", "k3s", "pending"}
 LAST_STATES = {"committed", "done", "joined", "closed"}
 #: Talos replaces K3s in these stories, so apps restart on other nodes or are down together.
 WITH_MACHINES = ("node", "all-at-once")
+INSIDE_A_ROLLBACK = ("downtime-of-rollback", "in-removal")
 
 
 def run(operator, *argv):
@@ -19,6 +20,8 @@ def run(operator, *argv):
 
 
 def continue_to_the_end(operator, point):
+    if point.name in INSIDE_A_ROLLBACK:
+        assert operator.run_command("advance").code == ROLLED_BACK, "`advance` completes the rollback first"
     for _ in range(MAX_COMMANDS):
         run(operator, "advance")
         if {state for subject, state in operator.states().items() if subject.startswith("phase/")} == {"closed"}:

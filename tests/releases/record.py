@@ -147,7 +147,7 @@ def main(commit, *names):
         )
         lines = (f"{json.dumps(what)}: {json.dumps(parts)}" for what, parts in sorted(json.loads(listed.stdout).items()))
         (HERE / commit / "names.json").write_text("{\n" + ",\n".join(lines) + "\n}\n")
-        for name in names or STORIES:
+        for name in names or [name for name in STORIES if (HERE / commit / name).is_dir()]:
             with tempfile.TemporaryDirectory() as work:
                 for folder in ("user", "tmp"):
                     Path(work, folder).mkdir()

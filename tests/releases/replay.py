@@ -10,13 +10,14 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-from portkey_migrate.journal import trust
+from portkey_migrate.journal import acceptance, trust
 from portkey_migrate.lab.api import Request
 from portkey_migrate.lab.calls import Call
 from portkey_migrate.lab.connection import kubeconfig
 from portkey_migrate.lab.machines import person
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.rehearsal import processes
+from portkey_migrate.systems.real import RealClock, RealIds
 from tests.lab_operator import LabOperator
 from tests.releases import same_lab
 from tests.releases.stories import STORIES
@@ -51,8 +52,11 @@ def points():
     ]
 
 
-def unpack(point, work, monkeypatch):
-    """Puts the plan into `work/plan`, the journal into `work/state`, and its key where this test's user has keys. Returns the state folder."""
+def unpack(point, work, monkeypatch, *, accept=True):
+    """Puts the plan into `work/plan`, the journal into `work/state`, and its key where this test's user has keys. Returns the state folder.
+
+    `accept`: a journal of a release without seals is accepted, as with `migrate trust`.
+    """
     same_lab.seal_journals_of_labs(monkeypatch.setattr)
     shutil.copytree(point.folder, work / "plan", ignore=shutil.ignore_patterns("*.tar.xz"))
     with tarfile.open(point.folder / "recording.tar.xz") as archive:
@@ -62,7 +66,11 @@ def unpack(point, work, monkeypatch):
                 path.parent.mkdir(parents=True, exist_ok=True)
                 path.write_bytes(archive.extractfile(member).read())
                 path.chmod(member.mode)
-    shutil.copytree(work / "user/.local/state/portkey-migrate", trust.own_folder(), dirs_exist_ok=True)
+    keys = work / "user/.local/state/portkey-migrate"
+    if keys.exists():
+        shutil.copytree(keys, trust.own_folder(), dirs_exist_ok=True)
+    elif accept:
+        acceptance.accept(work / "state", RealClock(), RealIds())
     (work / "operator").mkdir(exist_ok=True)
     return work / "state"
 

@@ -45,6 +45,18 @@ STORIES = {
             *_app("vaultwarden", ("downtime", "scale-to-0:source")),
         ),
     ),
+    "rollback": Story(
+        "portkey",
+        (
+            Command("advance task source-tolerates-a-hold"),
+            Command("advance task users-are-informed"),
+            Command("advance task vm-snapshots"),
+            Command("advance app vaultwarden", keep_inside=("in-preparation", "staged-sync")),
+            Command("advance app vaultwarden", keep_inside=("downtime", "scale-up:target")),
+            Command("rollback app vaultwarden", keep="rolled-back", keep_inside=("downtime-of-rollback", "undo-scale-up:target")),
+            Command("rollback app vaultwarden --to planned", keep_inside=("in-removal", "undo-staged-sync")),
+        ),
+    ),
     "copy": Story("attic", _app("notes", ("downtime", "scale-to-0:source"))),
     "node": Story(
         "portkey-start",

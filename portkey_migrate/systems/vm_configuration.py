@@ -108,6 +108,12 @@ def edit(change: Change, seen: Observation) -> dict[str, Any]:
     return {**kept, **({"delete": ",".join(gone)} if gone else {}), **({"force": 1} if destroyed else {}), "digest": seen.version}
 
 
+def deleted_volumes(values: Mapping[str, Any], seen: Observation) -> list[str]:
+    """The volumes of the drives that an edit removes."""
+    config = (seen.object or {}).get("config", {})
+    return [config[key].partition(",")[0] for key in values["delete"].split(",") if key in config]
+
+
 def creates_volume(values: Mapping[str, Any]) -> bool:
     return any(_has_volume(key) and _NEW_VOLUME.match(str(value)) for key, value in values.items())
 

@@ -16,19 +16,24 @@ from portkey_migrate.model import App, MachineSettings, Node, NodeInventory, Pla
 from portkey_migrate.plan.windows import parse_window
 from portkey_migrate.ports import CommandResult, HttpReply
 from portkey_migrate.recipes import methods
-from portkey_migrate.systems.context import Context
+from portkey_migrate.steps.usb import MapUsbDevice
+from portkey_migrate.systems.context import Context, PlannedCall
 from portkey_migrate.systems.k3s_service import K3sService
 from portkey_migrate.systems.placement import quantity, requests_of
 from portkey_migrate.systems.vm_privileges import privileges_for
 
-from .conftest import Cluster, make_object
+from .conftest import INVENTORY, Cluster, make_object
 
 UUID = "0f6c7a52-35f7-4ad2-9d23-000000000104"
 NOW = datetime(2026, 1, 10, 8, tzinfo=UTC)
 SERVERS = ("metal0", "metal1", "metal2")
 GPU = "gpu.intel.com/i915"
 #: tests/talos and tests/first_phase test the others.
-CHECKS = sorted(id_ for id_, one in registry().items() if CONVERSION in one.entry_checks and not one.run.__module__.endswith((".talos", ".vms")))
+CHECKS = sorted(
+    id_
+    for id_, one in registry().items()
+    if CONVERSION in one.entry_checks and not one.run.__module__.endswith((".talos", ".talos_installation", ".vms"))
+)
 OF_THE_CLUSTER = ("etcd-snapshot-is-fresh", "k3s-keeps-quorum", "reboots-are-paused")
 AFTER = ("k3s-member-is-removed", "k3s-server-is-back")
 
@@ -256,6 +261,18 @@ def test_task_checks_every_machine_of_the_plan(home: Home) -> None:
     context.plan = cast("Plan", SimpleNamespace(nodes={"metal0": Node("metal0", 0, "worker"), "metal2": NODE}))
     assert by_id("vm-can-be-changed").run(context).fix == "qm set 104 --protection 0"
     assert by_id("k3s-service-can-be-controlled").run(context).message == "machines checked: 2"
+
+
+def test_app_with_a_usb_device_needs_the_privilege_for_its_mapping(home: Home) -> None:
+    """Otherwise Proxmox refuses the device while the app is down."""
+    context = home.context()
+    context.node = context.machine = None
+    context.app, context.inventory = App("zigbee", "stateless", (), 0.0, 0.0, usb=("metal2", "stick")), INVENTORY
+    context.plan = cast("Plan", SimpleNamespace(nodes={"metal2": NODE}))
+    context.planned_calls = lambda: [PlannedCall(*call) for call in MapUsbDevice("metal2", "stick").possible_calls(context)]
+    assert by_id("permissions-suffice").run(context).message == "missing permissions: Mapping.Use in Proxmox"
+    home.answers["privileges"] = {**home.answers["privileges"], "/mapping/usb/stick": ["Mapping.Use"]}
+    assert by_id("permissions-suffice").run(context).verdict == "ok"
 
 
 # ---- capacity ----

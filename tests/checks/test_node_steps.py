@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from portkey_migrate import steps
 from portkey_migrate.checks import permissions
-from portkey_migrate.errors import Blocked
+from portkey_migrate.errors import Blocked, Unreachable
 from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.drain import Drain, RestartPod
 from portkey_migrate.steps.k3s_host import CopyK3sEtcdSnapshot, DisableK3s, JoinThrough, K3sEtcdSnapshot, KeepK3sStopped, StartK3s, StopK3s
-from portkey_migrate.steps.node import Cordon
+from portkey_migrate.steps.node import Cordon, RestoreLabelsAndTaints
 from portkey_migrate.steps.reboots import LockKured, stop_updates
 from portkey_migrate.systems.context import Context, PlannedCall
 
@@ -71,6 +72,19 @@ def test_rollback_joins_only_a_server_that_was_removed(home: Home) -> None:
     assert JoinThrough("metal2").rolls_back({"remove-etcd-member:metal2": change})
     assert StartK3s("metal2").rolls_back({"disable-k3s:metal2": change})
     assert not StartK3s("metal2").rolls_back({"cordon:source/metal2": change})
+
+
+def test_lost_taints_are_added_when_the_node_has_started(home: Home) -> None:
+    """A controller that removes its own taint meanwhile would look like somebody else's change."""
+    slow, step = {"key": "slow", "effect": "NoSchedule"}, RestoreLabelsAndTaints("metal2")
+    home.machine = replace(home.machine, labels={"rack": "top", "kubernetes.io/hostname": "old"}, taints=(slow,))
+    context, spec = home.context(), home.source.objects["Node", "", "metal2"]["spec"]
+    spec["taints"] = [{"key": "node.kubernetes.io/not-ready", "effect": "NoExecute"}]
+    with pytest.raises(Unreachable, match="still has the taint"):
+        step.observe(step.ref(context), context, attempted=False)
+    spec["taints"] = [gpu := {"key": "gpu", "effect": "NoSchedule"}]
+    observed = step.observe(step.ref(context), context, attempted=False)
+    assert step.desired(observed, context) == {"metadata.labels.rack": "top", "spec.taints": [gpu, slow]}
 
 
 def test_snapshot_is_copied_from_the_server_that_has_taken_it(home: Home) -> None:

@@ -59,6 +59,25 @@ def test_a_stopped_server_is_told_to_join_through_another_one_than_its_unit_name
     assert "argv[]=/usr/local/bin/k3s server --server https://192.168.1.12:6443 ;" in k3s_host.run("systemctl show k3s.service --property=ExecStart")
 
 
+def test_unit_and_data_folder_are_read_from_files_that_only_root_can_read(hosts, k3s_host):
+    k3s_host.systemd.install("k3s-node.service", UNIT.format(name="k3s-node.service", arguments="agent"))
+    k3s_host.run(
+        "umask 077; mkdir -p /etc/k3s.yaml.d; echo K3S_CONFIG_FILE=/etc/k3s.yaml >/etc/systemd/system/k3s-node.service.env;"
+        "echo 'data-dir: /var/old' >/etc/k3s.yaml; echo 'data-dir: /var/k3s' >/etc/k3s.yaml.d/disk.yaml"
+    )
+    service = hosts.ask("service", machine=name_of(k3s_host), role="agent")
+    assert (service["unit"], service["data_dir"]) == ("k3s-node.service", "/var/k3s")
+
+
+def test_timer_of_apt_is_found_and_stopped(hosts, k3s_host):
+    k3s_host.systemd.install("apt-daily-upgrade.timer", "[Timer]\nOnCalendar=daily\n", active=True)
+    (timer,), _ = hosts.list("Unit", name_of(k3s_host))
+    assert (timer["metadata"]["name"], timer["active"]) == ("apt-daily-upgrade.timer", True)
+    ref = Ref("hosts", "Unit", name_of(k3s_host), "apt-daily-upgrade.timer")
+    hosts.send(Change(ref, {}, {"enabled": False, "active": False}), Observation(None), "1.1#1")
+    assert hosts.read(ref).object["active"] is False
+
+
 @pytest.mark.parametrize(
     ("login", "reason"),
     [(("root",), ""), (("admin", "sudo"), ""), (("admin",), "the user has the id 1000"), (("guest", "sudo"), "sudo: a password is required")],

@@ -31,7 +31,7 @@ class FakeVms:
     busy: int = 0  # how many times the list of active tasks will have one that runs
     destroyed: list[str] = field(default_factory=list)
     sent: list[tuple[str, ...]] = field(default_factory=list)
-    replies: dict[tuple[str, ...], Any] = field(default_factory=dict)
+    replies: dict[tuple[str, ...], Any] = field(default_factory=lambda: {("nodes", "gondor", "qemu", "104", "snapshot"): [{"name": "current"}]})
     host: str = "pve"
     port: int = 8006
 

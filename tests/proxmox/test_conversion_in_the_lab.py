@@ -13,7 +13,8 @@ from portkey_migrate.lab import worlds
 from portkey_migrate.model import Change, MachineSettings, Node, NodeInventory, Ref
 from portkey_migrate.ports import CommandResult
 from portkey_migrate.steps.efi_disk import AttachNewEfiDisk
-from portkey_migrate.steps.machine import DetachDisk, PowerOff, prepare_for_talos
+from portkey_migrate.steps.machine import AttachNewDisk, DetachDisk, PowerOff, prepare_for_talos
+from portkey_migrate.steps.vm import VmSnapshot
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.hosts import Hosts, over_ssh
 from portkey_migrate.systems.snapshot_copies import SnapshotCopies
@@ -83,6 +84,17 @@ def test_undo_does_not_destroy_the_efi_disk_of_k3s(host: Host, context: Context)
     assert change.inverse.compare(step.observe(ref, context, attempted=False)) == "before"
     context.machine = replace(INVENTORY, efi_volume=host.pve.vms[104].config["efidisk0"].partition(",")[0])
     assert change.inverse.compare(step.observe(ref, context, attempted=False)) == "after"
+
+
+def test_talos_disk_that_a_snapshot_holds_is_kept_by_the_undo(host: Host, context: Context) -> None:
+    """Apps that move after the conversion need new snapshots of all VMs, and Proxmox refuses to destroy a disk that one of them uses."""
+    for step in (PowerOff(104), AttachNewDisk(104)):
+        change, _ = change_of(step, context)
+        send(context, change, step.name)
+    context.systems["proxmox"].send(*change_of(VmSnapshot(104), context), "snapshot")
+    context.clock.sleep(120.0)
+    send(context, change.inverse, "undo")
+    assert host.pve.vms[104].config["unused0"] == "local-lvm:vm-104-disk-1"
 
 
 def test_caches_of_a_host_count_as_free_memory(host: Host, context: Context) -> None:

@@ -132,8 +132,7 @@ def update(
         value = vm.expected.get(key)
         if value is None:
             continue  # it only warns: cannot delete 'X' - not set in current configuration!
-        if vm.config.get("protection") == "1" and (is_drive(key) or key.startswith("unused")):
-            raise PveError(500, f"can't remove drive '{key}' - protection mode enabled")
+        _check_removal(vm, key, value, force=force)
         if key in order:
             order.remove(key)
             vm.pending["boot"] = _printed_order(order)
@@ -153,6 +152,14 @@ def update(
             _destroy(vm, storages, key, vm.config[key])
     _apply_at_once(vm)
     connect(vm, storages)
+
+
+def _check_removal(vm: Vm, key: str, value: str, *, force: bool) -> None:
+    if vm.config.get("protection") == "1" and (is_drive(key) or key.startswith("unused")):
+        raise PveError(500, f"can't remove drive '{key}' - protection mode enabled")
+    if force and is_drive(key) and not is_cdrom(value) and any(drive_file(value) in snapshot.disks for snapshot in vm.snapshots):
+        why = f"unable to apply pending change {key} : unable to delete '{drive_file(value)}' - volume is still in use (snapshot?)"
+        raise PveError(400, "Parameter verification failed.", {key: why})
 
 
 def _apply_at_once(vm: Vm) -> None:

@@ -11,7 +11,7 @@
 from __future__ import annotations
 
 import builtins
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.errors import Conflict, SendRefused, UnknownName, Unreachable
@@ -113,13 +113,20 @@ class Proxmox:
                 limits = {"timeout": _FORCED_AFTER, "forceStop": True} if change.sent_only.get("force") else {"timeout": _SHUTDOWN_TIMEOUT}
                 upid = self.http.write("POST", ref, token, *at, "status", "shutdown", **limits)
             case ("VMConfig", "patch") | ("Disk", "delete"):
-                values = configuration.edit(change, seen)
+                values = self._edit(vm, change, seen)
                 method = "POST" if configuration.creates_volume(values) else "PUT"  # an edit that creates a volume can take longer than a request
                 upid = self.http.write(method, ref, token, *at, "config", **values)
             case _:
                 raise UnknownName(f"{ref} cannot be changed ({change.call})")
         self.tasks[id_, ref.name if ref.kind == "Snapshot" else ""] = str(upid or "")
         return ""  # a created object is identified by its time or its UUID, which it gets when the task ends
+
+    def _edit(self, vm: Mapping[str, Any], change: Change, seen: Observation) -> dict[str, Any]:
+        """The parameters of an edit. A disk that a snapshot holds cannot be destroyed, so it stays as an unused one (facts/proxmox#new-volumes)."""
+        values = configuration.edit(change, seen)
+        if "force" in values and self._snapshot_holds(vm, configuration.deleted_volumes(values, seen)):
+            del values["force"]
+        return values
 
     def _wait_for_tasks(self, ref: Ref, host: str, vm: str) -> None:
         """Waits for tasks of this VM, for example of a `migrate` that was killed. Then the object has to be read again (facts/proxmox#tasks)."""
@@ -163,10 +170,10 @@ class Proxmox:
     def vm(self, vm: str) -> dict[str, Any] | None:
         return next((one for one in self.vms() if str(one["vmid"]) == vm), None)
 
-    def _of(self, vm: Mapping[str, Any], what: str, *path: str) -> Any:
+    def _of(self, vm: Mapping[str, Any], what: str, *path: str, **values: Any) -> Any:
         """A part of a VM."""
         try:
-            return self.http.get(f"{what} of VM {vm['vmid']}", "nodes", vm["node"], "qemu", str(vm["vmid"]), *path)
+            return self.http.get(f"{what} of VM {vm['vmid']}", "nodes", vm["node"], "qemu", str(vm["vmid"]), *path, **values)
         except DoesNotExist:
             # The VM was in the list just now, so it has moved to another host.
             raise Unreachable(f"VM {vm['vmid']} is no longer on {vm['node']}") from None
@@ -174,6 +181,11 @@ class Proxmox:
     def _snapshots(self, vm: Mapping[str, Any]) -> builtins.list[dict[str, Any]]:
         reply = self._of(vm, "the snapshots", "snapshot")
         return [{**one, "description": str(one.get("description") or "").strip()} for one in reply if one["name"] != "current"]
+
+    def _snapshot_holds(self, vm: Mapping[str, Any], volumes: Collection[str]) -> bool:
+        """Whether a snapshot of the VM uses one of these volumes."""
+        configs = (self._of(vm, "a snapshot", "config", snapshot=snapshot["name"]) for snapshot in self._snapshots(vm))
+        return any(str(value).partition(",")[0] in volumes for config in configs for value in config.values())
 
     def status(self, vm: Mapping[str, Any]) -> dict[str, Any]:
         """Its `status` is `running` or `stopped`. The one in the list of all VMs can be some seconds old."""

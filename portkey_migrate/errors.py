@@ -12,7 +12,7 @@
       NeedsOperator                  7   a move is parked until the operator decides
         ExternalChange, NotVerified, OutcomeUnknown
       JournalUnusable                8   the journal is damaged, or from another environment or a newer version
-        NotAJournal, NewerSchema, OlderSchema, OtherEnvironment, UnknownName
+        NotAJournal, NewerSchema, OtherEnvironment, UnknownName
         UnsafeFile                   something in state/ is a link, a device or another user's file
         UntrustedJournal             not written by this user on this machine, modified, or an older copy
       Unreachable                    10  a system or the journal's disk does not answer
@@ -162,8 +162,7 @@ class UntrustedJournal(JournalUnusable):
     code = "PKM-0807"
 
 
-class OlderSchema(JournalUnusable):
-    code = "PKM-0808"
+# PKM-0808 refused a journal of format 1 in release d6c8758a. The code is not used again.
 
 
 class Unreachable(MigrateError):

@@ -390,7 +390,7 @@ class Transitions:
     def _say_begin(self, transition: Transition, *, switchover: bool = False, why: str = "") -> None:
         states = {"leaves": transition.leaves, "reaches": transition.reaches}
         event = {"event": "begin", "subject": transition.subject, **states, "direction": transition.direction}
-        self.say({**event, "switchover": switchover, **({"why": why} if why else {})})
+        self.say({**event, "switchover": switchover, "automatic": transition.by_itself, **({"why": why} if why else {})})
 
     def _runner(self, transition: Transition, subject: Subject, context: Context) -> TransitionRunner:
         context.key, context.rolling_back = transition.key, transition.direction == "back"

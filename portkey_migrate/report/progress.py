@@ -57,6 +57,8 @@ class Progress:
     def _on_begin(self, event: Mapping[str, Any]) -> list[str]:
         back = event.get("direction") == "back"
         lines = [f"{event['subject']}   {event['leaves']} -> {event['reaches']}{' (rollback)' if back else ''}"]
+        if event.get("automatic"):
+            lines.append(f"  Reason: {event['why']}")
         if not back and not self._runbooks_named and _has_runbook(event["subject"]):
             self._runbooks_named = True
             lines.append("  Rollback steps are recorded in state/undo/")

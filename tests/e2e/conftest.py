@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from portkey_migrate.rehearsal import sampling
 from tests.e2e.case import Case
 from tests.e2e.operating import install_wheel
 from tests.e2e.site import hardware
@@ -14,8 +15,16 @@ from tests.e2e.site.k3s_host import K3sHost
 from tests.e2e.site.network import Site, is_private_network
 from tests.e2e.site.talos_machine import TalosMachine
 
+#: A sample has the tests of these files, all tests that need no cluster, and one other.
+WHOLE_MIGRATIONS = ("test_all_at_once.py", "test_rolling.py", "test_vaultwarden.py")
+
 
 def pytest_collection_modifyitems(items):
+    sample = sampling.sample_from_environment()
+    if not sample.is_complete:
+        slow = [item for item in items if "clusters" in item.fixturenames and item.path.name not in WHOLE_MIGRATIONS]
+        chosen = sample.choose([item for item in slow if "flux" not in item.fixturenames], 1, "e2e")
+        items[:] = [item for item in items if item not in slow or item in chosen]
     for item in items:
         if Path(__file__).parent in item.path.parents:
             item.add_marker(pytest.mark.world("subprocess", "sleep", "network"))

@@ -39,7 +39,6 @@ DEBIAN_PACKAGES = (
     "containerd",
     "containernetworking-plugins",
     "crun",
-    "git",
     "iproute2",
     "iptables",
     "openssh-client",
@@ -173,7 +172,9 @@ def install_all() -> None:
     install_servers()
     _install_once(dependencies_folder(), "the libraries of the wheel", _install_libraries)
     for module in go_modules():
-        _build(module)
+        # Flux takes longer to build than a sample takes to run, so no sample has a test of it.
+        if module.name != "kustomize-controller" or not os.environ.get("SAMPLE"):
+            _build(module)
 
 
 def main() -> int:

@@ -1,0 +1,64 @@
+"""A rolling migration with the plan that `migrate init` writes, from its first phase to `committed` and back."""
+
+import json
+import shutil
+
+from tests.e2e import programs
+from tests.e2e.case import CASES
+from tests.e2e.operating import PLAN_NAME
+from tests.e2e.site.network import run
+
+APPS = ("blog", "notes", "shop", "wiki")
+
+
+def helm(cluster, *arguments):
+    return run(programs.find("helm"), f"--kubeconfig={cluster.kubeconfig}", "--namespace=shop", *arguments)
+
+
+def install_shop(cluster, chart):
+
+    (chart / "templates").mkdir(parents=True)
+    (chart / "Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.0.0\n")
+    shutil.copy(CASES / "shop.yaml", chart / "templates")
+    helm(cluster, "install", "shop", chart, "--create-namespace", "--set=says=open")
+
+
+def states(case):
+    return {app["subject"].removeprefix("app/"): app["state"] for app in case.json("status")["apps"]}
+
+
+def nodes(case):
+    return {case.served_by(f"http://{app}.home.arpa/") for app in APPS}
+
+
+def advance_until(case, is_reached):
+    def answer(question):
+        return PLAN_NAME if question.endswith("to confirm:") else "y"
+
+    for _ in range(12):
+        if is_reached(states(case)):
+            return
+        case.migrate("advance", answer=answer)
+    raise AssertionError(f"`migrate advance` does not get further than {states(case)}")
+
+
+def test_four_apps_move_and_come_back_although_migrate_is_killed(case, tmp_path):
+    install_shop(case.source, tmp_path / "chart")
+    case.deploy("blog.yaml", "notes.yaml", "wiki.yaml")
+    case.init()
+    case.migrate("lint")
+
+    advance_until(case, lambda state: state["blog"] == state["shop"] == "committed")
+    case.migrate("advance app notes --to prepared -y")
+    case.kill_in_downtime("advance app notes -y", after_step="scale-to-0")
+    (notes,) = (app for app in case.json("status")["apps"] if app["subject"] == "app/notes")
+    assert notes["downSince"]
+    advance_until(case, lambda state: set(state.values()) == {"committed"})
+    assert nodes(case) == {"cellar"}
+    assert json.loads(helm(case.target, "status", "shop", "--output=json"))["info"]["status"] == "deployed"
+    assert case.faults() == []
+
+    case.migrate(f"rollback all -y --confirm {PLAN_NAME}")
+    assert nodes(case) == {"attic"}
+    assert set(states(case).values()) == {"planned"}
+    assert case.faults() == []

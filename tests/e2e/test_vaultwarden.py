@@ -1,0 +1,107 @@
+"""The example of the README: checks guard the move of vaultwarden, and a rollback brings it back with its new writes."""
+
+import json
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from tests.e2e import programs
+from tests.e2e.site import volsync
+from tests.e2e.site.network import COMPUTER, run
+from tests.e2e.site.proxmox import TOKEN, Proxmox
+from tests.e2e.site.waiting import wait_for
+
+URL = "http://vaultwarden.home.arpa/"
+BACKUP = f"{volsync.API}/namespaces/vaultwarden/replicationsources/vaultwarden"
+BLOCKED = 3
+
+
+@pytest.fixture
+def proxmox(case, tmp_path):
+    proxmox = Proxmox(case.site, tmp_path, {100: "attic"})
+    case.environment["PROXMOX_TOKEN"] = TOKEN
+    case.edit(case.settings, {"proxmox": proxmox.settings})
+    yield proxmox
+    proxmox.stop()
+
+
+@pytest.fixture
+def backups(case, tmp_path):
+    """VolSync on both clusters. Returns the one of K3s."""
+    case.site.computer.start("backups", ["rclone", "serve", "restic", "--config=", f"--addr={COMPUTER}:8001", tmp_path / "backups"])
+    controllers = [volsync.VolSync(cluster) for cluster in case.clusters]
+    yield controllers[0]
+    for controller in controllers:
+        controller.remove()
+    case.site.computer.stop("backups")
+
+
+def snapshots(repository):
+    command = (programs.find("restic"), f"--repo=rest:http://{COMPUTER}:8001/{repository}/", "--no-cache", "snapshots", "--json")
+    return json.loads(run(*command, env={"RESTIC_PASSWORD": "not-a-real-password"}))
+
+
+def objects(case):
+    """The app's objects on K3s with their versions, and the namespaces of Talos."""
+    kinds = "deployments,services,ingresses,persistentvolumeclaims,resourcequotas,secrets,replicationsources"
+    listed = json.loads(case.source.kubectl("get", kinds, "--namespace=vaultwarden", "--output=json"))["items"]
+    versions = {(item["kind"], item["metadata"]["name"]): item["metadata"]["resourceVersion"] for item in listed}
+    return versions, case.target.kubectl("get", "namespaces", "--output=name")
+
+
+def assert_report(case, state, side):
+    """The report agrees with what a user sees."""
+    (app,) = case.json("report")["apps"]
+    assert (app["state"], app["serves"], app["downSince"]) == (state, side, None)
+    assert case.served_by(URL) == {"source": "attic", "target": "cellar"}[side]
+    assert "No app is down" in case.migrate("report")
+    return app
+
+
+def test_vaultwarden_is_guarded_moved_and_rolled_back(case, proxmox, backups):
+    def backup_is_finished():
+        status = case.source.get(BACKUP).get("status", {})
+        return status.get("lastSyncTime", "") >= began and "lastSyncStartTime" not in status
+
+    began = datetime.now(UTC).strftime("%FT%TZ")
+    case.deploy("vaultwarden.yaml")
+    wait_for("the first backup", backup_is_finished)
+    case.init()
+
+    before = objects(case)
+    refusal = case.migrate("advance app vaultwarden -y", status=BLOCKED)
+    assert "vm-snapshot-exists" in refusal
+    assert "backup-is-fresh" not in refusal
+    assert objects(case) == before
+    assert "vm-snapshot" in assert_report(case, "planned", "source")["note"]
+    case.migrate("advance task vm-snapshots -y")
+    assert len(proxmox.snapshots[100]) == 1
+
+    backups.stop()
+    case.source.patch(f"{BACKUP}/status", {"status": {"lastSyncTime": (datetime.now(UTC) - timedelta(days=4)).strftime("%FT%TZ")}})
+    before = objects(case)
+    refusal = case.migrate("advance app vaultwarden -y", status=BLOCKED)
+    assert "backup-is-fresh" in refusal
+    assert "vm-snapshot-exists" not in refusal
+    assert objects(case) == before
+    assert "backup" in assert_report(case, "planned", "source")["note"]
+    backups.start()
+    wait_for("the missed backup", backup_is_finished)
+
+    case.migrate("advance app vaultwarden -y")
+    assert_report(case, "prepared", "source")
+    backups_of_k3s = len(snapshots("vaultwarden"))
+    case.migrate("advance app vaultwarden -y")
+    assert assert_report(case, "protected", "target")["downSeconds"] > 0
+    assert (len(snapshots("vaultwarden")), len(snapshots("vaultwarden-talos"))) == (backups_of_k3s + 1, 1)
+    assert case.target.get(BACKUP)["spec"]["trigger"] == {"schedule": "0 3 * * *"}
+    assert case.faults() == []
+    case.migrate("advance app vaultwarden -y")
+    assert_report(case, "committed", "target")
+
+    case.migrate("rollback app vaultwarden -y")
+    assert_report(case, "prepared", "source")
+    assert any(answer.node == "cellar" and "id" in answer.content for answer in case.judge.users[URL].answers)
+    assert case.source.get(BACKUP)["spec"]["trigger"] == {"schedule": "0 3 * * *"}
+    assert case.target.get(BACKUP) is None
+    assert case.faults() == []

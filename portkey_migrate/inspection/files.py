@@ -14,14 +14,12 @@ from portkey_migrate.inspection.home import Home, left_out
 from portkey_migrate.inspection.installs import Item
 from portkey_migrate.inspection.machines import Machine, roles
 from portkey_migrate.inspection.phases import Phase, Row, phases
-from portkey_migrate.inspection.products import LONGHORN
 from portkey_migrate.inspection.yaml_text import decide, entry, value
 from portkey_migrate.model import API_VERSION, value_at
 from portkey_migrate.systems.machine_data import leave_behind_lines
 from portkey_migrate.systems.names import ARGOCD
 
 _TALOS, _KUBERNETES = "v1.12.3", "v1.35.0"
-_LONGHORN_PATCH = "talos/longhorn.yaml"
 _TRAEFIK_VALUES = """\
 # The values for Traefik on Talos. They can contain secrets, so `migrate init` has not copied them. Add what this command prints for K3s:
 #   kubectl --namespace kube-system get helmchartconfig traefik --output 'jsonpath={.spec.valuesContent}'
@@ -103,16 +101,10 @@ def _new_cluster(home: Home) -> Iterator[str]:
     yield "  " + entry("installer", decide(f"the installer image that factory.talos.dev shows for your machines, such as {example}"))
     yield "  " + entry("gateway", decide("the address of your router"))
     yield "  " + entry("nameserver", decide("the address of your DNS server"))
-    if _installs_longhorn(home):
-        yield "  " + entry("patches", [_LONGHORN_PATCH])
     if any(machine.vm for machine in home.machines):
         yield "  " + entry("iso", decide("the Talos ISO in Proxmox, such as local:iso/talos-nocloud-amd64.iso"))
         yield "  " + entry("storage", decide("the storage in Proxmox for the new disks, such as local-lvm"))
         yield "  disk: 50 # GiB"
-
-
-def _installs_longhorn(home: Home) -> bool:
-    return any(component.name == LONGHORN for component in installs.wanted(home))
 
 
 def _node(machine: Machine, becomes: str) -> str:
@@ -236,10 +228,6 @@ def _manifests(home: Home) -> Iterator[tuple[str, str]]:
         policy = {"apiVersion": "cilium.io/v2alpha1", "kind": "CiliumL2AnnouncementPolicy", "metadata": {"name": "all"}, "spec": spec}
         yield "talos/cilium.yaml", (example_folder() / "talos" / "cilium.yaml").read_text(encoding="utf-8")
         yield "talos/load-balancer.yaml", _documents("Addresses for Services on Talos. Nothing else in your network may use them.", [pool, policy])
-        if _installs_longhorn(home):
-            mount = {"destination": "/var/lib/longhorn", "type": "bind", "source": "/var/lib/longhorn", "options": ["bind", "rshared", "rw"]}
-            patch = {"machine": {"kubelet": {"extraMounts": [mount]}}}
-            yield _LONGHORN_PATCH, _documents("Patch for the machine configuration: the kubelet must see the folder of Longhorn.", [patch])
     if installs.has_traefik_values(home):
         yield installs.TRAEFIK_VALUES, _TRAEFIK_VALUES
     applications, _ = installs.applications_of_apps(home)

@@ -271,8 +271,6 @@ def test_each_chart_has_a_version_and_is_downloaded_before_anything_stops(home_o
     order = order_of(plan)
     assert order.index("longhorn-works-on-talos") < order.index("download-charts") < order.index("begin-downtime")
     assert order.index("install-longhorn") < order.index("storage-keeps-a-write") < order.index("names-lead-to-talos")
-    (patch,) = plan.nodes["solo"].machine.patches
-    assert yaml.safe_load((folder / patch).read_text())["machine"]["kubelet"]["extraMounts"][0]["source"] == "/var/lib/longhorn"
 
 
 def test_cluster_of_the_operator_is_prepared_for_local_path_and_metallb(home_of, tmp_path):

@@ -52,6 +52,7 @@ from portkey_migrate.lab.platform import clusters, secret_generator
 from portkey_migrate.lab.platform.controllers import ServiceAddresses
 from portkey_migrate.lab.platform.daemonsets import DaemonSets
 from portkey_migrate.lab.platform.operators import MariaDBs, PrometheusOperator, RunnerSets
+from portkey_migrate.lab.platform.storage import Programs
 from portkey_migrate.lab.prompts import ScriptedAnswers
 from portkey_migrate.lab.storage.ceph import Ceph
 from portkey_migrate.lab.storage.folders import Folders
@@ -104,6 +105,7 @@ CONTROLLERS = (
     ExternalDns,
     UserObserver,
     Containers,
+    Programs,
 )
 #: Those of components that only the portkey cluster has.
 _OF_PORTKEY = frozenset(

@@ -6,7 +6,7 @@ This module alone decides whether a failed transition is rolled back automatical
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, field, replace
 from datetime import timedelta
 from typing import Any, NoReturn
@@ -384,6 +384,13 @@ class Transitions:
         after = "After the soak" if self.subjects.soaks(subject) else "Next"
         does = self.subjects.method(subject).next.get(subject.state, "")
         return f"{after}{f', {does}' if does else ''}: migrate advance {subject.id}"
+
+    def renew_runbooks(self) -> None:
+        """Replaces the runbooks that are not signed. If that is not possible now, they stay refused, and the next command tries again."""
+        with suppress(MigrateError, OSError):
+            for subject in self.subjects.journal.subjects_with_unsigned_runbook():
+                if self.subjects.inventory(subject) is not None:
+                    self._write_runbook(subject, self.subjects.method(subject))
 
     # ---- inside ----
 

@@ -398,6 +398,14 @@ class Journal(CreatedObjects):
             raise file.write_error(runbooks.page_of(self.state, subject_id), fault) from None
         self._pages[subject_id] = page
 
+    def subjects_with_unsigned_runbook(self) -> list[Subject]:
+        """Those whose runbook this journal's key has not signed: it is from before `migrate trust`, or another program has changed it."""
+        seal, folder = self._commits.seal, self.state / "undo"
+        if seal is None or not folder.is_dir():
+            return []
+        unsigned = {page for page in folder.glob("*.md") if not seal.has_signed(state_files.read(page).decode(errors="replace"))}
+        return [subject for subject in self.subjects() if runbooks.page_of(self.state, subject.id) in unsigned] if unsigned else []
+
     # ---- internal ----
 
     def _key(self, id_: int) -> str:

@@ -62,5 +62,6 @@ class RollbackRunbooks(NamedTuple):
 def _read(page: Path, seal_: seal.Seal | None) -> str:
     text = state_files.read(page).decode()
     if seal_ is not None and not seal_.has_signed(text):
-        raise UnsafeFile(f"{page} is not shown", why="it was not written by `migrate`, and its commands could be harmful")
+        why = "it is not signed with the key of this journal, so its commands could be harmful. The next `advance` or `rollback` writes it again"
+        raise UnsafeFile(f"{page} is not shown", why=why, hint="migrate history -o wide")
     return text

@@ -150,6 +150,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler) -> Iter
             notices.on_error(error)
             clusters.mention_pinning(error)
             raise
+        transitions.renew_runbooks()  # last, because users may have been down at the start
 
 
 @contextmanager

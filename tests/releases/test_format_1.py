@@ -124,3 +124,13 @@ def test_rollback_deletes_all_that_the_release_has_created(point, tmp_path, monk
         rows = [row for entry in read.history(operator.state) if entry.move is not None for row in entry.move.rows if row.undoes]
         assert {row.change.ref.kind for row in rows if row.change.after is None} >= {"Deployment", "Ingress", "PersistentVolume", "Namespace"}
         assert [row.result.message for row in rows if row.result.verdict != "ok"] == []
+
+
+@pytest.mark.world("fork")
+def test_unsigned_runbook_is_shown_after_any_command_has_written_it_again(tmp_path, monkeypatch):
+    with replay.operator_at(DOWN._replace(name="protected"), tmp_path, monkeypatch) as operator:
+        dry_run = ("rollback", "app", "vaultwarden", "--dry-run")
+        refused = operator.run_command(*dry_run)
+        assert (refused.code, "is not signed" in refused.err) == (8, True)
+        outcomes.run(operator, "advance", "task", "users-are-informed")
+        assert "undo-pause-sync:source/vaultwarden" in outcomes.run(operator, *dry_run).out

@@ -1,3 +1,7 @@
 """portkey-migrate: moves the apps of a running K3s cluster to Talos Linux, one at a time, with a recorded rollback."""
 
-__version__ = "0.1.0"
+from portkey_migrate.commit import installed_commit
+
+RELEASE = "0.1.0"
+#: Every commit of the main branch is a release, so the number alone does not tell them apart.
+__version__ = f"{RELEASE}+{installed_commit()[:8] or 'unknown'}"

@@ -26,8 +26,9 @@ def run(arguments: Sequence[str]) -> int | None:
         return 0
     if list(arguments) == ["--version"]:
         from portkey_migrate import __version__
+        from portkey_migrate.journal import formats
 
-        sys.stdout.write(f"portkey-migrate {__version__}\n")
+        sys.stdout.write(f"portkey-migrate {__version__}\nReads journal {formats.described()}, writes format {formats.CURRENT}.\n")
         return 0
     return _status(arguments)
 

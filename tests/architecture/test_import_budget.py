@@ -34,10 +34,10 @@ SLOW = frozenset(
     }
 )  # fmt: skip
 PACKAGES = {
-    "--help": {"cli", "errors"},
-    "--version": {"cli", "errors"},
-    "status": {"cli", "errors", "journal", "quoting", "records", "report", "results", "tasks"},
-    "completion": {"cli", "errors"},
+    "--help": {"cli", "commit", "errors"},
+    "--version": {"cli", "commit", "errors", "journal"},
+    "status": {"cli", "commit", "errors", "journal", "quoting", "records", "report", "results", "tasks"},
+    "completion": {"cli", "commit", "errors"},
 }
 JOURNAL = {"commit": False, "tables": False, "writer": False, "read": True}  # whether `status` may import these modules of the journal
 

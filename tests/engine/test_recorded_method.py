@@ -18,17 +18,16 @@ def set_method_in_plan(harness: Harness, method: str) -> None:
     harness.plan = replace(interrupted_moves.PLAN, apps={"x": replace(interrupted_moves.APP, method=method)})
 
 
-def test_unknown_recorded_method_is_an_error(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unknown_recorded_method_can_only_be_rolled_back(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     """The method in the plan replaces it only after a rollback to the first state."""
     run_until_done(harness, advance("prepared"))
     objects_before, methods = dict(harness.toy.objects), recipes.methods()
     monkeypatch.setattr(recipes, "methods", lambda: {"other": methods["toy"]})
     set_method_in_plan(harness, "other")
-    for command in (advance("committed"), rollback("planned")):
-        assert isinstance(harness.run(command), UnknownName)
+    assert isinstance(harness.run(advance("committed")), UnknownName)
     assert harness.toy.objects == objects_before
-    monkeypatch.setattr(recipes, "methods", lambda: {**methods, "other": methods["toy"]})
     assert run_until_done(harness, rollback("planned")).state == "planned"
+    monkeypatch.setattr(recipes, "methods", lambda: {**methods, "other": methods["toy"]})
     assert run_until_done(harness, advance("prepared")).state == "prepared"
     assert harness.plan.method_of("app/x") == "other"
 

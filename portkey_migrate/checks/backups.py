@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from portkey_migrate.checks import CUTOVER, PREPARATION, PROTECTION, WITH_DATA, check
 from portkey_migrate.checks.app import inventory_of
-from portkey_migrate.checks.schedules import interval
+from portkey_migrate.checks.schedules import runs
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.quoting import shell_word
 from portkey_migrate.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
@@ -17,6 +18,8 @@ from portkey_migrate.systems.volsync import is_idle, last_sync_start, replicatio
 
 _KEEPS = 3
 _KEPT = ("hourly", "daily", "weekly", "monthly", "yearly", "last")
+_DAILY = "@daily"  # assumed for a ReplicationSource without a schedule that is understood
+_HOURS = {"y": 365 * 24, "m": 28 * 24, "d": 24, "h": 1}  # at least, in each unit of restic's durations
 _RETAIN = 'commit to its values: replicationSource: {retain: {last: "3", daily: 7, weekly: 4}}'
 _NEVER_BACKED_UP = "no ReplicationSource backs up the app, so only this move keeps an earlier version of its data"
 _BACK_UP = "commit a ReplicationSource for the app"
@@ -44,15 +47,14 @@ def _backups(context: Context, side: str) -> list[Ref]:
     entry_checks=(PREPARATION, CUTOVER), data=WITH_DATA, scenario="backup-31h-old", reads=("source",), sources="facts/volsync#failed-runs"
 )  # fmt: skip
 def backup_is_fresh(context: Context) -> CheckResult:
-    """The newest finished backup of the source is at most two schedule intervals old."""
+    """The newest finished backup of the source is so recent that at most one scheduled run was missed since."""
     return _of_each_backup(context, lambda ref, source: _is_fresh(context, ref, source))
 
 
 def _is_fresh(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     ended = value_at(source, "status.lastSyncTime")
     schedule = str(value_at(source, "spec.trigger.schedule") or "")
-    every = interval(schedule, context.now()) or timedelta(days=1)
-    limit = 2 * every
+    limit = _oldest_allowed(schedule, datetime.fromisoformat(str(ended)) if ended else context.now())
     fix = f"see the log of its mover Pod, and its status: kubectl get replicationsource -n {shell_word(ref.namespace)} -o yaml"
     if not ended:
         return block("no backup has finished yet", fix, value="never", threshold=_format_age(limit), cluster="source")
@@ -61,6 +63,15 @@ def _is_fresh(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckRes
     if age > limit:
         return block(f"the newest backup is {_format_age(age)} old (limit {_format_age(limit)}, schedule {schedule or 'none'})", fix, **values)
     return ok(f"{_format_age(age)} old, limit {_format_age(limit)}", **values)
+
+
+def _oldest_allowed(schedule: str, ended: datetime) -> timedelta:
+    """The age of a backup at which the second run after it should have ended. That run gets as much time as this backup took after its own start."""
+    following, previous = runs(schedule, ended, 2), runs(schedule, ended + timedelta(seconds=1), 1, before=True)
+    if not following or not previous:
+        return timedelta(days=2)
+    first, second = following
+    return second - ended + min(ended - previous[0], second - first)
 
 
 def _format_age(time: timedelta) -> str:
@@ -108,17 +119,26 @@ def _log_command(ref: Ref) -> str:
 @check(entry_checks=(PREPARATION, CUTOVER), data=WITH_DATA, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention")
 def backup_keeps_three(context: Context) -> CheckResult:
     """The ReplicationSource keeps at least three backups. Without `retain`, restic keeps only the last one, which can be empty."""
-    return _of_each_backup(context, lambda _, source: _keeps_three(source))
+    return _of_each_backup(context, lambda _, source: _keeps_three(source, context.now()))
 
 
-def _keeps_three(source: Mapping[str, Any]) -> CheckResult:
+def _keeps_three(source: Mapping[str, Any], now: datetime) -> CheckResult:
     retain = value_at(source, "spec.restic.retain") or {}
-    count = sum(int(retain.get(key) or 0) for key in _KEPT)
+    # One snapshot can satisfy several rules, so only the largest one counts. For restic, -1 means all.
+    counts = [_KEEPS if (number := int(retain.get(key) or 0)) < 0 else number for key in _KEPT]
+    count = max(*counts, _kept_within(str(retain.get("within") or ""), str(value_at(source, "spec.trigger.schedule") or ""), now))
     values = {"value": count or 1, "threshold": _KEEPS, "cluster": "source"}
     if count < _KEEPS:
         reason = "" if retain else "; the ReplicationSource has no retain"  # then restic deletes all snapshots but the last one
         return block(f"restic keeps only {count or 1} snapshot{'s' if count > 1 else ''}, at least {_KEEPS} are required{reason}", _RETAIN, **values)
-    return ok(f"keeps {', '.join(f'{retain[key]} {key}' for key in _KEPT if retain.get(key))}", **values)
+    return ok(f"keeps {', '.join(f'{retain[key]} {key}' for key in (*_KEPT, 'within') if retain.get(key))}", **values)
+
+
+def _kept_within(duration: str, schedule: str, now: datetime) -> int:
+    """How many of the last three scheduled backups `retain.within` keeps. restic counts the time from the newest one."""
+    span = timedelta(hours=sum(int(number) * _HOURS[unit] for number, unit in re.findall(r"(\d{1,4})([ymdh])", duration)))
+    latest = runs(schedule, now, _KEEPS, before=True) or runs(_DAILY, now, _KEEPS, before=True)
+    return sum(latest[0] - run < span for run in latest)
 
 
 @check(

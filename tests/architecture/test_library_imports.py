@@ -17,6 +17,7 @@ import pytest
 PLACES: dict[str, tuple[str, ...]] = {
     "apprise": ("systems/message_sender.py", "session/notifications.py"),
     "click": ("cli/",),
+    "cronsim": ("checks/schedules.py",),
     "jinja2": ("web/",),
     "kubernetes": ("systems/kube/",),
     "proxmoxer": ("systems/proxmox/",),

@@ -1,14 +1,12 @@
-"""Commands and exit codes of Ceph, statuses of VolSync, schedules, and the volumes of an app."""
+"""Commands and exit codes of Ceph, statuses of VolSync, and the volumes of an app."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from portkey_migrate.checks.schedules import interval
 from portkey_migrate.errors import Blocked, Conflict, NoReply, SendRefused, Unreachable
 from portkey_migrate.model import App, Change, Observation, Ref
 from portkey_migrate.platforms.discovery import read_inventory
@@ -99,20 +97,6 @@ def test_ceph_that_does_not_answer_is_not_a_missing_permission() -> None:
     ceph, _ = _ceph(CommandResult(1, "", "rbd: couldn't connect to the cluster!"))
     with pytest.raises(Unreachable, match="couldn't connect"):
         ceph.ask("may-unlist")
-
-
-@pytest.mark.parametrize(
-    ("schedule", "hours"), [("0 */6 * * *", 6), ("30 3 * * *", 24), ("@daily", 24), ("15 2 * * 0", 168), ("*/15 * * * *", 0.25), ("0 2,14 * * *", 12)]
-)
-def test_interval_of_a_schedule_is_its_longest_recent_gap(schedule: str, hours: float) -> None:
-    """The age of a backup is compared with it."""
-    assert interval(schedule, datetime(2026, 1, 10, 13, 30, tzinfo=UTC)) == timedelta(hours=hours)
-
-
-@pytest.mark.parametrize("schedule", ["", "every day", "61 * * * *", "* * * *"])
-def test_invalid_schedule_has_no_interval(schedule: str) -> None:
-    """The check then uses one day."""
-    assert interval(schedule, datetime(2026, 1, 10, tzinfo=UTC)) is None
 
 
 @pytest.mark.parametrize(("text", "expected"), [("1m40s", 100.0), ("2h3m0.5s", 7380.5), ("850ms", 0.85)])

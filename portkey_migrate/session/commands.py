@@ -31,6 +31,7 @@ from portkey_migrate.systems.settings import KubeContext, Settings
 from portkey_migrate.tasks import PLACEHOLDER
 
 _DONE_TIMEOUT = 60.0  # seconds for the command in `done`
+_DOWNLOAD_ATTEMPTS, _DOWNLOAD_PAUSE = 3, 2.0  # seconds between them
 _LAST_LINES = 12  # shown after a failure
 _LONGEST = 5000  # characters of a line; the search for secrets takes too long in longer ones
 #: A line of the recap, which has one for each machine (facts/ansible#a-playbook-without-hosts).
@@ -137,11 +138,21 @@ class Commands:
         archive = self._charts / installation.archive
         with tempfile.TemporaryDirectory(dir=self._charts) as scratch:
             if installation.has_repository and not state_files.is_there(archive):
-                self._run(run, installation.pull(scratch))
+                self._download(run, installation.pull(scratch))
                 for file in Path(scratch).glob("*.tgz"):
                     state_files.replace(archive, file.read_bytes())
-        # The objects can contain secrets, so they go neither to the screen nor to the log.
-        self._run(run, installation.template(str(archive) if installation.has_repository else installation.chart, kubernetes), until="---")
+        self._download(run, installation.template(str(archive) if installation.has_repository else installation.chart, kubernetes))
+
+    def _download(self, run: _Run, words: Sequence[str]) -> None:
+        """Tries again after a failed connection. Rendered objects can contain secrets, so they go neither to the screen nor to the log."""
+        for attempts_left in reversed(range(_DOWNLOAD_ATTEMPTS)):
+            try:
+                return self._run(run, words, until="---")
+            except CommandFailed as error:
+                if not (error.connection_failed and attempts_left):
+                    raise
+                self.ports.clock.sleep(_DOWNLOAD_PAUSE)
+        return None
 
     def _with_downloaded_chart(self, command: Sequence[str]) -> Sequence[str]:
         installation = helm.installation(command)

@@ -111,6 +111,7 @@ class Console:
         self.state, self.clock, self.operator, self.world = folder / "state", ToyClock(), Operator(), "lab:toy"
         self.machine = Machine(self.clock)
         self.task, self.is_planned, self.stopping = TASK, True, False
+        self.other_tasks: list[Task] = []
         self.events: list[Mapping[str, Any]] = []
         self.clusters: dict[str, Any] = {"target": self.machine}
         kubeconfig = {
@@ -128,7 +129,7 @@ class Console:
     def run(self, command: Callable[[Transitions], Outcome]) -> Outcome | MigrateError | None:
         """Returns None if the command was killed."""
         journal = Journal.open(self.state, world=self.world, clock=self.clock, ids=Ids())
-        tasks = {self.task.name: self.task} if self.is_planned else {}
+        tasks = {task.name: task for task in (*self.other_tasks, self.task)} if self.is_planned else {}
         plan = Plan("toy", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, tasks, (), {}, frozenset(), "h", "/plan")
         unused: Any = None
         ports = Ports(self.clock, unused, type("T", (), {"fetch": None})(), self.machine.run, Ids(), self.operator)

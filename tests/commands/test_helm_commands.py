@@ -2,6 +2,8 @@
 
 import pytest
 
+from portkey_migrate.errors import RolledBack
+from portkey_migrate.model import Task
 from portkey_migrate.session import load_plan
 from portkey_migrate.systems import helm
 
@@ -49,3 +51,11 @@ def test_shipped_plan_pins_and_downloads_its_charts_before_a_machine_stops(repo)
     charts = [found for task in plan.tasks.values() for found in helm.installations(task.commands.run)]
     assert {bool(chart.version) for chart in charts if chart.has_repository} == {True}
     assert plan.subjects().index("task/download-charts") < plan.subjects().index("node/metal2")
+
+
+@pytest.mark.parametrize(("failures", "succeeds"), [(2, True), (100, False)])
+def test_download_is_tried_three_times_if_its_connection_fails(console, failures, succeeds):
+    console.other_tasks, console.task = [console.task], Task("download-charts", "download-charts")
+    console.machine.events = ["disconnected"] * failures
+    assert isinstance(console.advance(), RolledBack) != succeeds
+    assert [words[1] for words in console.machine.ran] == ["template"] * 3

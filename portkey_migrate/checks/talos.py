@@ -11,7 +11,7 @@ from portkey_migrate.errors import Blocked, Unreachable, Usage
 from portkey_migrate.model import Node, Ref, value_at
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.results import CheckResult, block, not_yet, ok, skip, unknown, warn
-from portkey_migrate.systems.context import Context, is_node_ready
+from portkey_migrate.systems.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.systems.talos import settings_problems, state_of
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.etcd_members import CONTROL_PLANE_LABEL
@@ -351,8 +351,12 @@ def talos_keeps_quorum(context: Context) -> CheckResult:
     try:
         members, answering = _etcd(context)
     except Unreachable as error:
-        if not _ends_cluster(context, name).passes:
-            raise  # etcd may be choosing a new leader, and apps need it
+        apps = [app for app in (context.plan.apps if context.plan is not None else ()) if context.reached(f"app/{app}", "quiesced")]
+        # No app can return to K3s before its last server has.
+        if apps and not (context.machine is not None and context.machine.is_last_server):
+            fix = f"if Talos will not answer again: migrate rollback app {apps[0]} --talos-is-off"
+            result = not_yet(f"{error.what}, and these apps are there: {', '.join(apps)}", waits_for="etcd to choose a leader")
+            return result.changed(fix=fix, values={RETRY_AFTER: 2.0, "cluster": "talos"})
         return warn(f"{error.what}: nobody knows whether its etcd works without {name}", cluster="talos")
     others = [one for one, learner in members.items() if one != name and not learner]
     working = [one for one in others if one in answering]

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from portkey_migrate import checks, items
 from portkey_migrate.engine import own_commands, ownership
 from portkey_migrate.engine.deleted_objects import result_if_deleted
+from portkey_migrate.engine.silent_target import SilentTarget
 from portkey_migrate.engine.waiting import POLL_INTERVAL, RETRY_INTERVAL, repeat_until_final
 from portkey_migrate.errors import (
     Conflict,
@@ -31,7 +32,7 @@ from portkey_migrate.errors import (
 )
 from portkey_migrate.items import Check, Confirm, Item, Question, Undo, step_of
 from portkey_migrate.model import Change, Observation
-from portkey_migrate.results import CheckResult, block, ok, unknown
+from portkey_migrate.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.names import MARK_FIELD, has_annotations
 from portkey_migrate.tasks import OwnCommand
@@ -72,6 +73,7 @@ class TransitionRunner:
 
     def __post_init__(self) -> None:
         self._confirmed = False
+        self._silent_target = SilentTarget(self.context, self.operator)
         self._failure = ""  # why the latest command of the plan has to run again
         self._sent_ahead: dict[int, AppliedChange] = {}  # by the number of their row: changes that are in place, and not verified yet
 
@@ -120,6 +122,8 @@ class TransitionRunner:
         change: Change | None = None
         if isinstance(item, Step) and self._is_on_missing_cluster(item):
             result = ok("the new cluster does not exist, so there is nothing to roll back")
+        elif isinstance(item, Step) and self._silent_target.skips(item, partial(self._report_silence, row)):
+            result = warn("left out, because the new cluster does not answer")
         elif isinstance(item, (Step, Undo)):
             applied = self._sent_ahead.pop(row.n, None) or self._apply_together(row, item)
             row, change = applied.row, applied.change
@@ -168,6 +172,10 @@ class TransitionRunner:
     def _is_on_missing_cluster(self, step: Step) -> bool:
         """A machine can be rolled back after it was installed and before the new cluster was created."""
         return self.context.rolling_back and not self.context.has_target and step.ref(self.context).system in ("target", "talos")
+
+    def _report_silence(self, row: Row, result: CheckResult, passed: float) -> None:
+        self.journal.flush()
+        self._report_wait(row.name, result.message, passed, "the new cluster")
 
     # ---- whether users are served ----
 

@@ -13,8 +13,8 @@ def succeeds(operator, command):
     return result
 
 
-def test_worker_that_never_starts_is_rolled_back(tmp_path):
-    """The new cluster exists, and the wait for the machine is shown."""
+def test_machines_return_without_their_talos_and_without_the_new_cluster(tmp_path):
+    """A worker never starts from its disk. Later the whole cluster stops answering."""
     with lab_operator(tmp_path, "portkey-start") as operator:
         for subject in ("task vm-snapshots", "task k3s-etcd-snapshot", "task pause-k3s-reboots"):
             succeeds(operator, f"advance {subject} -y")
@@ -26,3 +26,7 @@ def test_worker_that_never_starts_is_rolled_back(tmp_path):
         assert (failed.code, operator.states()["node/metal3"]) == (3, "absent"), failed
         assert "waiting for an answer: metal3 (192.168.0.14) does not answer" in failed.err
         assert "outside of `migrate`" not in failed.err
+
+        operator.lab.ask("scenario", name="target-api-down")
+        assert "left out, because the new cluster does not answer" in succeeds(operator, "rollback node metal2 -y --confirm portkey").err
+        assert operator.states()["node/metal2"] == "k3s"

@@ -341,8 +341,7 @@ def test_control_plane_of_a_silent_cluster_leaves_only_without_apps(cluster: Hom
     """The cluster may answer again in some seconds."""
     cluster.systems["target"].down = True
     assert leave(cluster, "metal2")[0] == "warn"
-    with pytest.raises(Unreachable):
-        leave(cluster, "metal2", "speedtest")
+    assert leave(cluster, "metal2", "speedtest") == ("not-yet", "the target cluster does not answer, and these apps are there: speedtest")
 
 
 def test_address_belongs_to_one_cluster(cluster: Home) -> None:

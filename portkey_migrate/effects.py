@@ -12,6 +12,7 @@ been successful. A check that confirms an effect records it too.
 | `backs-up` `stops-backups` | backups of this side |
 | `copies` | all files to this side, where they are compared |
 | `keeps-snapshot` | a snapshot that stays after the move |
+| `postponed` | none yet: a rollback has skipped the row, because this side was off |
 | `destroys-k3s` | the disk of a K3s machine, which cannot return |
 
 | by a check | |
@@ -28,6 +29,7 @@ been successful. A check that confirms an effect records it too.
 
 from __future__ import annotations
 
+POSTPONED = "postponed:target"
 _REVERSED = {
     "starts": "stops", "blocks-starts": "allows-starts", "blocks-writer": "allows-writer", "backs-up": "stops-backups",
     "stops": "starts", "allows-starts": "blocks-starts", "allows-writer": "blocks-writer", "stops-backups": "backs-up",

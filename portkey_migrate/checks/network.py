@@ -127,7 +127,8 @@ def source_answers_publicly(context: Context) -> CheckResult:
 def _is_served_by_source(context: Context, address: str, host: Host) -> CheckResult:
     values: dict[str, Any] = {"address": address, "path": host.path, "threshold": "2xx by the source", "cluster": "source"}
     moved_alone = context.app is None or not context.app.method.endswith(AT_ONCE)  # else Talos has ended
-    key = _key(context, host) if moved_alone else ""
+    is_off = getattr(context.systems.get("target"), "has_ended", False)  # then only the source can answer
+    key = _key(context, host) if moved_alone and not is_off else ""
     if key:
         mark = context.fetch(address, host.name, key_path(key), port=host.public_port)
         if _redirects(mark, key) or not mark.status:

@@ -35,6 +35,8 @@ class SharedOptions(NamedTuple):
     events: str = ""
     utc: bool = False
     unverified: bool | None = None
+    talos_is_off: bool = False
+    without_copy: bool = False
 
     @property
     def plan_folder(self) -> Path:
@@ -56,6 +58,8 @@ class SharedOptions(NamedTuple):
             kubeconfig=self.kubeconfig or "",
             yes=self.yes,
             confirm=self.confirm,
+            talos_is_off=self.talos_is_off,
+            without_copy=self.without_copy,
             unverified=self.unverified,
             prompt=progress_output.prompt(no_input=self.no_input),
         )
@@ -78,11 +82,12 @@ def _inherited_option(name: str) -> str | None:
     return found
 
 
-def known_subject(shared: SharedOptions, subject: str | None) -> str | None:
+def known_subject(shared: SharedOptions, subject: str | None, *, rolls_back: bool = False) -> str | None:
     """The subject, if the plan or the journal knows it. An unknown one is an error before anything is opened or written."""
     from portkey_migrate import session
+    from portkey_migrate.session.recorded_plan import load_for_rollback
 
-    plan = session.load_plan(shared.plan_folder)
+    plan = load_for_rollback(shared.plan_folder, shared.state_folder)[0] if rolls_back else session.load_plan(shared.plan_folder)
     return subjects.require_known(subject, plan.subjects(), lambda wanted: journal_knows(shared.state_folder, wanted))
 
 
@@ -99,7 +104,7 @@ def run(verb: str, shared: SharedOptions, subject: str | None, do: Callable[[Ses
 
     printer = progress_output.ProgressPrinter(utc=shared.utc, events=shared.events)
     options = shared.options()
-    with session.open(shared.plan_folder, shared.state_folder, options, printer.show) as opened:
+    with session.open(shared.plan_folder, shared.state_folder, options, printer.show, rolls_back=verb == "rollback") as opened:
         world = opened.connections.name
         if words.world(world):
             printer.show({"event": "note", "text": words.world(world)})

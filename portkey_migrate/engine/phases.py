@@ -77,6 +77,8 @@ class Phases:
         """Rolls back everything that the phase has moved, the latest first."""
         name = id_.partition("/")[2]
         state = self._state(id_)
+        if self._lacks_talos():
+            return self._return_apps(id_, [subject for subject in self._started_subjects() if subject.phase == name])
         later = [phase for phase in self.plan.phases if any(need.subject == id_ for need in phase.needs) and self._state(phase.id) != PENDING]
         if later:
             raise Refused(f"{id_} cannot be rolled back while {later[0].id} needs it", hint=f"migrate rollback phase {later[0].name}")
@@ -87,10 +89,22 @@ class Phases:
 
     def rollback_all(self) -> Outcome:
         """Rolls back every app and task that was begun, also those that are in no phase or no longer in the plan. Then the phases."""
+        if self._lacks_talos():
+            return self._return_apps("all", self._started_subjects())
         lines = self._roll_back_completely(self._started_subjects(), "all")
         for subject in reversed(self.journal.subjects()):
             lines += self.rollback(subject.id).lines if not kinds.by_name(subject.kind).has_steps else ()
         return Outcome("all", "", lines=tuple(lines))
+
+    def _lacks_talos(self) -> bool:
+        """If everything has moved at once, the machines return first, and nothing is undone on Talos."""
+        return self.transitions.waiver.talos_is_off and self.plan.all_at_once is None
+
+    def _return_apps(self, id_: str, subjects: Sequence[Subject]) -> Outcome:
+        """Starts apps on K3s again. What was prepared for them, and all tasks and machines, stay as they are."""
+        apps = [app.id for app in subjects if self.subjects.full_lifecycle(app).prepared and not self._has_not_begun(app.id)]
+        lines = [line for app in apps for line in self.transitions.rollback(app).lines]
+        return Outcome(id_, "", lines=(*lines, f"Tasks and nodes were not rolled back. When Talos answers: migrate rollback {id_}"))
 
     # ---- unfinished moves ----
 

@@ -11,6 +11,7 @@ from portkey_migrate import checks, kinds
 from portkey_migrate.engine import written
 from portkey_migrate.engine.deleted_objects import deleted_objects
 from portkey_migrate.engine.estimates import fill_in
+from portkey_migrate.engine.postponed_rows import rows_to_complete
 from portkey_migrate.engine.rollback_question import data_loss_warning, lost_writes_warning, rollback_question
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transition_runner import EventHandler
@@ -87,6 +88,9 @@ class Preconditions:
         if not self.subjects.full_lifecycle(subject).rests(subject.state):
             return  # its users may be down, so the move is completed whatever the plan says now
         self._refuse_removed(subject)
+        if rows_to_complete(self.subjects.journal, subject.id):
+            what = f"{subject.id} was rolled back while Talos was off, and that is not complete there"
+            raise Refused(what, hint=f"migrate rollback {subject.id}")
         self._refuse_deleted_objects(subject)
         for need in self.subjects.entry(subject).needs:
             if not self.subjects.reached(need.subject, need.state):
@@ -161,14 +165,18 @@ class Preconditions:
                 self._ask_before_rollback_of_machine(subject, method)
             return
         context = self.subjects.context(subject)
-        result = checks.by_id("rollback-is-possible").run(context.refresh())
-        if not result.passes:
-            raise Blocked(
-                f"rollback-is-possible: {result.message}", hint=f"migrate preflight {subject.id}", check="rollback-is-possible", result=result
-            )
+        possible = self.refuse_unready_source(subject, context)
         self._refuse_unsafe_rollback(subject, method.rollback_checks, context)
         if method.outage_states:
-            self._ask_before_rollback(subject, method, to_state, context, result.message)
+            self._ask_before_rollback(subject, method, to_state, context, possible)
+
+    def refuse_unready_source(self, subject: Subject, context: Context) -> str:
+        """Refuses a rollback if K3s cannot take the app back. Returns what was checked."""
+        result = checks.by_id("rollback-is-possible").run(context.refresh())
+        if not result.passes:
+            what, hint = f"rollback-is-possible: {result.message}", f"migrate preflight {subject.id}"
+            raise Blocked(what, why=result.fix, hint=hint, check="rollback-is-possible", result=result)
+        return result.message
 
     def ask(self, question: str, command: str, *, typed: bool = False, otherwise: str = "migrate status") -> None:
         """Raises an error if the answer is not yes. `typed`: data can be lost, so `-y` is not enough."""

@@ -8,6 +8,7 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate import checks, items, kinds, platforms, recipes
+from portkey_migrate.engine.copies_back import target_has_writes
 from portkey_migrate.engine.planned_calls import calls_of
 from portkey_migrate.engine.rollback_recipes import RollbackRecipe, decode
 from portkey_migrate.engine.rollback_rows import step_without_undo, switchover_attempted
@@ -181,6 +182,7 @@ class Subjects:
             recorded=self._inventory_of, expected=self._expected_inventory, reached=self.reached,
         )  # fmt: skip
         context.discover = partial(kind.discover, entry, context, self.method(subject).guarantee.data)
+        context.target_has_writes = partial(target_has_writes, self.journal, subject.id, self.full_lifecycle(subject).first)
         context.run_check = lambda id_: checks.by_id(id_).run(context.refresh())
         recorded = kind.restore(transition.found) if transition is not None else None
         if recorded is None and (subject.state != self.full_lifecycle(subject).first or transition is not None):

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from portkey_migrate import checks, items
 from portkey_migrate.engine import own_commands, ownership
 from portkey_migrate.engine.deleted_objects import result_if_deleted
+from portkey_migrate.engine.postponed_rows import is_postponed
 from portkey_migrate.engine.silent_target import SilentTarget
 from portkey_migrate.engine.waiting import POLL_INTERVAL, RETRY_INTERVAL, repeat_until_final
 from portkey_migrate.errors import (
@@ -32,7 +33,7 @@ from portkey_migrate.errors import (
 )
 from portkey_migrate.items import Check, Confirm, Item, Question, Undo, step_of
 from portkey_migrate.model import Change, Observation
-from portkey_migrate.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.names import MARK_FIELD, has_annotations
 from portkey_migrate.tasks import OwnCommand
@@ -85,6 +86,10 @@ class TransitionRunner:
         own_commands.confirm(_commands(rows), command, self.journal, self.operator, self.say)
         self._wait_for_unanswered_requests(rows)
         for row in rows:
+            if is_postponed(row):
+                if row.done_at is None:
+                    self.journal.done(row, None, skip("postponed until Talos runs again"))
+                continue
             item = items.from_data(row.item)
             # Checks after the last send run again: their recorded result may be out of date.
             is_final = isinstance(item, (Step, Undo, Question)) or row.n < last_sent

@@ -11,11 +11,13 @@ from dataclasses import asdict, dataclass, field, replace
 from datetime import timedelta
 from typing import Any, NoReturn
 
-from portkey_migrate import items, state_machines
+from portkey_migrate import items, kinds, state_machines
 from portkey_migrate.engine import ownership, rollback_runbook
+from portkey_migrate.engine.copies_back import copy_back
 from portkey_migrate.engine.entry_checks import EntryChecks
 from portkey_migrate.engine.hooks import MoveHooks
 from portkey_migrate.engine.outage_events import OutageEvents, resumed_event
+from portkey_migrate.engine.postponed_rows import COMPLETES, needs_talos, rows_to_complete
 from portkey_migrate.engine.preconditions import Preconditions
 from portkey_migrate.engine.reopened_phases import reopen
 from portkey_migrate.engine.rollback_recipes import row_names
@@ -24,6 +26,7 @@ from portkey_migrate.engine.skipped_undos import refuse_skipped_undos
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transition_runner import EventHandler, TransitionRunner
 from portkey_migrate.engine.waiting import check_until
+from portkey_migrate.engine.waivers import TALOS_IS_OFF, WITHOUT_COPY, RollbackNeeds, Waiver, before_talos_returns
 from portkey_migrate.errors import (
     SAFE_UNCHANGED,
     Blocked,
@@ -63,6 +66,7 @@ class Transitions:
     subjects: Subjects
     preconditions: Preconditions
     say: EventHandler
+    waiver: Waiver = field(default_factory=Waiver)
     stopping: bool = False  # the operator has pressed Ctrl-C
     _over_limit: dict[str, bool] = field(default_factory=dict)  # see MoveHooks.over_limit_at_start
     _warnings: dict[str, tuple[str, ...]] = field(default_factory=dict)  # by subject: warnings of the entry checks of its current move
@@ -120,20 +124,23 @@ class Transitions:
     def _rollback(self, id_: str, to: str | None) -> Outcome:
         subject = self.subjects.find(id_)
         life = self.subjects.lifecycle(subject)
-        open_, left = self.subjects.journal.open_transition(id_), list[str]()
+        targets, stays = dict.fromkeys((life.rollback_state, life.first)), ""
+        open_, left = self._rollback_to_continue(subject) if to is None or to in targets else None, list[str]()
         if open_ is not None and open_.direction == "back":
             self._run_rollback(open_)
-            left, subject, open_ = leftovers(self.subjects.journal.rows(open_.id)), self.subjects.find(id_), None
-            if to is None or subject.state == to:
+            left, subject, open_ = self._what_stays(open_), self.subjects.find(id_), None
+            if to is None or subject.state == to or rows_to_complete(self.subjects.journal, id_):
                 return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}", *left))
         if subject.state in life.one_way:
             raise Refused(f"{id_} is {subject.state} and cannot be rolled back", hint=f"migrate history {id_}")
-        targets, stays = dict.fromkeys((life.rollback_state, life.first)), ""
         if to is not None and to not in targets:
             raise Usage(f"{id_} can be rolled back to {' or '.join(targets)}, not to {to}", hint=f"migrate rollback {id_}")
         to_states, method = states_to_roll_back_to(life, subject, open_, to), self.subjects.method(subject)
         self.refuse_skipped_undos(subject, to_states)
         for to_state in to_states:
+            if life.prepared and (needs := self._needs(subject)):
+                needs.refuse_unmet(self._rollback_rows(subject, to_state)[0])
+                needs.confirm_deletion(to_state)
             self.preconditions.confirm_rollback(subject, method, to_state)
             back = self._begin_rollback(subject, to_state, by_itself=False, why="requested by the operator")
             self._run_rollback(back)
@@ -150,6 +157,39 @@ class Transitions:
             rows = [(transition, row) for transition, row in self._rows_to_undo(subject, to_state) if transition.id not in earlier]
             refuse_skipped_undos(self.subjects, subject, to_state, rows)
             earlier.update(transition.id for transition, _ in rows)
+
+    def _rollback_to_continue(self, subject: Subject) -> Transition | None:
+        """The open transition. With a waiver, a new rollback replaces it. Without either, one is begun for what was postponed."""
+        journal, life = self.subjects.journal, self.subjects.lifecycle(subject)
+        open_ = journal.open_transition(subject.id)
+        rolls_back = open_ is not None and open_.direction == "back"
+        goals = [open_.reaches] if open_ is not None and rolls_back else states_to_roll_back_to(life, subject, open_, None)
+        to_complete = rows_to_complete(journal, subject.id) if not self.waiver.talos_is_off else []
+        waives = bool(self.waiver.option) and [*goals] == [life.rollback_state] and not (open_ is not None and open_.why == COMPLETES)
+        needs = self._needs(subject) if (waives or to_complete) and subject.state not in life.one_way else None
+        if needs is None:
+            return open_
+        if to_complete:
+            needs.refuse_unmet(to_complete)
+            return self._record_rollback(subject, subject.state, to_complete, None, by_itself=False, why=COMPLETES)
+        self.refuse_skipped_undos(subject, goals)
+        rows, first = self._rollback_rows(subject, life.rollback_state)
+        ahead = [row for row in journal.rows(open_.id) if row.done_at is None] if open_ is not None and rolls_back else rows
+        if (open_ is not None and open_.why == self.waiver.reason) or not any(self.waiver.applies_to(row, needs.context) for row in ahead):
+            return open_
+        return self._record_rollback(subject, life.rollback_state, needs.waive(self.waiver, rows), first, by_itself=False, why=self.waiver.reason)
+
+    def _needs(self, subject: Subject) -> RollbackNeeds | None:
+        """None for a machine, whose rollback does not depend on the cluster that it leaves."""
+        if kinds.by_name(subject.kind).changes_machines:
+            return None
+        latest = next(reversed(self.subjects.journal.transitions(subject.id)), None)
+        return RollbackNeeds(self.preconditions, subject, self.subjects.context(subject, latest))
+
+    def _what_stays(self, back: Transition) -> list[str]:
+        """What the operator has to know after a rollback."""
+        rows, subject = self.subjects.journal.rows(back.id), self.subjects.find(back.subject)
+        return [*leftovers(rows), *before_talos_returns(subject, rows, back.guarantee.get("data", ""))]
 
     @contextmanager
     def _progress_in_errors(self, id_: str) -> Iterator[None]:
@@ -308,10 +348,17 @@ class Transitions:
             started_rows = [(transition, row) for transition, row in started_rows if open_ is not None and transition.id == open_.id]
         return started_rows
 
-    def _begin_rollback(self, subject: Subject, to_state: str, *, by_itself: bool, why: str) -> Transition:
-        started_rows = self._rows_to_undo(subject, to_state)
+    def _rollback_rows(self, subject: Subject, to_state: str) -> tuple[list[NewRow], int | None]:
         method, found = self.subjects.method(subject), self.subjects.inventory(subject)
-        rows, first = rollback_rows(method, self.subjects.entry(subject), found, to_state, started_rows)
+        return rollback_rows(method, self.subjects.entry(subject), found, to_state, self._rows_to_undo(subject, to_state))
+
+    def _begin_rollback(self, subject: Subject, to_state: str, *, by_itself: bool, why: str) -> Transition:
+        return self._record_rollback(subject, to_state, *self._rollback_rows(subject, to_state), by_itself=by_itself, why=why)
+
+    def _record_rollback(
+        self, subject: Subject, to_state: str, rows: Sequence[NewRow], first: int | None, *, by_itself: bool, why: str
+    ) -> Transition:
+        method, found = self.subjects.method(subject), self.subjects.inventory(subject)
         if not by_itself:
             self.preconditions.refuse_without_operator(subject, to_state, [items.from_data(row.item) for row in rows], "rollback")
         back = self.subjects.journal.begin(
@@ -330,7 +377,12 @@ class Transitions:
         try:
             self._runner(back, subject, context).run()
         except (NotVerified, ExternalChange, OutcomeUnknown, Refused, Unreachable, Usage) as error:
-            raise self._park(back, subject, error, "the rollback is not complete") from error
+            parked = self._park(back, subject, error, "the rollback is not complete")
+            if isinstance(row := error.data.get("row"), Row) and life.prepared and back.reaches == life.prepared and back.why != COMPLETES:
+                options = [*([WITHOUT_COPY] if copy_back(row) else []), *([TALOS_IS_OFF] if needs_talos(row, context) else [])]
+                commands = (f"migrate rollback {subject.id} {option}" for option in ("(tries again)", *options))
+                parked.hint = " | ".join(commands) if options else parked.hint
+            raise parked from error
         self.subjects.journal.end_transition(back.id, state=state, outcome="done", gate="operator" if state == life.prepared else "")
         self._write_runbook(subject, method)
         self.say({"event": "state", "subject": subject.id, "state": state, "direction": "back"})
@@ -402,8 +454,9 @@ class Transitions:
     def _runner(self, transition: Transition, subject: Subject, context: Context) -> TransitionRunner:
         context.key, context.rolling_back = transition.key, transition.direction == "back"
         method, journal = self.subjects.method(subject), self.subjects.journal
+        has_outage = bool(method.outage_states) and transition.why != COMPLETES
         hooks = MoveHooks(
-            lambda: self.stopping, bool(method.outage_states), preconditions=self.preconditions, subject=subject, method=method,
+            lambda: self.stopping, has_outage, preconditions=self.preconditions, subject=subject, method=method,
             transition=transition, write_runbook=lambda: self._write_runbook(subject, method),
             warnings=self._warnings.get(subject.id, ()), over_limit_at_start=self._over_limit,
         )  # fmt: skip

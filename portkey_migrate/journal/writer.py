@@ -237,7 +237,8 @@ class Journal(CreatedObjects):
     ) -> Transition:
         """Records a transition, all its rows and the recipe for its rollback in one commit.
 
-        A rollback also ends the unfinished forward transition (`rolled-back`). From then on, every command completes the rollback.
+        A rollback also ends the unfinished transition (`rolled-back`), which can be a rollback that it replaces.
+        From then on, every command completes the rollback.
         """
         now = self._clock.now()
 
@@ -248,7 +249,7 @@ class Journal(CreatedObjects):
             if direction == "back":
                 db.execute(
                     "UPDATE transitions SET ended = ?, outcome = 'rolled-back', error = CASE error WHEN '' THEN ? ELSE error END"
-                    " WHERE subject = ? AND direction = 'forward' AND ended IS NULL",
+                    " WHERE subject = ? AND ended IS NULL",
                     (when(now), why, subject_id),
                 )
             id_ = _next(db)

@@ -192,7 +192,7 @@ def read(file: str, data: bytes) -> Document:
     try:
         document.root = _compose(text)
     except yaml.YAMLError as error:
-        document.faults.append(_syntax_fault(file, error))
+        document.faults.append(_syntax_fault(file, text, error))
         return document
     except RecursionError:
         document.faults.append(Fault(file, 1, 1, "", "is nested too deeply"))
@@ -225,12 +225,14 @@ def _line_and_column(text: str, offset: int) -> tuple[int, int]:
     return text.count("\n", 0, offset) + 1, offset - text.rfind("\n", 0, offset)
 
 
-def _syntax_fault(file: str, error: yaml.YAMLError) -> Fault:
+def _syntax_fault(file: str, text: str, error: yaml.YAMLError) -> Fault:
     """The parser's message, without the parts of the file that it quotes, because they can contain a secret."""
     mark = getattr(error, "problem_mark", None)
     message = str(getattr(error, "problem", "") or getattr(error, "reason", "") or "cannot be read")
     problem = re.sub(r"(['\"`])(.*?)\1", lambda quote: quote[0] if re.fullmatch(r"[^\w]+|<[a-z ]+>", quote[2]) else "…", message, flags=re.DOTALL)
     line, column = (mark.line + 1, mark.column + 1) if mark is not None else (1, 1)
+    if re.match(r" *\t", "".join(text.split("\n")[line - 1 : line])):
+        problem = "the line is indented with a tab; use spaces"
     return Fault(file, line, column, "", f"invalid YAML: {problem}")
 
 

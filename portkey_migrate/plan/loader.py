@@ -90,6 +90,8 @@ class _Loader:
             other = numbers.setdefault(int(name.split("-")[0]), doc.file)
             if other != doc.file:
                 self.faults.append(Fault(doc.file, 1, 1, "", f"has the same number as {other}; phases run in the order of their numbers"))
+        if migration_document.value is None or apps_document.value is None:
+            return None  # every app or node in the phases would be reported as unknown
         migration = validate(MigrationFile, migration_document, self.faults)
         apps = validate(AppsFile, apps_document, self.faults)
         files = [(name, doc, validate(phase_file(tuple(self.names.others)), doc, self.faults)) for name, doc in phase_documents]

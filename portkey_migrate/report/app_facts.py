@@ -9,11 +9,14 @@ from collections.abc import Sequence
 from datetime import datetime, tzinfo
 from typing import Any
 
+from portkey_migrate.effects import POSTPONED
 from portkey_migrate.journal import outages
 from portkey_migrate.quoting import listed
 from portkey_migrate.report import active_writer, words
 from portkey_migrate.report.rollback_end import RollbackEnd, source_nodes
 from portkey_migrate.report.serving import CLUSTERS, OpenTransition, effect
+
+WAITS_FOR_TALOS = "on Talos"  # the topic of what a rollback has postponed
 
 
 def collect(
@@ -31,6 +34,7 @@ def collect(
             ("users", _users(facts, serves)),
             ("written", _written(facts, subject) if serves == "Talos" and reversible else ""),
             ("rollback", _rollback(facts, subject, moving, serves, end, possible=reversible)),
+            (WAITS_FOR_TALOS, _postponed(facts, subject)),
             ("blocked", _blocked_client(facts)),
             ("backup", _backup(facts)),
             ("VM snapshot", _vm_snapshots(facts)),
@@ -84,7 +88,9 @@ def _data(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None, se
         return f"{opened}; now {active_writer.describe(moving, node=before, past=facts.past)}"
     check = facts.row("one-writer:target", "one-writer:source")
     if check is None and (copied := facts.row("copies:target", "copies:source")) is not None:
-        to = CLUSTERS[effect(copied).partition(":")[2]]
+        to, started = CLUSTERS[effect(copied).partition(":")[2]], facts.row("starts:target")
+        if to != serves == "K3s" and started is not None and started.transition > copied.transition:
+            return "K3s has its files from before the move; what was written on Talos was not copied back"
         return f"copied to {to}, where all files have the same checksums ({copied.result.message}); {facts.when(copied.done_at)}"
     if check is None:
         return "unknown: no check is recorded" if begun else "not checked yet"
@@ -189,6 +195,13 @@ def _vm_snapshots(facts: _RecordedFacts) -> str:
     oldest = check.result.values.get("oldest")
     made = f", the oldest from {facts.when(datetime.fromisoformat(str(oldest)))}" if oldest else ""
     return f"{check.result.message}{made}; checked {facts.when(check.at)}"
+
+
+def _postponed(facts: _RecordedFacts, subject: Any) -> str:
+    """What a rollback could not do while Talos was off."""
+    latest = max((move.id for move in facts.past.moves), default=0)
+    count = sum(row.transition == latest and effect(row) == POSTPONED for row in facts.past.rows)
+    return f"{count} steps and checks of the rollback wait for Talos, where the app may still run: migrate rollback {subject.id}" if count else ""
 
 
 def _leftovers(facts: _RecordedFacts) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from portkey_migrate.report import words
+from portkey_migrate.report.app_facts import WAITS_FOR_TALOS
 from portkey_migrate.report.serving import OpenTransition
 from portkey_migrate.report.status import SubjectStatus
 from portkey_migrate.tasks import AT_ONCE
@@ -59,6 +60,8 @@ def _ready(statuses: Sequence[SubjectStatus], *, due: bool) -> Commands:
     for one in statuses:
         if one.symbol == "‖" and one.subject.startswith("app/") and one.soaks != due:
             typed = words.arguments(one.subject)
+            if any(topic == WAITS_FOR_TALOS for topic, _ in one.facts):
+                return [(f"migrate rollback {typed}", "completes the rollback when Talos answers")]
             # Without `--to`, a prepared app stays prepared.
             back = f"migrate rollback {typed} --to {one.first}" if one.prepared else f"migrate rollback {typed}"
             return [

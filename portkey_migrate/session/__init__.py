@@ -19,11 +19,12 @@ from portkey_migrate.engine.phases import Phases
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transition_runner import EventHandler
 from portkey_migrate.engine.transitions import Outcome, Transitions
-from portkey_migrate.errors import MigrateError, Usage
+from portkey_migrate.engine.waivers import TALOS_IS_OFF, Waiver
+from portkey_migrate.errors import MigrateError, Unreachable, Usage
 from portkey_migrate.journal import formats, seal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Plan
-from portkey_migrate.session import notifications
+from portkey_migrate.session import notifications, recorded_plan
 from portkey_migrate.session.commands import Commands
 from portkey_migrate.session.connections import LAB, Connections, environment
 from portkey_migrate.session.log import log_progress
@@ -59,6 +60,14 @@ class Session:
 
     def rollback(self, subject: str, to: str | None = None) -> Outcome:
         self._doing(f"rollback {subject}")
+        try:
+            return self._rollback(subject, to)
+        except Unreachable as error:
+            if error.data.get("cluster") == "target" and not self.transitions.waiver.talos_is_off:
+                error.hint = f"migrate rollback {subject} (when Talos answers) | migrate rollback {subject} {TALOS_IS_OFF}"
+            raise
+
+    def _rollback(self, subject: str, to: str | None) -> Outcome:
         if subject == "all":
             return Phases(self.transitions).rollback_all()
         if subject.startswith("phase/"):
@@ -99,11 +108,11 @@ def _with_next(outcome: Outcome) -> Outcome:
 
 
 @contextmanager
-def open(folder: Path, state: Path, options: Options, say: EventHandler) -> Iterator[Session]:  # noqa: A001 (callers write `session.open`)
+def open(folder: Path, state: Path, options: Options, say: EventHandler, *, rolls_back: bool = False) -> Iterator[Session]:  # noqa: A001 (callers write `session.open`)
     """Takes the lock and opens the journal. The clusters are pinned or compared when they are first used."""
     from portkey_migrate.journal import Journal
 
-    plan = load_plan(folder)
+    plan, fault = recorded_plan.load_for_rollback(folder, state) if rolls_back else (load_plan(folder), None)
     Journal.refuse_locked(state)  # first, because the lab would not answer while another command hangs
     connections = environment(options, plan)
     journal_exists = Journal.exists(state, connections.name)  # refuses a foreign journal before any call to a cluster
@@ -123,6 +132,10 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler) -> Iter
         connections.set_unverified(options, journal.pins())
         connections.reconnect(journal.secret_key())
         journal.seed(plan, lifecycle)
+        if fault is None:
+            recorded_plan.save(plan, state)
+        else:
+            write({"event": "note", "text": f"Warning: {fault.what}, so this rollback uses the plan of the last move. {fault.why}"})
         notices = Notifications(plan, connections.settings, connections.name, write)
         notifying.append(notices)
         notices.report_problems()
@@ -141,6 +154,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler) -> Iter
             own = operator.options  # in a lab, its prompt also tells the lab
             operator.options = replace(own, prompt=notices.asking(own.prompt, connections.ports.clock, lambda: clusters.command))
         transitions = Transitions.of(subjects, report, rehearsal=connections.name != "real")
+        transitions.waiver = Waiver(options.talos_is_off, options.without_copy)
         connections.make_commands = lambda: Commands(
             connections.ports, connections.settings, folder, state, connections.contexts, report, lambda: transitions.stopping
         )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -14,7 +14,7 @@ from portkey_migrate.engine.pins import Pins
 from portkey_migrate.errors import NoKubeconfig, NoTarget, Unreachable, WrongCluster
 from portkey_migrate.journal.rows import Pin
 from portkey_migrate.kinds.node import last_server
-from portkey_migrate.model import Plan
+from portkey_migrate.model import Change, Plan
 from portkey_migrate.ports import Ports, System
 from portkey_migrate.recipes import bootstrap
 from portkey_migrate.session.prompts import Options, Prompter
@@ -40,13 +40,20 @@ class Systems(dict[str, System]):
 
 
 class Unanswered:
-    """A cluster that does not answer now, because its last machine is being converted or was rolled back. Only what needs it fails."""
+    """A cluster that does not answer now, because its last machine is being converted, was rolled back or is off. Only what needs it fails."""
 
     has_ended = True  # read by `Context.sides`
 
-    def __init__(self, connect: Callable[[], System]) -> None:
+    def __init__(self, kube: Kube, connect: Callable[[], System]) -> None:
         """`connect` is tried again at each call: a rollback can start the cluster. It raises `Unreachable` or `WrongCluster`."""
-        self._connect = connect
+        self._kube, self._connect = kube, connect
+
+    def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
+        return self._kube.manual_commands(change)
+
+    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
+        """How `kubectl` reaches the cluster is known without it."""
+        return (self._kube if question == "kubectl" else self._connect()).ask(question, **values)
 
     def __getattr__(self, name: str) -> Callable[..., Any]:
         def call(*args: Any, **kwargs: Any) -> Any:
@@ -68,6 +75,7 @@ class Connections:
     pins: Callable[[], Mapping[str, Pin]] = dict
     last_server: Callable[[], str] = lambda: ""  # the last K3s server, if its conversion was begun: then K3s can be gone
     patient: bool = True  # False: one short attempt for each read of Proxmox
+    talos_is_off: bool = False  # the operator says so: only what needs the target fails
     make_commands: Callable[[], System] | None = None  # creates the system that runs the plan's commands; None: this command runs none
     _systems: Systems = field(default_factory=Systems)
     _identity: dict[str, tuple[str, str]] = field(default_factory=dict)
@@ -206,14 +214,15 @@ class Connections:
             try:
                 identity[side] = self._identity.get(side) or kube.identity()
                 systems[side] = kube
-            except Unreachable:
-                if not (self.last_server() if side == "source" else self._creates_target):
+            except Unreachable as error:
+                if not (self.last_server() if side == "source" else self._creates_target or self.talos_is_off):
+                    error.data = {**error.data, "cluster": side}
                     raise
                 if side == "source" and self.plan.all_at_once is not None:
                     systems[side] = exported = self._exported(side)
                     kubes[side] = exported
                     continue
-                systems[side] = Unanswered(partial(self._connect_again, side, kube))
+                systems[side] = Unanswered(kube, partial(self._connect_again, side, kube))
         self._kubes.clear()
         self._kubes.update(kubes)  # the clusters know each other by this dict
         self._identity = identity
@@ -243,6 +252,7 @@ class Connections:
         try:
             identity, pin = kube.identity(), self.pins().get(side)
         except Unreachable as error:
+            error.data = {**error.data, "cluster": side}
             if side == "source" and (server := self.last_server()):
                 error.hint = f"migrate rollback node {server} (starts K3s again)"
             raise
@@ -272,11 +282,11 @@ def environment(options: Options, plan: Plan) -> Connections:
         answers = replace(options, prompt=lab.hears(options.prompt)) if options.prompt is not None else options
         ports = Ports(lab.clock, lab.tasks, lab.transport, lab.run, ids, Prompter(answers, lab.prompt), lab.committed)
         own = Path(socket).with_name("settings.yaml")  # not in state/: settings can name commands, and a cloned repository may contain that folder
-        return Connections(lab.world, ports, load_settings(plan.name, options, file=own), plan)
+        return Connections(lab.world, ports, load_settings(plan.name, options, file=own), plan, talos_is_off=options.talos_is_off)
     from portkey_migrate.systems.real import RealClock, RealIds, RealRun, RealTasks, RealTransport
 
     ports = Ports(RealClock(), RealTasks(), RealTransport(), RealRun(), RealIds(), Prompter(options, None))
-    return Connections("real", ports, load_settings(plan.name, options), plan)
+    return Connections("real", ports, load_settings(plan.name, options), plan, talos_is_off=options.talos_is_off)
 
 
 def _talos(settings: Settings, ports: Ports, plan: Plan) -> System:

@@ -19,6 +19,8 @@ class Options:
     kubeconfig: str = ""
     yes: bool = False
     confirm: str = ""
+    talos_is_off: bool = False
+    without_copy: bool = False
     unverified: bool | None = None  # accept servers whose TLS certificate is not verified; None: as pinned
     prompt: Prompt | None = None  # asks on the terminal; None: there is no terminal
 

@@ -13,6 +13,7 @@ from portkey_migrate.cli import main
 from portkey_migrate.inspection import example
 from portkey_migrate.journal import read
 from portkey_migrate.rehearsal.rehearse import rehearse
+from portkey_migrate.session import Prompter
 from tests.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork")
@@ -67,7 +68,15 @@ def test_rollback_starts_everything_on_k3s_again(evening: Path, tmp_path: Path) 
     assert all(one["allowed_by"] for one in document["differences"])
 
 
-def test_copied_apps_return_to_their_older_files_after_a_warning(tmp_path: Path) -> None:
+def test_copied_apps_return_to_their_older_files_after_a_warning(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    confirm_typed = Prompter.confirm_typed
+
+    def record(self: Prompter, question: str, name: str) -> bool:
+        with (tmp_path / "typed").open("a") as file:  # commands are forked from this process
+            file.write(question)
+        return confirm_typed(self, question, name)
+
+    monkeypatch.setattr(Prompter, "confirm_typed", record)
     home, world = tmp_path / "home", tmp_path / "vm.yaml"
     shutil.copytree(SOLO, home)
     migration, ready = home / "phases" / "migration.yaml", home / "phases" / "0-ready.yaml"
@@ -79,6 +88,7 @@ def test_copied_apps_return_to_their_older_files_after_a_warning(tmp_path: Path)
     document = rehearse("all", seed=2, world=str(world), home=home, rollback_at=EVENING, folder=tmp_path / "run")
     assert serves(document) == dict.fromkeys(("blog", "feeds", "notes", "photos"), "source")
     assert {app["name"] for app in document["apps"] if app["lost_writes"]} == {"notes", "photos"}
+    assert "what was written on Talos is lost for notes, photos" in (tmp_path / "typed").read_text().partition("These are rolled back")[0]
 
 
 @pytest.mark.parametrize("state", ["prepared", "quiesced", "transferred"])

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
+from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab import scenarios
+from portkey_migrate.lab.machines import nodes
+from portkey_migrate.lab.machines.control_planes import control_planes
 from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
-from tests.lab_operator import lab_operator
+from tests.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork")
 APP = "vaultwarden"
@@ -26,7 +30,24 @@ def scale_up(world, app):
     world.store.patch("target", "Deployment", app, app, {"spec": {"replicas": 3}}, INITIAL_WRITER)
 
 
-EVENTS = {"delete": delete, "scale-up": scale_up}
+def switch_off(world, app, what):
+    """`what`: all of Talos, or only the machine of the app."""
+    every = [node["metadata"]["name"] for node in world.store.list("target", "Node")]
+    for node in every if what == "talos" else {pod["spec"]["nodeName"] for pod in world.store.list("target", "Pod", app)}:
+        nodes.stop_containers(world, "target", node)
+    if what == "talos":
+        control_planes(world).servers["target"] = set()
+        control_planes(world).update("target", planned=True)
+
+
+def switch_on(world, _app):
+    control_planes(world).servers.pop("target", None)
+    control_planes(world).update("target")
+    for node in world.store.list("target", "Node"):
+        nodes.start_kubelet(world, "target", node["metadata"]["name"])
+
+
+EVENTS = {"delete": delete, "scale-up": scale_up, "switch-off": switch_off, "switch-on": switch_on}
 
 
 class Move:
@@ -40,6 +61,9 @@ class Move:
         assert result.code == code, result.err
         return " ".join(f"{result.out} {result.err}".split())
 
+    def read(self, verb):
+        return " ".join(self.operator.run_command(verb, "app", self.app).out.split())
+
     def happen(self, event, seconds=30):
         self.operator.lab.ask("scenario", name=event, app=self.app)
         self.operator.wait(seconds)
@@ -50,13 +74,14 @@ class Move:
 
 
 @contextmanager
-def moved(folder: Path, app: str = APP, to: str = "protected") -> Iterator[Move]:
+def moved(folder: Path, app: str = APP, to: str = "protected", home: Path = REPO) -> Iterator[Move]:
     """An app on Talos. The lab is forked from this process, so it knows the events of this file as scenarios."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(scenarios, "apply", lambda world, name, app: EVENTS[name.split()[0]](world, app, *name.split()[1:]))
-        with lab_operator(folder) as operator:
-            assert operator.run_command("advance", "task", "vm-snapshots", "-y", "--confirm", "portkey").code == 0
-            move = Move(operator, app, "portkey")
+        with lab_operator(folder, "portkey" if home == REPO else home.name, home) as operator:
+            if home == REPO:
+                assert operator.run_command("advance", "task", "vm-snapshots", "-y", "--confirm", "portkey").code == 0
+            move = Move(operator, app, "portkey" if home == REPO else home.name)
             move.run("advance", "--to", to)
             yield move
 
@@ -77,4 +102,81 @@ def test_rollback_stops_an_app_that_was_scaled_on_talos(tmp_path):
     with moved(tmp_path, "speedtest") as move:
         move.happen("scale-up")
         move.run("rollback")
+        assert move.verdict()["reasons"] == []
+
+
+@pytest.fixture
+def attic(tmp_path):
+    """A plan whose app `notes` is copied."""
+    home = shutil.copytree(REPO / "tests" / "plans" / "attic", tmp_path / "attic")
+    apps = home / "phases" / "apps.yaml"
+    apps.write_text(apps.read_text().replace("notes: { method: stateless", "notes: { method: copy"))
+    return home
+
+
+@pytest.mark.parametrize(("app", "what"), [(APP, "talos"), (APP, "machine"), ("speedtest", "talos")])
+def test_app_returns_while_talos_is_off(tmp_path, app, what):
+    with moved(tmp_path, app) as move:
+        assert "Talos is not off" in move.run("rollback", "--talos-is-off", code=3)
+        move.happen(f"switch-off {what}", 60)
+        assert "--talos-is-off" in move.run("rollback", code=10 if what == "talos" else 3)
+
+        said = move.run("rollback", "--talos-is-off")
+
+        assert ("deny its machines access to the storage" in said) == ((app, what) == (APP, "talos"))
+        after = move.verdict()["apps"][0]
+        assert (after["serves"], after["lost_writes"], after["double_writer_seconds"]) == ("source", 0, 0)
+        move.happen("switch-on", 0)
+        assert "not complete there" in move.run("advance", code=3)
+        move.run("rollback")
+        assert not [reason for reason in move.verdict()["reasons"] if "scaled to" in reason]
+        move.run("advance")
+
+
+def test_copy_back_that_talos_interrupts_is_undone(tmp_path, attic):
+    with moved(tmp_path, "notes", home=attic) as move:
+        journal = ReadOnlyJournal(move.operator.state)
+
+        def is_closed():
+            return any(row.attempt and row.item.get("effect") == "stops:target" for row in journal.rows(journal.transitions("app/notes")[-1].id))
+
+        move.operator.kill("rollback", "app", "notes", "-y", when=is_closed)
+        move.happen("switch-off talos", 60)
+
+        assert "copy-restore:source/notes" in move.run("rollback", "--talos-is-off")
+
+        verdict = move.verdict()
+        assert verdict["apps"][0]["serves"] == "source"
+        assert not [reason for reason in verdict["reasons"] if "unfinished copy" in reason]
+        assert "wait for Talos" in move.read("status")
+        assert "stated that Talos is off" in move.read("history")
+        move.happen("switch-on", 0)
+        assert "copy-last:target" not in move.run("rollback").replace("end-copy-last", "")
+        assert "the answer was no" in move.run("rollback", "--to", "planned", "--confirm", "another-plan", typed=False, code=3)
+
+
+def test_rollback_without_a_copy_is_offered_after_the_claim_was_deleted(tmp_path, attic):
+    with moved(tmp_path, "notes", home=attic) as move:
+        move.happen("delete PersistentVolumeClaim")
+        assert "--without-copy" in move.run("rollback", code=3)
+        assert move.operator.apps_down() == []
+        assert "is not copied back" in move.run("rollback", "--without-copy")
+        assert move.verdict()["apps"][0]["serves"] == "source"
+
+
+def test_rollback_uses_the_plan_of_the_move_while_the_plan_has_a_typo(tmp_path, attic):
+    with moved(tmp_path, "notes", home=attic) as move:
+        apps = attic / "phases" / "apps.yaml"
+        apps.write_text(apps.read_text().replace("  feeds", "\tfeeds"))
+        refusal = move.run("advance", code=2)
+        assert "the plan has 1 fault" in refusal
+        assert "indented with a tab" in refusal
+        (copy,) = move.operator.state.glob("plans/*/phases/apps.yaml")
+        text = copy.read_text()
+        copy.write_text(f"{text}# changed\n")
+        move.run("rollback", code=2)
+        copy.write_text(text)
+
+        assert "uses the plan of the last move" in move.run("rollback")
+
         assert move.verdict()["reasons"] == []

@@ -16,6 +16,8 @@ from portkey_migrate.report.rollback_runbooks import RollbackRunbooks
 @subjects.argument(required=True)
 @click.option("--to", metavar="STATE", help="The state to return to. An app returns to prepared; `planned` also deletes what was created on Talos.")
 @click.option("--dry-run", is_flag=True, help="Show the rollback runbook and change nothing.")
+@click.option("--without-copy", is_flag=True, help="Do not copy volumes back: K3s starts with its files from before the move.")
+@click.option("--talos-is-off", is_flag=True, help="State that Talos, or the machine of the app, is switched off. Nothing is copied back.")
 @options.confirmations
 @options.clusters
 @options.output("table", "json", "yaml", "name")
@@ -31,7 +33,7 @@ def command(subject: tuple[str, ...], to: str | None, dry_run: bool, **values: A
     wanted = subjects.parse(subject, everything=True)
     if wanted is None:
         raise Usage("rollback needs a subject", hint="migrate rollback --help")
-    run_command.known_subject(shared, wanted)
+    run_command.known_subject(shared, wanted, rolls_back=True)
     if dry_run:
         printing.result(RollbackRunbooks.read(shared.state_folder, wanted, None if os.environ.get("PORTKEY_MIGRATE_LAB") else "real"), shared.output)
         return 0

@@ -1,0 +1,56 @@
+"""What the journal says about the copies back of an app: whether Talos has writes that K3s lacks, and how a rollback goes on without a copy."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
+
+from portkey_migrate import items
+from portkey_migrate.journal.rows import NewRow, Row
+from portkey_migrate.steps.copy import CopyVolume
+
+if TYPE_CHECKING:
+    from portkey_migrate.journal import Journal
+
+
+def copy_back(row: Row | NewRow) -> CopyVolume | None:
+    """The step of a row, if it copies a volume from Talos to K3s."""
+    item = items.from_data(row.item)
+    return item if isinstance(item, CopyVolume) and item.copies_back else None
+
+
+def has_attempt(rows: Iterable[Row], effect: str) -> bool:
+    return any(row.attempt and row.item.get("effect") == effect for row in rows)
+
+
+def without_copies(rows: Sequence[NewRow], earlier: Sequence[Row]) -> list[NewRow]:
+    """The rows of a rollback without its copies back. `earlier`: the rows of rollbacks that have not ended. A copy that they began is undone."""
+    steps = (copy_back(row) for row in earlier if row.attempt and not has_attempt(earlier, "starts:source"))
+    begun = {(step.namespace, step.claim) for step in steps if step is not None}
+    out: list[NewRow] = []
+    for row in rows:
+        step = copy_back(row)
+        if step is None:
+            out.append(row)
+        elif step.effect and (step.namespace, step.claim) in begun:
+            out += [NewRow(other.name, items.to_data(other)) for other in step.replacement()]
+    return out
+
+
+def target_has_writes(journal: Journal, subject_id: str, first_state: str) -> bool:
+    """Whether the app has run on the present volumes of Talos, and a rollback has not copied all of them back."""
+    found, has_started, not_returned = False, False, set[tuple[str, str]]()
+    for transition in journal.transitions(subject_id):
+        rows = journal.rows(transition.id)
+        has_started = has_started or has_attempt(rows, "starts:target")
+        for row in rows:
+            if (
+                row.done_at is not None
+                and str(row.item.get("effect")).startswith("copies:")
+                and isinstance(step := items.from_data(row.item), CopyVolume)
+            ):
+                (not_returned.discard if step.copies_back else not_returned.add)((step.namespace, step.claim))
+        if transition.direction == "back" and transition.outcome == "done":
+            found = transition.reaches != first_state and (found or (has_started and bool(not_returned)))
+            has_started, not_returned = False, set()
+    return found

@@ -1,0 +1,181 @@
+"""Rollbacks that go without Talos (`--talos-is-off`) or without its newer files (`--without-copy`).
+
+The operator is told what that means before anything changes, and types the name of the plan. The journal records it as the reason of the rollback.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from http import HTTPStatus
+
+from portkey_migrate import items
+from portkey_migrate.engine.copies_back import copy_back, has_attempt, target_has_writes, without_copies
+from portkey_migrate.engine.postponed_rows import is_postponed, needs_machine, needs_talos, postponed
+from portkey_migrate.engine.preconditions import Preconditions
+from portkey_migrate.errors import Refused, Unreachable
+from portkey_migrate.journal.rows import NewRow, Row, Subject
+from portkey_migrate.model import Host
+from portkey_migrate.systems.context import Context, is_node_ready
+from portkey_migrate.systems.node_liveness import app_pods, nodes_of, recorded_nodes
+
+TALOS_IS_OFF, WITHOUT_COPY = "--talos-is-off", "--without-copy"
+_WATCHER_TIMEOUT = 120.0  # seconds; Ceph stops listing a dead client after 30 (facts/ceph#frozen-writers)
+
+
+@dataclass(frozen=True)
+class Waiver:
+    """What the operator has asked a rollback to do without."""
+
+    talos_is_off: bool = False
+    without_copy: bool = False
+
+    @property
+    def option(self) -> str:
+        return TALOS_IS_OFF if self.talos_is_off else WITHOUT_COPY if self.without_copy else ""
+
+    @property
+    def reason(self) -> str:
+        return f"requested by the operator, who has {'stated that Talos is off' if self.talos_is_off else 'declined the copy back'}"
+
+    def applies_to(self, row: Row | NewRow, context: Context) -> bool:
+        if self.talos_is_off:
+            return not is_postponed(row) and needs_talos(row, context)
+        return self.without_copy and copy_back(row) is not None
+
+
+@dataclass
+class RollbackNeeds:
+    """What the rollback of one subject needs of Talos, and its rows if it has to do without."""
+
+    preconditions: Preconditions
+    subject: Subject
+    context: Context
+
+    def __post_init__(self) -> None:
+        self._subjects, self._command = self.preconditions.subjects, f"migrate rollback {self.subject.id}"
+        self._life = self._subjects.full_lifecycle(self.subject)
+
+    def refuse_unmet(self, rows: Sequence[Row | NewRow]) -> None:
+        """Refuses rows that would stop halfway, because Talos, the machine of the app or a claim is gone."""
+        context = self.context
+        # Other checks of both clusters read only the one that answers.
+        if not context.has_target or not any(
+            needs_machine(row, context) or (row.item["do"] != "check" and needs_talos(row, context)) for row in rows
+        ):
+            return
+        if "target" not in context.identity:
+            context.ask("target", "version")  # raises `Unreachable`, unless it answers by now
+        if any(needs_machine(row, context) for row in rows) and (silent := {*nodes_of(app_pods(context, "target"))}):
+            silent -= {node["metadata"]["name"] for node in context.list("target", "Node") if is_node_ready(node)}
+            if silent:
+                raise Refused(
+                    f"{self.subject.id} has a Pod on {', '.join(sorted(silent))}, and that node of Talos is not ready",
+                    why="It may still write. Start the machine again, or switch it off. If it will not return, also delete its node",
+                    hint=f"{self._command} (when the node is ready) | {self._command} {TALOS_IS_OFF}",
+                )
+        steps = (copy_back(row) for row in rows)
+        if missing := sorted({f"{step.namespace}/{step.claim}" for step in steps if step is not None and step.is_missing(context)}):
+            raise Refused(
+                f"{self.subject.id} cannot be copied back: claim {', '.join(missing)} was deleted on Talos",
+                why="K3s still has its files from before the move. If a Pod on Talos still uses the claim, save the newer files from it first",
+                hint=f"{self._command} {WITHOUT_COPY}",
+            )
+
+    def confirm_deletion(self, to_state: str) -> None:
+        """Asks before the only copy of some writes is deleted with the claims on Talos."""
+        if to_state == self._life.first and target_has_writes(self._subjects.journal, self.subject.id, self._life.first):
+            question = f"Warning: the volumes of {self.subject.id} on Talos have writes that were not copied back to K3s. This deletes them."
+            self.preconditions.ask(question, f"{self._command} --to {to_state}", typed=True)
+
+    def waive(self, waiver: Waiver, rows: Sequence[NewRow]) -> list[NewRow]:
+        """Tells the operator what is given up, asks, and returns the rows that go without it."""
+        context, earlier = self.context, self._earlier_rows()
+        off = self._machines_that_are_off() if waiver.talos_is_off else ""
+        if self._subjects.switchover_attempted(self.subject):
+            self.preconditions.refuse_unready_source(self.subject, context)
+        for text in filter(None, (self._loss(rows, earlier), self._second_writer() if off else "")):
+            self.preconditions.say({"event": "note", "text": text})
+        question = f"You state that {off} switched off." if off else f"Roll {self.subject.id} back without the writes on Talos?"
+        self.preconditions.ask(question, f"{self._command} {waiver.option}", typed=True)
+        out = without_copies(rows, earlier)
+        if not off:
+            return out
+        needs = needs_machine if "target" in context.identity else needs_talos
+        last_check = max((n for n, row in enumerate(out) if row.item.get("effect") == "stopped:target"), default=len(out))
+        out = [postponed(row) if needs(row, context) else row for row in out]
+        if context.inventory is not None and context.inventory.images and self._has_run_on_talos() and not has_attempt(earlier, "starts:source"):
+            proof = items.Check("volume-has-no-writer", _WATCHER_TIMEOUT)
+            out.insert(last_check, NewRow(proof.name, items.to_data(proof)))
+        return out
+
+    def _machines_that_are_off(self) -> str:
+        """The subject of the operator's statement. Refuses one that is evidently wrong."""
+        context, inventory = self.context, self.context.inventory
+        if "target" in context.identity:
+            is_ready = {node["metadata"]["name"]: is_node_ready(node) for node in context.list("target", "Node")}
+            if silent := sorted(node for node in {*is_ready, *recorded_nodes(context, "target")} if not is_ready.get(node)):
+                return f"{' and '.join(silent)} {'is' if len(silent) == 1 else 'are'}"
+            raise Refused("Talos is not off: it answers, and all its nodes are ready", hint=self._command)
+        if inventory is not None and inventory.target_address and any(_answers(context, inventory.target_address, host) for host in inventory.hosts):
+            what = f"Talos is not off: its API server is silent, but {self.subject.name} answers at {inventory.target_address}"
+            raise Refused(what, why="The app can still write there. Switch off all machines of Talos", hint=f"{self._command} {TALOS_IS_OFF}")
+        return "all machines of Talos are"
+
+    def _earlier_rows(self) -> list[Row]:
+        """The rows of the rollbacks that were begun since the last transition forward."""
+        out: list[Row] = []
+        for transition in self._subjects.journal.transitions(self.subject.id):
+            out = [*out, *self._subjects.journal.rows(transition.id)] if transition.direction == "back" else []
+        return out
+
+    def _has_run_on_talos(self) -> bool:
+        return has_attempt((row for _, row in self._subjects.started_rows(self.subject, self._life.rollback_state)), "starts:target")
+
+    def _loss(self, rows: Sequence[NewRow], earlier: Sequence[Row]) -> str:
+        returned = {step.claim for row in earlier if row.done_at and (step := copy_back(row)) is not None and step.effect}
+        claims = sorted({step.claim for row in rows if (step := copy_back(row)) is not None} - returned)
+        if not claims:
+            return ""
+        started = (row for _, row in self._subjects.started_rows(self.subject, self._life.rollback_state))
+        stopped = min((row.sent_at for row in started if row.sent_at and row.item.get("effect") == "stops:source"), default=None)
+        return (
+            f"Warning: {self.subject.id} starts on K3s with its files from {f'{stopped:%a %Y-%m-%d %H:%M} UTC' if stopped else 'before the move'}. "
+            f"What it has written since to claim {', '.join(claims)} is not copied back, and stays on Talos."
+            + (f" Claim {', '.join(sorted(returned))} was copied back already, and keeps its newer files." if returned else "")
+        )
+
+    def _second_writer(self) -> str:
+        if not self._has_run_on_talos() or not self._subjects.method(self.subject).outage_states:
+            return ""
+        return f"Warning: if Talos is not off but only out of reach, {self.subject.name} will run twice, which can damage its data."
+
+
+def _answers(context: Context, address: str, host: Host) -> bool:
+    """A load balancer in front of Talos can send errors of its own."""
+    try:
+        status = context.fetch(address, host.name, host.path or "/", port=host.public_port).status
+    except Unreachable:
+        return False
+    return HTTPStatus.OK <= status < HTTPStatus.INTERNAL_SERVER_ERROR and status != HTTPStatus.NOT_FOUND
+
+
+def before_talos_returns(subject: Subject, rows: Sequence[Row], data: str) -> list[str]:
+    """What the operator has to do after a rollback that has postponed rows. `data`: from the guarantee of the method."""
+    names = [row.name for row in rows if is_postponed(row)]
+    if not names:
+        return []
+    lines = [f"{len(names)} steps and checks wait for Talos. As soon as it answers, run: migrate rollback {subject.id}"]
+    if any(is_postponed(row) and items.effect_of(items.from_data(row.item)) == "stops:target" for row in rows):
+        shares_data = data.startswith("same-")
+        lines.append(
+            f"Until then, Talos starts {subject.name} by itself when it is switched on, "
+            + (
+                "and would write to the same data as K3s. Before you switch it on, deny its machines access to the storage."
+                if shares_data
+                else "beside K3s. Users stay on K3s. If the app also works without requests, keep Talos from the internet until then."
+            )
+        )
+    elif steps := [name.removeprefix("undo-") for name in names if name.startswith("undo-")]:
+        lines.append(f"Until then, these steps take effect again when Talos is switched on: {', '.join(steps)}")
+    return lines

@@ -29,7 +29,11 @@ def summarize(code: str, why: str, data: Mapping[str, Any], tz: tzinfo | None, *
     failed = data.get("failed_transition")
     if not failed or failed["transition"] is None:
         return None
-    return _after_rollback(failed, why, tz, others_down=others_down) if code == _ROLLED_BACK else _while_down(failed, why, tz)
+    if code == _ROLLED_BACK:
+        return _after_rollback(failed, why, tz, others_down=others_down)
+    # The summary replaces the sentence that names the step and the object at which a rollback has stopped.
+    cause = getattr(data.get("failed"), "what", "") if failed["transition"].direction == "back" else ""
+    return _while_down(failed, "; ".join(filter(None, (cause, why))), tz)
 
 
 def _after_rollback(failed: Mapping[str, Any], why: str, tz: tzinfo | None, *, others_down: bool) -> FailureSummary:

@@ -54,7 +54,11 @@ class Cluster:
 
 
 def pod(**status: Any) -> dict[str, Any]:
-    return {"metadata": {"name": "web-1", "labels": {"app": "web"}}, "spec": {"containers": []}, "status": status}
+    return {
+        "metadata": {"name": "web-1", "ownerReferences": [{"kind": "ReplicaSet", "name": "web-5d8f7"}]},
+        "spec": {"containers": []},
+        "status": status,
+    }
 
 
 def waiting(reason: str, message: str = "") -> dict[str, Any]:

@@ -5,10 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+import pytest
+
 from portkey_migrate.model import Ref
 from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.workloads import is_pod_of
 
 WORKLOAD = Ref("source", "Deployment", "a", "web")
+LABELS = {"app": "web"}
 Objects = dict[str, list[dict[str, Any]]]
 
 
@@ -21,10 +25,6 @@ class Cluster:
     def list(self, kind: str, namespace: str) -> tuple[Sequence[Mapping[str, Any]], str]:
         self.listed.append(kind)
         return self.objects[kind], "1"
-
-
-def deployment(**labels: str) -> dict[str, Any]:
-    return {"metadata": {"name": "web"}, "spec": {"selector": {"matchLabels": labels}}}
 
 
 def pod(name: str, **labels: str) -> dict[str, Any]:
@@ -41,30 +41,28 @@ def view_of(cluster: Cluster) -> Context:
     return Context("app/a", "", unused, systems, unused, unused)
 
 
-def test_pods_are_found_after_their_workload_was_deleted() -> None:
-    """They can still write. The workload is listed once, because its selector cannot change."""
-    cluster = Cluster({"Deployment": [deployment(app="web")], "Pod": [pod("web-1", app="web"), pod("other", app="x")]})
+def owned(name: str, phase: str = "Running") -> dict[str, Any]:
+    return {"metadata": {"name": name, "ownerReferences": [{"kind": "ReplicaSet", "name": "web-5d8f7"}]}, "status": {"phase": phase}}
+
+
+def test_pods_are_found_without_their_workload() -> None:
+    """They can still write after it was deleted."""
+    cluster = Cluster({"Pod": [owned("web-1"), pod("other", app="web")]})
+    assert pod_names(view_of(cluster)) == ["web-1"]
+    assert cluster.listed == ["Pod"]
+
+
+def test_evicted_pod_does_not_count() -> None:
+    assert pod_names(view_of(Cluster({"Pod": [owned("web-1", "Failed"), owned("web-2")]}))) == ["web-2"]
+
+
+def test_pods_of_an_operator_are_found_after_their_object_was_deleted() -> None:
+    workload = Ref("source", "Alertmanager", "a", "main")
+    cluster = Cluster({"Alertmanager": [{"metadata": {"name": "main"}}], "Pod": [pod("main-0", **{"app.kubernetes.io/instance": "main"})]})
     view = view_of(cluster)
-    assert pod_names(view) == ["web-1"]
-    cluster.objects["Deployment"] = []
-    assert pod_names(view) == ["web-1"]
-    assert cluster.listed == ["Deployment", "Pod", "Pod"]
-
-
-def test_recreated_workload_is_matched_by_both_selectors_after_the_next_list() -> None:
-    cluster = Cluster({"Deployment": [deployment(app="web")], "Pod": [pod("old", app="web"), pod("new", app="web2")]})
-    view = view_of(cluster)
-    assert pod_names(view) == ["old"]
-    cluster.objects["Deployment"] = [deployment(app="web2")]
-    view.refresh().list("source", "Deployment", "a")
-    assert [item["metadata"]["name"] for item in view.pods(WORKLOAD)] == ["old", "new"]
-
-
-def test_unknown_workload_has_no_pods() -> None:
-    """Pods are not listed for it."""
-    cluster = Cluster({"Deployment": [], "Pod": [pod("web-1", app="web")]})
-    assert pod_names(view_of(cluster)) == []
-    assert cluster.listed == ["Deployment"]
+    assert len(view.pods(workload)) == 1
+    cluster.objects["Alertmanager"] = []
+    assert len(view.refresh().pods(workload)) == 1
 
 
 def test_pods_of_a_cron_job_are_found_by_their_job() -> None:
@@ -88,3 +86,26 @@ def test_pods_of_a_cron_job_are_found_by_their_job() -> None:
 
     assert names() == ["clean-29441"]
     assert names(app="web") == ["clean-29441", "by-hand"]
+
+
+@pytest.mark.parametrize(
+    ("kind", "pod", "owner", "labels", "belongs"),
+    [
+        ("Deployment", "web-5d8f7-x", ("ReplicaSet", "web-5d8f7"), {}, True),
+        ("Deployment", "web-worker-5d8f7-x", ("ReplicaSet", "web-worker-5d8f7"), LABELS, False),
+        ("Deployment", "web-hook-x", ("Job", "web-hook"), LABELS, False),
+        ("Deployment", "web-test-connection", None, LABELS, False),
+        ("Deployment", "web-5d8f7-x", None, {"pod-template-hash": "5d8f7"}, True),
+        ("StatefulSet", "web-0", ("StatefulSet", "web"), LABELS, True),
+        ("StatefulSet", "web-0", None, {"statefulset.kubernetes.io/pod-name": "web-0"}, True),
+        ("StatefulSet", "web-5d8f7-x", ("ReplicaSet", "web-5d8f7"), LABELS, False),
+        ("CronJob", "web-29000-x", ("Job", "web-29000"), {}, True),
+        ("CronJob", "by-hand-x", ("Job", "by-hand"), LABELS, True),
+        ("CronJob", "web-5d8f7-x", ("ReplicaSet", "web-5d8f7"), LABELS, False),
+        ("Alertmanager", "alertmanager-web-0", ("StatefulSet", "alertmanager-web"), LABELS, True),
+        ("Alertmanager", "hook-x", ("Job", "hook"), LABELS, False),
+    ],
+)
+def test_pod_belongs_to_its_owner_and_not_to_a_workload_with_its_labels(kind, pod, owner, labels, belongs):
+    metadata = {"name": pod, "labels": labels, "ownerReferences": [{"kind": owner[0], "name": owner[1]}] if owner else []}
+    assert is_pod_of(Ref("source", kind, "shop", "web"), [LABELS], {"metadata": metadata}) is belongs

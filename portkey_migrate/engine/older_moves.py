@@ -5,6 +5,7 @@ from __future__ import annotations
 from portkey_migrate import recipes
 from portkey_migrate.engine.rollback_recipes import RollbackRecipe
 from portkey_migrate.engine.subjects import Subjects
+from portkey_migrate.errors import MigrateError
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.model import App
 
@@ -12,7 +13,10 @@ from portkey_migrate.model import App
 def add_rollback_recipes(subjects: Subjects) -> None:
     """Every command that writes calls this, so it also completes an upgrade that was killed. It asks no cluster."""
     for id_ in subjects.journal.subjects_without_rollback_recipe():
-        recipe = _fitting_recipe(subjects, subjects.find(id_))
+        try:
+            recipe = _fitting_recipe(subjects, subjects.find(id_))
+        except MigrateError:
+            continue  # a command for this subject reports the error, and the others can move
         if recipe is not None:
             subjects.journal.add_rollback_recipe(subjects.journal.transitions(id_)[-1].id, recipe.data())
     subjects.journal.flush()

@@ -7,15 +7,18 @@ from __future__ import annotations
 
 import importlib
 import pkgutil
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import cache
-from typing import Any, ClassVar
+from typing import Any, ClassVar, TypeVar
 
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.items import Recipe
 from portkey_migrate.model import Entry, Inventory, Plan, Task
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.systems.context import Context
+
+_Kind = TypeVar("_Kind", bound="Kind")
+_Restored = TypeVar("_Restored")
 
 
 class Kind:
@@ -43,7 +46,7 @@ class Kind:
         return None
 
     def restore(self, recorded: Mapping[str, Any]) -> Inventory | None:
-        """The inventory that was recorded with a transition."""
+        """The inventory that was recorded with a transition. A kind implements it with `@reads_inventory`."""
         return None
 
     def typical(self, name: str, data: str) -> Any:
@@ -53,6 +56,22 @@ class Kind:
     def depends_on_clusters(self, method: str) -> bool:
         """Whether its state must be reset when other clusters are pinned, because it is only the result of checks."""
         return False
+
+
+def reads_inventory(restore: Callable[[_Kind, Mapping[str, Any]], _Restored]) -> Callable[[_Kind, Mapping[str, Any]], _Restored]:
+    """Turns a missing or an unknown field into an error of the journal. A later version can add fields without a new format."""
+
+    def checked(kind: _Kind, recorded: Mapping[str, Any]) -> _Restored:
+        try:
+            return restore(kind, recorded)
+        except (KeyError, TypeError) as error:
+            raise UnknownName(
+                f"the journal describes one {kind.name} with other fields than this version knows",
+                why=f"another version of portkey-migrate began its move, and is needed to continue or roll back ({type(error).__name__}: {error})",
+                hint="migrate history",
+            ) from None
+
+    return checked
 
 
 @cache

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, ClassVar
 
-from portkey_migrate.kinds import Kind
+from portkey_migrate.kinds import Kind, reads_inventory
 from portkey_migrate.model import AT_ONCE, EXPORTED, App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume
 from portkey_migrate.platforms.discovery import read_inventory
 from portkey_migrate.platforms.gitops.none import COPIED
@@ -48,6 +48,7 @@ class Apps(Kind):
     def discover(self, entry: Entry, context: Context, data: str) -> AppInventory | None:
         return read_inventory(entry, context, data) if isinstance(entry, App) else None
 
+    @reads_inventory
     def restore(self, recorded: Mapping[str, Any]) -> AppInventory | None:
         if not recorded:
             return None

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, ClassVar, Final
 
 from portkey_migrate.errors import Blocked
-from portkey_migrate.kinds import Kind
+from portkey_migrate.kinds import Kind, reads_inventory
 from portkey_migrate.model import NEW_NODE, STOPPED_NODE, Entry, Node, NodeInventory, Ref
 from portkey_migrate.model.hardware import Hardware
 from portkey_migrate.state_machines import Lifecycle
@@ -64,6 +64,7 @@ class Nodes(Kind):
             hardware=survey(context, entry, address_of(node)),
         )
 
+    @reads_inventory
     def restore(self, recorded: Mapping[str, Any]) -> NodeInventory | None:
         values: dict[str, Any] = {key: tuple(value) if isinstance(value, list) else value for key, value in recorded.items()}
         if values.get("hardware"):

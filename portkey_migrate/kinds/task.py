@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any, ClassVar
 
-from portkey_migrate.kinds import Kind
+from portkey_migrate.kinds import Kind, reads_inventory
 from portkey_migrate.model import AppInventory, Entry, Plan, Task
 from portkey_migrate.platforms import clusters_of
 from portkey_migrate.state_machines import Lifecycle
@@ -43,6 +43,7 @@ class Tasks(Kind):
             return storage_test.classes_to_test(context)
         return seed.find(entry.method, context)
 
+    @reads_inventory
     def restore(self, recorded: Mapping[str, Any]) -> CopiedObjects | None:
         return CopiedObjects(tuple(recorded["objects"])) if recorded else None
 

@@ -145,4 +145,8 @@ def from_data(data: Mapping[str, Any]) -> Step:
     if kind is None:
         raise UnknownName(f"the journal contains a step {data['kind']!r}, which this version does not know")
     args = {name: tuple(value) if isinstance(value, list) else value for name, value in data["args"].items()}
-    return kind(**args)
+    try:
+        return kind(**args)
+    except TypeError as error:
+        what = f"the journal contains a step {data['kind']!r} with other arguments than this version knows"
+        raise UnknownName(what, why=f"another version of portkey-migrate wrote it, and is needed to continue or roll back ({error})") from None

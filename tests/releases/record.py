@@ -50,7 +50,7 @@ class Recorder:
 
         def recorded_effect(world, id_):
             call = world.calls.get(id_)
-            is_new = call is not None and call.mutating and call.took_effect_at is None
+            is_new = call is not None and changes_the_lab(call) and call.took_effect_at is None
             take_effect(world, id_)
             if is_new and call.took_effect_at is not None:
                 self.add(world, self.request_of(call))
@@ -91,6 +91,11 @@ class Recorder:
             if folder.exists():
                 shutil.copytree(folder, self.out / name / folder.name, ignore=LEFT_OUT)
         (self.out / name / "point.json").write_text(json.dumps({"at": now, "requests": len(self.requests.read_text().splitlines())}))
+
+
+def changes_the_lab(call):
+    """A kubeconfig changes no cluster, but the lab knows its context only after it has issued it."""
+    return call.mutating or (call.kind == "run" and call.request["argv"][:2] == ["talosctl", "kubeconfig"])
 
 
 def record(story, plan, work):

@@ -6,7 +6,7 @@ The lab gets there by the requests that the release has sent (`record.py`). So n
 import json
 import shutil
 import tarfile
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
@@ -23,6 +23,8 @@ from tests.releases import same_lab
 from tests.releases.stories import STORIES
 
 HERE = Path(__file__).parent
+#: Words of a release's commands that need other words on today's simulated machines. There, `k3s` is not on the PATH of an ssh command.
+REWORDED = {'"k3s etcd-snapshot ': '"/usr/local/bin/k3s etcd-snapshot '}
 
 
 class Point(NamedTuple):
@@ -80,7 +82,11 @@ def operator_at(point, work, monkeypatch):
     """An operator who has just installed today's version."""
     state = unpack(point, work, monkeypatch)
     processes.import_modules()
-    with processes.lab(lambda: _replayed_world(point, work), work / "lab", state) as lab:
+    with ExitStack() as stack:
+        try:
+            lab = stack.enter_context(processes.lab(lambda: _replayed_world(point, work), work / "lab", state))
+        except processes.LabEnded as error:
+            raise AssertionError(f"The requests of {point} cannot be replayed:\n{error.data['trace']}") from None
         shutil.copytree(work / "operator", Path(lab.path).with_name("operator"), dirs_exist_ok=True)
         yield LabOperator(work / "plan", state, lab, work)
 
@@ -91,10 +97,12 @@ def _replayed_world(point, work):
     shutil.copytree(work / "operator", folder / "operator")
     kubeconfig.write(world, folder)
     moment = json.loads((work / "point.json").read_text())
-    lines = (work / "requests.jsonl").read_text().replace(same_lab.LAB, str(folder)).replace(same_lab.WORK, str(work)).splitlines()
+    text = (work / "requests.jsonl").read_text()
+    for recorded, todays in {same_lab.LAB: str(folder), same_lab.WORK: str(work), **REWORDED}.items():
+        text = text.replace(recorded, todays)
     random_durations = Simulation.latency
     same_lab.fix_durations("low")
-    for request in map(json.loads, lines[: moment["requests"]]):
+    for request in map(json.loads, text.splitlines()[: moment["requests"]]):
         world.run_until(request["at"])
         _send(world, request)
     world.run_until(moment["at"])

@@ -5,6 +5,9 @@ from dataclasses import make_dataclass
 
 import pytest
 
+from portkey_migrate import kinds, steps
+from portkey_migrate.errors import UnknownName
+from portkey_migrate.steps.namespace import MakeNamespace
 from tests.releases.replay import HERE
 from tests.releases.stored_names import breaks, records, stored_names
 
@@ -27,3 +30,15 @@ def test_names_of_a_release_are_still_known(path):
 def test_only_additions_with_a_default_pass(todays, expected):
     names = {what: [field[0] for field in fields] for what, fields in todays.items()}
     assert breaks({"step wait": ["side"]}, names, {what: make_dataclass("Step", fields) for what, fields in todays.items()}) == expected
+
+
+@pytest.mark.parametrize("kind", ["app", "node", "task"])
+def test_inventory_with_other_fields_is_an_error_of_the_journal(kind):
+    with pytest.raises(UnknownName, match=f"describes one {kind} with other fields"):
+        kinds.by_name(kind).restore({"of_another_version": 1})
+
+
+def test_step_with_other_arguments_is_an_error_of_the_journal():
+    stored = MakeNamespace("notes").data()
+    with pytest.raises(UnknownName, match="with other arguments"):
+        steps.from_data({**stored, "args": {**stored["args"], "of_another_version": 1}})

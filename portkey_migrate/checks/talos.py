@@ -9,10 +9,11 @@ from typing import Any
 from portkey_migrate.checks import CONVERSION, check
 from portkey_migrate.errors import Blocked, Unreachable, Usage
 from portkey_migrate.model import Node, Ref, value_at
+from portkey_migrate.model.talos_settings import minor, plan_problems
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.results import CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.systems.context import RETRY_AFTER, Context, is_node_ready
-from portkey_migrate.systems.talos import settings_problems, state_of
+from portkey_migrate.systems.talos import state_of
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.etcd_members import CONTROL_PLANE_LABEL
 from portkey_migrate.systems.talos.machines import (
@@ -26,7 +27,6 @@ from portkey_migrate.systems.talos.machines import (
     prefixed_address,
     talosctl_line,
 )
-from portkey_migrate.systems.talos.output import minor
 
 _BOOT, _INSTALL = 900.0, 1800.0  # seconds to start from the ISO; to download the image, install it and restart
 _MACHINES = Ref("talos", "Machine", "", "")
@@ -91,7 +91,7 @@ def talos_configuration_is_valid(context: Context) -> CheckResult:
     if talosctl_has_the_machines_version(context).verdict == "block":
         return skip("talosctl has another version", cluster="talos")
     nodes = [context.node] if context.node is not None else [*context.plan.nodes.values()]
-    if problems := [*dict.fromkeys(problem for node in nodes for problem in settings_problems.of_plan(context.plan, node))]:
+    if problems := [*dict.fromkeys(problem for node in nodes for problem in plan_problems(context.plan, node))]:
         return block("; ".join(problems), "correct it in phases/migration.yaml", value=len(problems), threshold=0, cluster="talos")
     results = {node.name: context.ask("talos", "validate", setup=asdict(_setup(context, node))) for node in nodes}
     invalid = {name: result["reason"] for name, result in results.items() if not result["valid"]}

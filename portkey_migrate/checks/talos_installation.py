@@ -12,12 +12,13 @@ from portkey_migrate.checks import CONVERSION, check
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Node, Plan, value_at
 from portkey_migrate.model.hardware import Hardware
+from portkey_migrate.model.talos_settings import address_problems
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.systems import k3s_servers
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.hardware import TUNNELS
-from portkey_migrate.systems.talos import install_disk, network, settings_problems
+from portkey_migrate.systems.talos import install_disk, network
 from portkey_migrate.systems.talos.documents import documents_in
 from portkey_migrate.systems.talos.etcd_members import CONTROL_PLANE_LABEL
 from portkey_migrate.systems.talos.machines import survey
@@ -88,7 +89,7 @@ def network_fits_talos(context: Context) -> CheckResult:
             yield skip(f"your own machine configuration has the network of {node.name}")
             return
         yield from _links(plan, node, address, hardware)
-        for problem in settings_problems.of_addresses(plan, node, network.with_prefix(hardware, address) or address):
+        for problem in address_problems(plan, node, network.with_prefix(hardware, address) or address):
             yield block(problem, "correct it in phases/migration.yaml")
         yield from _name_server(context, plan, node, address)
 

@@ -35,12 +35,10 @@ class SilentTarget:
             return True
         if repeat_until_final(context, lambda: ok(str(context.ask("target", "version"))), _SILENCE, on_wait).passes:
             return False
-        apps = [name for name in plan.apps if context.reached(f"app/{name}", "prepared")]
         disk = " Its Talos disk is deleted, with its etcd data and its local volumes: clone the VM first if you need them." if node.vm else ""
         question = (
             f"Warning: the new cluster has not answered for {_SILENCE / 60:.0f} minutes. {node.name} can leave without it: its Pods are not moved, "
             f"and it stays a node and a member there, so the cluster may not work again without a restore of etcd.{disk}"
-            + (f" These apps have objects on Talos: {', '.join(apps)}." if apps else "")
         )
         if not self.operator.can_answer(severe=True, name=plan.name):
             command = f"migrate rollback {context.subject} --confirm {plan.name}"

@@ -10,7 +10,7 @@ from ipaddress import ip_interface
 from typing import NamedTuple
 
 from portkey_migrate.model import Cluster, Plan
-from portkey_migrate.systems.talos import settings_problems
+from portkey_migrate.model.talos_settings import plan_problems
 
 Found = tuple[str, str, str]  # file and line, the phase or "", the message
 _MIGRATION = "phases/migration.yaml:1"
@@ -70,7 +70,7 @@ def _each_cluster_has_its_own_vip(plan: Plan) -> Iterator[Found]:
 
 def _settings_fit_talos(plan: Plan) -> Iterator[Found]:
     """`talosctl validate` accepts these mistakes, so they would show on a machine that has left K3s."""
-    for problem in dict.fromkeys(problem for node in plan.nodes.values() for problem in settings_problems.of_plan(plan, node)):
+    for problem in dict.fromkeys(problem for node in plan.nodes.values() for problem in plan_problems(plan, node)):
         yield _MIGRATION, "", problem
 
 

@@ -26,12 +26,6 @@ def version(text: str) -> str:
     return found[1] if found else ""
 
 
-def minor(version: str) -> tuple[int, ...]:
-    """(1, 12) for v1.12.3; () for what is no version."""
-    found = re.match(r"v?(\d+)\.(\d+)", version)
-    return (int(found[1]), int(found[2])) if found else ()
-
-
 def resources(text: str) -> Iterator[Mapping[str, Any]]:
     """The objects of `talosctl get -o json`: one after the other, not a list."""
     decoder, at = json.JSONDecoder(), 0

@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 
 from portkey_migrate.errors import Blocked, SendRefused, Unreachable, Usage
 from portkey_migrate.model import Plan, value_at
+from portkey_migrate.model.talos_settings import minor
 from portkey_migrate.ports import NOT_FOUND, CommandResult, RunCommand
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.systems.hardware import is_boot_medium, is_disk
@@ -42,7 +43,7 @@ class Talosctl:
         """Runs `talosctl` if its minor version is that of the machines."""
         if not self.talos:
             raise Blocked("the plan does not say which version of Talos the machines get", why="target: {talos: v1.12.3}", hint="migrate lint")
-        if output.minor(self.version()) != output.minor(self.talos):
+        if minor(self.version()) != minor(self.talos):
             show = shell_line([*self.words, "version", "--client"])
             found = self.version() or "of an unknown version"
             raise Blocked(f"talosctl is {found}, and the plan's machines have Talos {self.talos}", why=show, hint=show)

@@ -2,18 +2,24 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from ipaddress import ip_address, ip_interface, ip_network
 
-from portkey_migrate.model import Node, Plan
-from portkey_migrate.systems.talos.output import minor
+from portkey_migrate.model.plan import Node, Plan
 
 #: The oldest and the newest minor version of Kubernetes 1 that each Talos accepts (facts/talos#versions-of-kubernetes).
 _KUBERNETES: dict[tuple[int, ...], tuple[int, int]] = {(1, 12): (30, 35), (1, 13): (31, 36), (1, 14): (32, 37)}
 _DEFAULT_NETWORKS = {"pods": "10.244.0.0/16", "services": "10.96.0.0/12"}
 
 
-def of_versions(plan: Plan, node: Node) -> Iterator[str]:
+def minor(version: str) -> tuple[int, ...]:
+    """(1, 12) for v1.12.3; () for what is no version."""
+    found = re.match(r"v?(\d+)\.(\d+)", version)
+    return (int(found[1]), int(found[2])) if found else ()
+
+
+def version_problems(plan: Plan, node: Node) -> Iterator[str]:
     talos, kubernetes = plan.target.facts.get("talos", ""), plan.target.facts.get("kubernetes", "")
     accepted = _KUBERNETES.get(minor(talos))
     if accepted and minor(kubernetes) and not (1, accepted[0]) <= minor(kubernetes) <= (1, accepted[1]):
@@ -23,7 +29,7 @@ def of_versions(plan: Plan, node: Node) -> Iterator[str]:
         yield f"the installer has Talos {tag}, and the plan has {talos}"
 
 
-def of_addresses(plan: Plan, node: Node, address: str) -> Iterator[str]:
+def address_problems(plan: Plan, node: Node, address: str) -> Iterator[str]:
     """`address`: that of the node, with its prefix if that is known; "" if neither is."""
     facts, settings = plan.target.facts, node.machine
     own = ip_interface(address) if address else None
@@ -44,6 +50,6 @@ def of_addresses(plan: Plan, node: Node, address: str) -> Iterator[str]:
                 yield f"{what} {other} is not in the network {own.network} of {node.name}"
 
 
-def of_plan(plan: Plan, node: Node) -> list[str]:
+def plan_problems(plan: Plan, node: Node) -> list[str]:
     """What the plan alone shows. A node with the operator's own configuration gets none of these settings."""
-    return [] if node.config else [*of_versions(plan, node), *of_addresses(plan, node, str((node.new or {}).get("ip", "")))]
+    return [] if node.config else [*version_problems(plan, node), *address_problems(plan, node, str((node.new or {}).get("ip", "")))]

@@ -5,15 +5,18 @@ from __future__ import annotations
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from portkey_migrate import checks
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab import scenarios
 from portkey_migrate.lab.machines import nodes
 from portkey_migrate.lab.machines.control_planes import control_planes
 from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
+from portkey_migrate.results import ok
 from tests.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork")
@@ -180,3 +183,23 @@ def test_rollback_uses_the_plan_of_the_move_while_the_plan_has_a_typo(tmp_path, 
         assert "uses the plan of the last move" in move.run("rollback")
 
         assert move.verdict()["reasons"] == []
+
+
+def test_ingress_address_returns_while_talos_is_off(tmp_path, monkeypatch):
+    """The address moves after only one app here, to keep the test short."""
+    monkeypatch.setitem(checks._REGISTRY, "k3s-serves-nothing", replace(checks.by_id("k3s-serves-nothing"), run=lambda _: ok()))
+    with moved(tmp_path, "speedtest") as move:
+
+        def task(verb, *options):
+            result = move.operator.run_command(verb, "task", "move-ingress-address", *options, "-y", "--confirm", "portkey")
+            assert result.code == 0, result.err
+            return result.out + result.err
+
+        task("advance")
+        move.happen("switch-off talos", 60)
+        assert "migrate rollback task move-ingress-address" in move.run("rollback", "--talos-is-off", code=3)
+        assert "take-address" in task("rollback", "--talos-is-off")
+        assert move.operator.run_command("rollback", "all", "--talos-is-off", "--confirm", "portkey").code == 0
+        assert move.verdict()["apps"][0]["serves"] == "source"
+        move.happen("switch-on", 0)
+        assert "undo-take-address" in task("rollback")

@@ -87,7 +87,10 @@ def operator_at(point, work, monkeypatch):
             lab = stack.enter_context(processes.lab(lambda: _replayed_world(point, work), work / "lab", state))
         except processes.LabEnded as error:
             raise AssertionError(f"The requests of {point} cannot be replayed:\n{error.data['trace']}") from None
-        shutil.copytree(work / "operator", Path(lab.path).with_name("operator"), dirs_exist_ok=True)
+        folder = Path(lab.path).parent
+        shutil.copytree(work / "operator", folder / "operator", dirs_exist_ok=True)
+        for name in ("kubeconfig", "settings.yaml"):  # as before the first request: they do not name a cluster that `migrate` has created since
+            (folder / name).write_text((work / "replay" / name).read_text().replace(str(work / "replay"), str(folder)))
         yield LabOperator(work / "plan", state, lab, work)
 
 

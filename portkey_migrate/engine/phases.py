@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from portkey_migrate import checks, kinds
 from portkey_migrate.engine import own_commands
 from portkey_migrate.engine.rollback_question import lost_writes_warning, question_about_all
+from portkey_migrate.engine.rollback_rows import states_to_roll_back_to
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.engine.unfinished import unfinished
 from portkey_migrate.errors import SAFE_UNCHANGED, Blocked, Interrupted, MigrateError, NotBuilt, Refused
@@ -270,12 +271,15 @@ class Phases:
         return [line for subject in order for line in self.transitions.rollback(subject.id, self.subjects.full_lifecycle(subject).first).lines]
 
     def _confirm_rollback(self, subjects: Sequence[Subject], what: str) -> None:
-        """Refuses a rollback that would stop halfway at a step without an undo."""
+        """Refuses a rollback that would stop halfway at a step without an undo, or at one that its recipe does not know."""
         undone = {}
-        for subject in subjects:
-            first = self.subjects.full_lifecycle(subject).first
+        for subject in (self.subjects.find(listed_subject.id) for listed_subject in subjects):
+            life = self.subjects.full_lifecycle(subject)
+            first = life.first
             if step := self.subjects.step_without_undo(subject, first):
                 raise Refused(f"{subject.id} cannot be rolled back, because {step} has no undo", hint="migrate status")
+            to_states = states_to_roll_back_to(life, subject, self.journal.open_transition(subject.id), first)
+            self.transitions.refuse_skipped_undos(subject, to_states)
             undone.update({transition.id: transition for transition, _ in self.subjects.started_rows(subject, first)})
         warning = lost_writes_warning(self.subjects)
         question = question_about_all([subject.id for subject in subjects], [*undone.values()], warning)

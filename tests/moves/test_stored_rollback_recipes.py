@@ -8,6 +8,7 @@ import pytest
 from portkey_migrate import recipes
 from portkey_migrate.items import Check
 from portkey_migrate.journal import ReadOnlyJournal, trust
+from portkey_migrate.results import block
 from portkey_migrate.steps.namespace import MakeNamespace
 from portkey_migrate.steps.vm import VmSnapshot
 from portkey_migrate.steps.workload import Scale
@@ -78,6 +79,22 @@ def test_rollback_that_would_skip_a_renamed_step_changes_nothing(step, tmp_path,
         assert "restore the recorded values by hand" in refused.error["why"]
         assert ReadOnlyJournal(operator.state).rollback_recipe("app/speedtest") == ""
         outcomes.roll_back_to_the_beginning(operator, NO_DATA)
+
+
+def test_rollback_of_everything_is_refused_before_its_first_subject(tmp_path, monkeypatch):
+    """The task with the renamed step would be rolled back after the app."""
+    with replay.operator_at(CEPH, tmp_path, monkeypatch) as operator:
+        rename(monkeypatch, VmSnapshot)
+        refused = operator.run_command("rollback", "all")
+        assert (refused.code, operator.states()["app/vaultwarden"]) == (3, "protected"), refused
+
+
+def test_automatic_rollback_that_would_skip_a_step_waits_for_the_operator(tmp_path, monkeypatch):
+    with replay.operator_at(CEPH._replace(name="downtime"), tmp_path, monkeypatch) as operator:
+        rename(monkeypatch, Scale)
+        monkeypatch.setattr(Scale, "verify", lambda *_: block("the Pods do not end"))
+        parked = operator.run_command("advance", "app", "vaultwarden", "-o", "json")
+        assert (parked.code, "would not undo scale-to-0:source/vaultwarden" in parked.error["why"]) == (7, True), parked
 
 
 def test_rollback_is_refused_only_until_the_operator_has_undone_the_step(tmp_path, monkeypatch):

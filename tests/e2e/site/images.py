@@ -22,8 +22,8 @@ from tests.e2e import programs
 FILES = Path(__file__).parent / "image_files"
 MEDIA_TYPE = "application/vnd.oci.image."
 DEBIAN_TOOLS = (
-    "bash sh basename cat chmod chown cp cut date dd df dirname du env false find grep gzip head id ln ls mkdir mktemp mv printf python3 rm sed "
-    "sha256sum sleep sort sqlite3 stat sync tail tar tee test timeout touch tr true truncate wc xargs"
+    "bash sh basename cat chmod chown cp cut date dd df dirname du env false find grep gzip head id ln ls mkdir mktemp mv openssl printf python3 rm "
+    "sed sha256sum sleep sort sqlite3 stat sync tail tar tee test timeout touch tr true truncate wc xargs"
 )
 POSTGRES_TOOLS = "initdb pg_ctl pg_dump pg_dumpall pg_isready pg_restore postgres psql"
 
@@ -102,6 +102,7 @@ def _debian():
     layer = _root_layer()
     layer.copy(*(shutil.which(tool, path="/usr/bin:/bin") for tool in DEBIAN_TOOLS.split()))
     layer.copy_tree(f"/usr/lib/{Path('/usr/bin/python3').resolve().name}", r"/(test|idlelib|lib2to3|ensurepip|tkinter|config-3[^/]*)/")
+    layer.copy("/usr/lib/ssl/openssl.cnf")
     layer.copy_tree("/usr/lib/python3/dist-packages/psycopg2")
     layer.copy(FILES / "web.py", to="app/web.py")
     return layer.store()

@@ -65,7 +65,7 @@ def unpack(point, work, monkeypatch, *, accept=True):
         for member in archive:
             if member.isfile() and member.name.partition("/")[0] in (point.name, "requests.jsonl"):
                 path = work / member.name.removeprefix(f"{point.name}/")
-                path.parent.mkdir(parents=True, exist_ok=True)
+                path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
                 path.write_bytes(archive.extractfile(member).read())
                 path.chmod(member.mode)
     keys = work / "user/.local/state/portkey-migrate"

@@ -10,7 +10,8 @@ from portkey_migrate.systems.real import RealClock, RealRun
 from portkey_migrate.systems.talos import Talos
 from portkey_migrate.systems.talos.configuration import Setup
 from tests.e2e import programs
-from tests.e2e.site.network import COMPUTER, run
+from tests.e2e.site import hardware
+from tests.e2e.site.network import COMPUTER
 from tests.e2e.site.waiting import wait_for
 
 VIP = "192.168.1.99"
@@ -22,9 +23,8 @@ class Installer:
 
     def __init__(self, talos, folder):
         machine, talosctl = talos.machine, str(programs.find("talosctl"))
-        version = run(talosctl, "version", "--client").partition("Tag:")[2].split()[0]
         plan = Plan(
-            "home", "UTC", Cluster("k3s"), Cluster("talos", facts={"vip": VIP, "talos": version}), {}, {}, {}, (), {}, frozenset(), "", str(folder)
+            "home", "UTC", Cluster("k3s"), Cluster("talos", facts={"vip": VIP, "talos": VERSION}), {}, {}, {}, (), {}, frozenset(), "", str(folder)
         )
         self.system = Talos(RealRun(), RealClock(), plan, talosctl=[talosctl], credentials=folder / "private", backup=None, snapshots=folder)
         self.address = machine.address
@@ -72,3 +72,14 @@ def test_a_kubernetes_that_talos_does_not_support_is_refused_and_nothing_is_eras
         installer.apply(kubernetes="v1.36.0")
     assert installer.ask("machine")["stage"] == "maintenance"
     assert talos.system_disk is None
+
+
+@pytest.mark.parametrize("disks", [[hardware.k3s_disk(), hardware.empty_disk()]])
+def test_an_installation_on_a_second_disk_keeps_the_files_of_k3s(installer, talos):
+    (talos.machine.var / "file-of-k3s").touch()
+    installer.apply(disk=talos.disks[1].symlinks[0])
+    installer.wait_for_stage("booting")
+    assert installer.ask("system-disk") == {"disk": "sdb"}
+    assert not (talos.machine.var / "file-of-k3s").exists()
+    talos.stop()
+    assert (talos.machine.var / "file-of-k3s").exists()

@@ -79,6 +79,8 @@ class K3sHost:
         """Switches the machine off."""
         self.systemd.shut_down()
         self.machine.stop("sshd")
+        # The network namespace outlives the machine, and the rules of kube-proxy would still lead requests to Pods that are gone.
+        run(*self.machine.enter, "iptables-restore", input="*nat\nCOMMIT\n*filter\nCOMMIT\n")
         if self._server is not None:
             self._server.shutdown()
             self._server.server_close()

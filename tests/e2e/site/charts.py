@@ -1,0 +1,71 @@
+"""A Helm repository on the operator's computer, with small charts in place of those that a plan of `migrate init` names.
+
+Traefik and local-path-provisioner are the real programs, with the manifests in `platform/`. Cilium cannot run here, so its chart has only the
+definitions that the plan needs. metrics-server needs control groups, so its chart has a Pod that does nothing.
+"""
+
+import json
+from functools import partial
+from http.server import SimpleHTTPRequestHandler
+from string import Template
+
+import yaml
+
+from tests.e2e import programs
+from tests.e2e.site import platforms
+from tests.e2e.site.network import COMPUTER, run
+
+PORT = 8879
+URL = f"http://{COMPUTER}:{PORT}"
+NAMESPACE = "{{ .Release.Namespace }}"
+IDLE_DEPLOYMENT = """\
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: {{ .Release.Name }}}
+spec:
+  selector: {matchLabels: {app: {{ .Release.Name }}}}
+  template:
+    metadata: {labels: {app: {{ .Release.Name }}}}
+    spec: {containers: [{name: idle, image: "registry.k8s.io/pause:3.10"}]}
+"""
+
+
+def _local_path():
+    """Takes the folder from the value `nodePathMap`. Like the chart of the plan, it leaves its namespace to the operator."""
+    _namespace, _, objects = (platforms.MANIFESTS / "local-path.yaml").read_text().partition("\n---\n")
+    folder = "{{ first (first .Values.nodePathMap).paths }}"
+    return Template(objects).safe_substitute(storage_namespace=NAMESPACE, storage_folder=folder, volume_type="hostPath")
+
+
+def _traefik():
+    return (platforms.MANIFESTS / "traefik.yaml").read_text().replace("kube-system", NAMESPACE)
+
+
+def _cilium():
+    definitions = list(platforms.definitions("cilium"))
+    for definition in definitions:
+        definition["spec"]["scope"] = "Cluster"
+    return yaml.safe_dump_all(definitions)
+
+
+TEMPLATES = {"cilium": _cilium, "local-path-provisioner": _local_path, "metrics-server": lambda: IDLE_DEPLOYMENT, "traefik": _traefik}
+
+
+class _Files(SimpleHTTPRequestHandler):
+    def log_message(self, *_arguments):
+        pass
+
+
+def serve(site, folder, versions):
+    """Packages each chart in the version that `versions` has for its name, and serves them at `URL`. Returns the server."""
+    helm = partial(run, programs.find("helm"), env={"HOME": str(folder)}, cwd=folder)
+    for name, version in versions.items():
+        files = {"Chart.yaml": json.dumps({"apiVersion": "v2", "name": name, "version": version}), "templates/all.yaml": TEMPLATES[name]()}
+        if name == "traefik":
+            files["crds/all.yaml"] = yaml.safe_dump_all(platforms.definitions(name))
+        for path, text in files.items():
+            (folder / name / path).parent.mkdir(parents=True, exist_ok=True)
+            (folder / name / path).write_text(text)
+        helm("package", name)
+    helm("repo", "index", ".", "--url", URL)
+    return site.serve(PORT, partial(_Files, directory=folder))

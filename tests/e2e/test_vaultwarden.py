@@ -1,6 +1,7 @@
 """The example of the README: checks guard the move of vaultwarden, and a rollback brings it back with its new writes."""
 
 import json
+import re
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -49,6 +50,10 @@ def objects(case):
     return versions, case.target.kubectl("get", "namespaces", "--output=name")
 
 
+def blocking_checks(case):
+    return re.findall(r"✖ ([a-z-]+) \S+ block:", case.migrate("advance app vaultwarden -y", status=BLOCKED))
+
+
 def assert_report(case, state, side):
     """The report agrees with what a user sees."""
     (app,) = case.json("report")["apps"]
@@ -69,9 +74,7 @@ def test_vaultwarden_is_guarded_moved_and_rolled_back(case, proxmox, backups):
     case.init()
 
     before = objects(case)
-    refusal = case.migrate("advance app vaultwarden -y", status=BLOCKED)
-    assert "vm-snapshot-exists" in refusal
-    assert "backup-is-fresh" not in refusal
+    assert blocking_checks(case) == ["vm-snapshot-exists"]
     assert objects(case) == before
     assert "vm-snapshot" in assert_report(case, "planned", "source")["note"]
     case.migrate("advance task vm-snapshots -y")
@@ -80,9 +83,7 @@ def test_vaultwarden_is_guarded_moved_and_rolled_back(case, proxmox, backups):
     backups.stop()
     case.source.patch(f"{BACKUP}/status", {"status": {"lastSyncTime": (datetime.now(UTC) - timedelta(days=4)).strftime("%FT%TZ")}})
     before = objects(case)
-    refusal = case.migrate("advance app vaultwarden -y", status=BLOCKED)
-    assert "backup-is-fresh" in refusal
-    assert "vm-snapshot-exists" not in refusal
+    assert blocking_checks(case) == ["backup-is-fresh"]
     assert objects(case) == before
     assert "backup" in assert_report(case, "planned", "source")["note"]
     backups.start()

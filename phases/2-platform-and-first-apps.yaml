@@ -52,6 +52,7 @@ do:
   - task: install-intel-gpu # first only the operator, whose webhook needs a certificate and has to accept the GpuDevicePlugin
     needs: { task/install-cert-manager: done }
     run:
+      - [kubectl, --context, "{target}", apply, --server-side, --filename, "https://raw.githubusercontent.com/kubernetes-sigs/node-feature-discovery/v0.18.3/deployment/helm/node-feature-discovery/crds/nfd-api-crds.yaml"] # the second pass is an upgrade, which installs no definitions
       - [helm, upgrade, --install, intel-gpu, intel-device-plugins-operator, --repo, "https://intel.github.io/helm-charts/", --version, 0.34.1, --namespace, intel-gpu, --create-namespace, --set, manager.devices.gpu=true, --kube-context, "{target}", --wait]
       - [helm, upgrade, --install, intel-gpu, "{repo}/platform/intel-gpu", --dependency-update, --namespace, intel-gpu, --take-ownership, --kube-context, "{target}"]
     done: [kubectl, --context, "{target}", --namespace=intel-gpu, wait, --for=condition=Available, deployment/inteldeviceplugins-controller-manager, deployment/intel-gpu-node-feature-discovery-master, --timeout=5s]

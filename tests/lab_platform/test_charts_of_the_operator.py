@@ -11,6 +11,7 @@ import yaml
 from portkey_migrate.lab.connection import kubeconfig
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Writer
+from portkey_migrate.session import load_plan
 from tests.lab_platform.conftest import Cluster
 
 CERT_MANAGER = "https://github.com/cert-manager/cert-manager/releases/download/v1.19.3/cert-manager.crds.yaml"
@@ -101,3 +102,12 @@ def test_pods_with_an_owner_run_until_it_ends_them(ready: Cluster) -> None:
 
 def _named(name: str, rest: dict[str, Any]) -> dict[str, Any]:
     return {**rest, "metadata": {"name": name, **rest["metadata"]}}
+
+
+def test_second_pass_of_the_shipped_plan_finds_its_definitions(ready, repository, repo):
+    """It is an upgrade, which installs none from the folders `crds`."""
+    tasks = load_plan(repo).tasks
+    for name in ("install-crds", "install-cert-manager", "install-intel-gpu"):
+        for command in (*tasks[name].commands.run, tasks[name].commands.done):
+            ready.ok(*(word.replace("{target}", "target").replace("{repo}", str(repository)) for word in command))
+            ready.wait(30)

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 _DEFINITIONS: tuple[tuple[str, tuple[str, ...]], ...] = (
     (r"/cert-manager/cert-manager/releases/download/[^/]+/cert-manager\.crds\.yaml$", ("Certificate", "ClusterIssuer")),
     (r"/external-secrets/external-secrets/[^/]+/deploy/crds/bundle\.yaml$", ("ExternalSecret", "ClusterSecretStore")),
+    (r"/node-feature-discovery/crds/nfd-api-crds\.yaml$", ("NodeFeatureRule",)),
     (r"/rook/rook/[^/]+/deploy/examples/crds\.yaml$", ("CephCluster",)),
     (r"/external-snapshotter/client/config/crd\?ref=", ("VolumeSnapshot", "VolumeSnapshotContent", "VolumeSnapshotClass")),
     (r"/prometheus-operator/prometheus-operator/releases/download/[^/]+/stripped-down-crds\.yaml$", ("ServiceMonitor",)),

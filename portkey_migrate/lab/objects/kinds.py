@@ -98,6 +98,7 @@ _TABLE = (
     Kind("Prometheus", "monitoring.coreos.com", "v1", "prometheuses", _SC, ("prom",), crd=True),
     Kind("MariaDB", "k8s.mariadb.com", "v1alpha1", "mariadbs", _S, ("mdb",), crd=True),
     Kind("GpuDevicePlugin", "deviceplugin.intel.com", "v1", "gpudeviceplugins", _S, namespaced=False, crd=True),
+    Kind("NodeFeatureRule", "nfd.k8s-sigs.io", "v1alpha1", "nodefeaturerules", namespaced=False, crd=True),
     Kind("AutoscalingRunnerSet", "actions.github.com", "v1alpha1", "autoscalingrunnersets", _S, crd=True),
     # K3s' own parts, Traefik and MetalLB. K3s' HelmChart is meant: Flux has a kind of the same name
     Kind("HelmChart", "helm.cattle.io", "v1", "helmcharts", _S, crd=True),

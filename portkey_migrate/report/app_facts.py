@@ -209,9 +209,9 @@ def _leftovers(facts: _RecordedFacts) -> str:
     points = [_snapshot_name(row) for row in facts.past.rows if effect(row).startswith("keeps-snapshot:")]
     started, stopped = facts.row("backs-up:target"), facts.row("stops-backups:target")
     parts = [f"RBD snapshots {listed(points, 6)}" if len(points) > 1 else f"RBD snapshot {points[0]}"] if points else []
-    if started is not None:
-        unused = stopped is not None and stopped.transition > started.transition
-        parts.append(f"Talos's own restic repository{' (not in use now)' if unused else ''}")
+    # While the app runs on Talos, that repository holds its current backups.
+    if started is not None and stopped is not None and stopped.transition > started.transition:
+        parts.append("Talos's own restic repository (not in use now)")
     return f"{', '.join(parts)}; can be deleted after the soak" if parts else ""
 
 

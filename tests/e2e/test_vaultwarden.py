@@ -59,7 +59,7 @@ def assert_report(case, state, side):
     (app,) = case.json("report")["apps"]
     assert (app["state"], app["serves"], app["downSince"]) == (state, side, None)
     assert case.served_by(URL) == {"source": "attic", "target": "cellar"}[side]
-    assert "No app is down" in case.migrate("report")
+    assert re.search(rf"(No app|none) is down.*\| vaultwarden \| {state} \| {'K3s' if side == 'source' else 'Talos'} \|", case.migrate("report"))
     return app
 
 

@@ -60,9 +60,14 @@ def test_data_without_an_app_stops_the_downtime_before_it_begins(case, tmp_path_
     assert lost in alone.migrate("init --source-context attic --strategy all-at-once")
 
     plan = alone.folder / "phases" / "migration.yaml"
-    answers = {"MAC": '"bc:24:11:00:00:01"', "installer": "factory.talos.dev/metal-installer/abc:v1.12.3", "restic": "rest:http://192.168.1.1:8000/a"}
+    answers = {
+        "API server": "192.168.1.99",
+        "MAC": '"bc:24:11:00:00:01"',
+        "installer": "factory.talos.dev/metal-installer/abc:v1.12.3",
+        "restic": "rest:http://192.168.1.1:8000/a",
+    }
     text = re.sub(
-        r'\{ decide: "([^"]*)" \}', lambda found: next((answers[word] for word in answers if word in found[1]), "192.168.1.99"), plan.read_text()
+        r'\{ decide: "([^"]*)" \}', lambda found: next((answers[word] for word in answers if word in found[1]), "192.168.1.1"), plan.read_text()
     )
     plan.write_text(text)
     refusal = "data on attic would not reach Talos: /var/games/world of Deployment forgotten/game; claim forgotten/archive"

@@ -30,6 +30,7 @@ class Check:
 
     check: str
     timeout: float = 0.0  # 0: the check's own
+    follows: str = ""  # a rollback runs it only if this step was begun, and then always
 
     @property
     def name(self) -> str:
@@ -105,7 +106,7 @@ def _data(item: Item) -> dict[str, Any]:
                 "only_if": list(item.only_if),
             }
         case Check():
-            return {"do": "check", "id": item.check, "within": item.timeout}
+            return {"do": "check", "id": item.check, "within": item.timeout, **({"follows": item.follows} if item.follows else {})}
         case Confirm():
             return {"do": "confirm", "question": item.question, "typed": item.typed}
         case Question():
@@ -122,7 +123,7 @@ def from_data(data: Mapping[str, Any]) -> Item:
             return Undo(steps.from_data(data["step"]), tuple(data["required_checks"]), over, tuple(data["only_if"]))
         case "check":
             checks.by_id(data["id"])
-            return Check(data["id"], data["within"])
+            return Check(data["id"], data["within"], data.get("follows", ""))
         case "confirm":
             return Confirm(data["question"], data["typed"])
         case "question":

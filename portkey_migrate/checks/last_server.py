@@ -5,7 +5,7 @@ from __future__ import annotations
 from portkey_migrate.checks import check
 from portkey_migrate.model import Plan, Side, value_at
 from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, block, ok, unknown
+from portkey_migrate.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import PROXY
 
@@ -38,7 +38,11 @@ def everything_has_moved(context: Context) -> CheckResult:
     left = [subject for subject, state in wanted.items() if not context.reached(subject, state)]
     if left:
         return block(f"not moved yet: {listed(left, _SHOWN)}", "migrate status", value=len(left), threshold=0, cluster="source")
-    return ok("all apps and machines of the plan have moved", value=0, threshold=0, cluster="source")
+    folders = (folder for app in context.plan.apps.values() for folder in app.leave_behind)
+    given_up = sorted({*folders, *(name for names in context.plan.leave_behind.values() for name in names)})
+    named = f"They can have the only copy of what the plan leaves behind: {listed(given_up, _SHOWN)}."
+    values = {"value": 0, "threshold": 0, "cluster": "source", **({FOR_THE_QUESTION: named} if given_up else {})}
+    return ok("all apps and machines of the plan have moved", **values)
 
 
 def _nodes(plan: Plan) -> dict[str, str]:

@@ -73,7 +73,7 @@ class _Clusters:
 def _data_on(context: Context, machines: Collection[str]) -> list[Data]:
     shared_address = context.plan.source.facts.get("vip", "") if context.plan is not None else ""
     finder = MachineData(_Clusters(context), cache(partial(_resolve, context)), shared_address)
-    found = [*finder.on_k3s(), *(finder.used_by_talos() if context.has_target else ())]
+    found = [*finder.on_machines(), *(finder.used_by_talos() if context.has_target else ())]
     return [data for data in found if not data.machines.isdisjoint(machines)]
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import asdict
 from typing import Any
 
@@ -10,12 +11,13 @@ from portkey_migrate.checks import CONVERSION, check
 from portkey_migrate.errors import Blocked, Unreachable, Usage
 from portkey_migrate.model import Node, Ref, value_at
 from portkey_migrate.model.talos_settings import minor, plan_problems
-from portkey_migrate.quoting import shell_line
+from portkey_migrate.quoting import listed, shell_line
 from portkey_migrate.results import CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.systems.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.systems.talos import state_of
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.etcd_members import CONTROL_PLANE_LABEL
+from portkey_migrate.systems.talos.local_data import data_on
 from portkey_migrate.systems.talos.machines import (
     CONTROL_PLANE,
     address_of,
@@ -26,11 +28,12 @@ from portkey_migrate.systems.talos.machines import (
     mac_of,
     prefixed_address,
     talosctl_line,
+    waits_for_bootstrap,
 )
 
 _BOOT, _INSTALL = 900.0, 1800.0  # seconds to start from the ISO; to download the image, install it and restart
 _MACHINES = Ref("talos", "Machine", "", "")
-_ETCD_SIZE = 3
+_ETCD_SIZE, _SHOWN = 3, 8
 _STARTED = ("booting", "running")  # a control plane is `booting` until it is a member of etcd (facts/talos#stages-of-a-machine)
 _KUBE_VIP_ADDRESS = ("address", "vip_address")  # of newer and of older versions (facts/k3s#the-address-of-the-api-server)
 
@@ -164,6 +167,8 @@ def install_disk_is_known(context: Context) -> CheckResult:
 def talos_runs_from_its_disk(context: Context) -> CheckResult:
     """Talos is installed on the machine, and has started from its disk and not from the ISO."""
     name, address = _machine(context)
+    if context.node is not None and waits_for_bootstrap(context, context.node):
+        return skip(f"{name} is a worker, which may not answer before the bootstrap; it is checked when it joins", cluster="talos")
     machine = context.ask("talos", "machine", address=address)
     values = {"value": machine["stage"], "threshold": " or ".join(_STARTED), "address": address, "cluster": "talos"}
     if not machine["configured"] or machine["stage"] not in _STARTED:
@@ -231,7 +236,7 @@ def target_api_answers(context: Context) -> CheckResult:
 
 @check(scenario="target-has-another-node", reads=("target",), sources="facts/talos#bootstrap-once")
 def target_is_unused(context: Context) -> CheckResult:
-    """No app was moved to the new cluster, and only the control plane that was bootstrapped is in it."""
+    """No app was moved to the new cluster, and only the control plane that was bootstrapped is in it, without volumes on its disk."""
     if not context.has_target:
         return ok("the target does not exist", cluster="target")
     plan, first = context.plan, context.changes.get("bootstrap-etcd")
@@ -246,6 +251,10 @@ def target_is_unused(context: Context) -> CheckResult:
     if apps or others:
         hint = f"migrate rollback app/{apps[0]} --to planned" if apps else f"migrate rollback node/{others[0]}"
         return block(f"these are on the new cluster: {', '.join([*apps, *others])}", hint, **values)
+    with suppress(Unreachable):  # afterwards the rollback of its machine cannot ask the cluster for data
+        for name in sorted(nodes):
+            if found := data_on(context, name):
+                return block(f"{name} has data of the new cluster: {listed(found, _SHOWN)}", f"migrate rollback node/{name}", **values)
     return ok("nothing else is on the new cluster", **values)
 
 

@@ -9,6 +9,7 @@ from itertools import takewhile
 
 from portkey_migrate import checks, kinds
 from portkey_migrate.engine import written
+from portkey_migrate.engine.deleted_machines import data_lost_with_vm
 from portkey_migrate.engine.deleted_objects import deleted_objects
 from portkey_migrate.engine.estimates import fill_in
 from portkey_migrate.engine.postponed_rows import rows_to_complete
@@ -187,7 +188,8 @@ class Preconditions:
             raise Refused("the answer was no", hint=otherwise)
 
     def _ask_before_rollback_of_machine(self, subject: Subject, method: Method) -> None:
-        warning = lost_writes_warning(self.subjects)
+        lost = data_lost_with_vm(self.subjects.context(subject))
+        warning = " ".join(filter(None, (lost_writes_warning(self.subjects), f"Warning: {lost}." if lost else "")))
         self.ask(f"{warning} {subject.id}: {method.words['back']}. Continue?".lstrip(), f"migrate rollback {subject.id}", typed=bool(warning))
 
     def _ask_before_rollback(self, subject: Subject, method: Method, to_state: str, context: Context, possible: str) -> None:

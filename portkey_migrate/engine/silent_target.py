@@ -35,7 +35,8 @@ class SilentTarget:
             return True
         if repeat_until_final(context, lambda: ok(str(context.ask("target", "version"))), _SILENCE, on_wait).passes:
             return False
-        disk = " Its Talos disk is deleted, with its etcd data and its local volumes: clone the VM first if you need them." if node.vm else ""
+        deleted = " Its VM is deleted, with its etcd data and its local volumes: clone the VM first if you need them."
+        disk = deleted if node.new is not None else " Its Talos disk is kept."
         question = (
             f"Warning: the new cluster has not answered for {_SILENCE / 60:.0f} minutes. {node.name} can leave without it: its Pods are not moved, "
             f"and it stays a node and a member there, so the cluster may not work again without a restore of etcd.{disk}"

@@ -344,7 +344,8 @@ class TransitionRunner:
             return ownership.delete_with_uid(self.journal, row, row.change, seen)
         if item.step.undoes_any_value and seen.object is not None and row.change.compare(seen) == "elsewhere":
             return replace(row.change, before=seen.fields(list(row.change.after or ())))
-        return self._expect_later_values(row.change, item.over) if item.over is not None else row.change
+        undo = item.step.undo_to_send(row.change, seen, self.context)
+        return self._expect_later_values(undo, item.over) if item.over is not None else undo
 
     def _send(self, row: Row, item: Step | Undo, sending: Change, change: Change, undo: tuple[Change, ...], seen: Observation) -> Row:
         under = seen.uid if sending.call == "delete" else seen.version

@@ -14,6 +14,7 @@ from typing import Any, NoReturn
 from portkey_migrate import items, kinds, state_machines
 from portkey_migrate.engine import ownership, rollback_runbook
 from portkey_migrate.engine.copies_back import copy_back
+from portkey_migrate.engine.deleted_machines import data_lost_with_vm
 from portkey_migrate.engine.entry_checks import EntryChecks
 from portkey_migrate.engine.hooks import MoveHooks
 from portkey_migrate.engine.outage_events import OutageEvents, resumed_event
@@ -293,6 +294,8 @@ class Transitions:
             result = check_until(self.subjects.context(subject, transition), id_)
             if not result.passes:
                 raise self._park(transition, subject, error, f"an automatic rollback is not safe: {result.message}") from error
+        if kinds.by_name(subject.kind).changes_machines and (lost := data_lost_with_vm(self.subjects.context(subject, transition))):
+            raise self._park(transition, subject, error, f"an automatic rollback is not safe: {lost}") from error
         life = self.subjects.lifecycle(subject)
         to_state = life.first if subject.state == life.first else life.rollback_state
         if transition is not None and transition.leaves == transition.reaches:

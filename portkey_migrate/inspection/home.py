@@ -60,7 +60,7 @@ class Home:
             (CLAIMS, f"{claim.namespace}/{claim.name}") for app in self.apps if self.proposals[app.name].method == "copy" for claim in app.claims
         }
         known = copied | {(HOST_PATHS, folder) for app in self.apps for folder in app.folders}
-        return [data for data in MachineData(self.source).on_k3s() if (data.key, data.name) not in known] if self.converts_machines else []
+        return [data for data in MachineData(self.source).on_machines() if (data.key, data.name) not in known] if self.converts_machines else []
 
     @cached_property
     def proposals(self) -> dict[str, Proposal]:

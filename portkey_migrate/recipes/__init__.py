@@ -15,7 +15,7 @@ from typing import Any, Literal
 
 from portkey_migrate import steps
 from portkey_migrate.checks import CUTOVER, PREPARATION, PROTECTION, RELEASE
-from portkey_migrate.items import Item, Question, Recipe, Undo
+from portkey_migrate.items import Check, Item, Question, Recipe, Undo
 from portkey_migrate.model import Change
 
 
@@ -88,7 +88,7 @@ def applicable(back: Iterable[Item], recorded_changes: Mapping[str, Change], *, 
             needed = item.step.name in recorded_changes
         elif isinstance(item, steps.Step):
             needed = switchover_attempted or item.rolls_back(recorded_changes)
-        elif isinstance(item, Question) and item.follows:
+        elif isinstance(item, (Check, Question)) and item.follows:
             needed = item.follows in recorded_changes
         else:
             needed = checks_needed

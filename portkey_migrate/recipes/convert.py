@@ -10,13 +10,12 @@ from portkey_migrate.items import Check, Confirm, Item, Question, Recipe, Undo, 
 from portkey_migrate.model import Node, NodeInventory
 from portkey_migrate.recipes import Method
 from portkey_migrate.recipes.talos_disk import install, keep_k3s_disk, start_talos_iso
-from portkey_migrate.steps import Step
 from portkey_migrate.steps.drain import Drain, RestartPod
 from portkey_migrate.steps.efi_disk import replace_efi_disk
 from portkey_migrate.steps.k3s_host import DisableK3s, JoinThrough, KeepK3sStopped, StartK3s, StopK3s
 from portkey_migrate.steps.machine import DetachDisk, EjectIso, PowerOff, PowerOn, prepare_for_talos
 from portkey_migrate.steps.node import Cordon, DeleteNode, RemoveEtcdMember, RestoreLabelsAndTaints
-from portkey_migrate.steps.talos import LeaveEtcd, MakeSecrets
+from portkey_migrate.steps.talos import ApplyConfig, LeaveEtcd, MakeSecrets
 
 
 def forward(node: Node, machine: NodeInventory) -> Recipe:
@@ -110,9 +109,14 @@ def join_talos(node: Node) -> list[Item]:
     return [Check("talos-is-bootstrapped"), Check("node-has-joined"), *([EjectIso(node.vm)] if node.vm else [])]
 
 
-def leave_talos(node: Node) -> list[Step]:
+def look_for_data(node: Node) -> list[Item]:
+    """The undo of `AttachNewDisk` needs the result. It is read while the machine runs, because the new cluster can end with it."""
+    return [Check("talos-disk-has-no-data", follows=ApplyConfig(node.name).name)]
+
+
+def leave_talos(node: Node) -> list[Item]:
     """Only a machine that got a Talos configuration can be in the new cluster. The last member of its etcd stays: the cluster ends with it."""
-    return [Cordon("target", node.name), RestartPod("target", node.name), Drain("target", node.name), LeaveEtcd(node.name)]
+    return [Cordon("target", node.name), *look_for_data(node), RestartPod("target", node.name), Drain("target", node.name), LeaveEtcd(node.name)]
 
 
 METHOD = Method(

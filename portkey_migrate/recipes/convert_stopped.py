@@ -9,7 +9,7 @@ from portkey_migrate.checks import CONVERSION
 from portkey_migrate.items import Check, Item, Question, Recipe, Undo, undo
 from portkey_migrate.model import STOPPED_NODE, Node, NodeInventory
 from portkey_migrate.recipes import Method
-from portkey_migrate.recipes.convert import join_talos, switch_off
+from portkey_migrate.recipes.convert import join_talos, look_for_data, switch_off
 from portkey_migrate.recipes.talos_disk import install, keep_k3s_disk, start_talos_iso
 from portkey_migrate.steps.efi_disk import replace_efi_disk
 from portkey_migrate.steps.k3s_host import DisableK3s, StartAllOfK3s, StopK3s
@@ -30,7 +30,7 @@ def forward(node: Node, machine: NodeInventory) -> Recipe:
 def back(node: Node, machine: NodeInventory) -> Recipe:
     """Nothing is undone on Talos, because all its machines return to K3s. The servers of K3s then find each other again."""
     name = node.name
-    return {"k3s": [*_start_k3s_disk(node, machine), StartAllOfK3s(name), Undo(DisableK3s(name))]}
+    return {"k3s": [*look_for_data(node), *_start_k3s_disk(node, machine), StartAllOfK3s(name), Undo(DisableK3s(name))]}
 
 
 def _start_k3s_disk(node: Node, machine: NodeInventory) -> list[Item]:

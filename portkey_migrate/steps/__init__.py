@@ -91,6 +91,10 @@ class Step:
         """The changes that undo this one. They are computed and recorded before the first attempt."""
         return (change.inverse,)
 
+    def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
+        """The recorded undo, with what can only be decided at the time of the rollback in its `sent_only`."""
+        return undo
+
     def verify(self, change: Change, context: Context) -> CheckResult:
         """Checks once whether the change, or its undo, has taken effect."""
         status = change.compare(context.get(change.ref))

@@ -72,7 +72,8 @@ class CopyVolume(Step):
     def _options(self, context: Context) -> list[str]:
         """A copy keeps what it replaces, unless the receiver only has an earlier copy."""
         if not self.copies_back:
-            return [*(["--mark", context.key] if self.copy == LAST else []), *(["--keep", context.key] if context.target_has_writes() else [])]
+            has_own_files = context.target_has_writes() or (context.inventory is not None and context.inventory.installed)
+            return [*(["--mark", context.key] if self.copy == LAST else []), *(["--keep", context.key] if has_own_files else [])]
         filled = context.changes.get(f"copy-{LAST}:source/{self.claim}")
         options = [*filled.sent_only.get("options", ())] if filled is not None else []
         mark = options[options.index("--mark") + 1] if "--mark" in options else ""
@@ -225,6 +226,11 @@ class MakeEmptyClaim(MakeClaim):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         ref = self.ref(context)
+        if observed.object is not None and not value_at(observed.object, MADE_BY_FIELD):
+            raise Blocked(
+                f"claim {ref.namespace}/{self.claim} exists on Talos, and the copy would replace its files",
+                why="`migrate` has not created it. Save what you need from it, then delete it",
+            )
         original = context.get(Ref("source", ref.kind, ref.namespace, ref.name)).object
         if original is None:
             raise Blocked(f"claim {ref.namespace}/{self.claim} is not on the source", check="claim-is-bound")

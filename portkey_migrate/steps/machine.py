@@ -11,14 +11,14 @@ from ipaddress import ip_address, ip_network
 from typing import Any, ClassVar
 
 from portkey_migrate.errors import Blocked
-from portkey_migrate.model import Change, Fields, MachineSettings, Node, NodeInventory, Observation, Ref
-from portkey_migrate.quoting import shell_word
-from portkey_migrate.results import CheckResult, block, not_yet, ok
+from portkey_migrate.model import Change, Fields, MachineSettings, Node, NodeInventory, Observation, Ref, split_path
+from portkey_migrate.quoting import shell_line, shell_word
+from portkey_migrate.results import LEFTOVER, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.talos.machines import prefixed_address
 from portkey_migrate.systems.talos.network import main_card
-from portkey_migrate.systems.vm_configuration import boot_order, card_number, drives, free_key, system_disk
+from portkey_migrate.systems.vm_configuration import KEPT_BECAUSE, REMOVED_VOLUME, boot_order, card_number, drives, free_key, system_disk
 
 SYSTEM = "proxmox"
 #: Errors of a Proxmox task if an earlier request of `migrate` was successful.
@@ -114,7 +114,10 @@ class DetachDisk(VmStep):
 
 @dataclass(frozen=True)
 class AttachNewDisk(VmStep):
-    """Creates the disk for Talos. Its serial number says which transition has made it, and only that disk is destroyed by the undo."""
+    """Creates the disk for Talos. Its serial number says which transition has made it, and the undo removes only that disk.
+
+    The undo destroys the disk if it is known to have no data. Otherwise it stays as an unused one.
+    """
 
     kind: ClassVar[str] = "attach-new-disk"
     timeout: ClassVar[float] = 600.0
@@ -125,6 +128,31 @@ class AttachNewDisk(VmStep):
     def sent_only(self, context: Context) -> Fields:
         config = _config(context.get(self.ref(context)), self.vm)
         return {f"config.{free_key(config, 'scsi')}": _new_disk(_settings(context), context.key)}
+
+    def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
+        if undo.compare(observed) != "before":
+            return undo
+        drive = split_path(next(iter(undo.after or ())))[1]
+        volume = _config(observed, self.vm)[drive].partition(",")[0]
+        return replace(undo, sent_only={REMOVED_VOLUME: volume, KEPT_BECAUSE: _reason_to_keep(context)})
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        result, volume = super().verify(change, context), change.sent_only.get(REMOVED_VOLUME)
+        config = _config(context.get(change.ref), self.vm) if volume and result.passes else {}
+        key = next((key for key, value in config.items() if value == volume), "")
+        if not key:
+            return result
+        why = change.sent_only.get(KEPT_BECAUSE) or "a snapshot of the VM uses it"
+        delete = shell_line(["qm", "set", str(self.vm), "--delete", key])
+        return warn(f"{volume} stays as {key} of VM {self.vm}: {why}", delete, **{LEFTOVER: volume})
+
+
+def _reason_to_keep(context: Context) -> str:
+    """Why the Talos disk must not be destroyed; "" if it may. A rollback that an earlier release has recorded does not look for data."""
+    if f"apply-config:{_machine(context).name}" not in context.changes:
+        return ""
+    result = context.results.get("talos-disk-has-no-data")
+    return "it is not known whether it has data" if result is None else "" if result.verdict == "ok" else str(result.message)
 
 
 @dataclass(frozen=True)

@@ -25,6 +25,7 @@ from portkey_migrate.systems.talos.machines import (
     hardware_of,
     mac_of,
     prefixed_address,
+    waits_for_bootstrap,
 )
 
 _EXISTS = {"exists": True}
@@ -89,6 +90,18 @@ class ApplyConfig(TalosStep):
     def ref(self, context: Context) -> Ref:
         return Ref("talos", "Machine", address_of(context, planned_node(context, self.node)), self.node)
 
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        if attempted and self._has_fallen_silent(ref.namespace, context):
+            return Observation({"configured": True, "stage": "absent"}, "absent", ref.namespace)
+        return context.get(ref)
+
+    def _has_fallen_silent(self, address: str, context: Context) -> bool:
+        """Whether a worker has left maintenance and cannot answer yet. It is asked twice, because one reply can be lost."""
+        if not waits_for_bootstrap(context, planned_node(context, self.node)):
+            return False
+        answers = (context.ask("talos", "machine", address=address) for _ in range(2))
+        return all(machine["stage"] == "absent" and not machine.get("foreign") for machine in answers)
+
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return {"configured": True}
 
@@ -112,6 +125,8 @@ class ApplyConfig(TalosStep):
         machine = context.ask("talos", "machine", address=change.ref.namespace)
         if machine["configured"]:
             return ok(f"{self.node} has its configuration", stage=machine["stage"])
+        if self._has_fallen_silent(change.ref.namespace, context):
+            return ok(f"{self.node} has left maintenance, and answers after the bootstrap", stage="absent")
         return not_yet(f"{self.node} {state_of(machine)}", watch=Ref("talos", "Machine", "", ""), waits_for="Talos to be installed")
 
 

@@ -1,6 +1,6 @@
-"""Finds the data that is kept on the machines of K3s, from the objects of a cluster (facts/kubernetes#data-on-a-nodes-disk).
+"""Finds the data that is kept on the machines of a cluster, from its objects (facts/kubernetes#data-on-a-nodes-disk).
 
-`migrate init` and the checks before a conversion use it. It does not know what was copied or what the plan leaves behind.
+`migrate init`, a conversion and its rollback use it. It does not know what was copied or what the plan leaves behind.
 """
 
 from __future__ import annotations
@@ -96,16 +96,18 @@ class MachineData:
     cluster: Lister
     resolve: Callable[[str], Collection[str] | None] = lambda _: ()  # the addresses of a host name; None: it cannot be resolved
     shared_address: str = ""  # the virtual address of K3s, which any server can have
+    side: str = "source"  # the cluster whose machines are meant
+    also: str = ""  # a machine that counts even if its Node was deleted
 
-    def on_k3s(self) -> Iterator[Data]:
+    def on_machines(self) -> Iterator[Data]:
         yield from self._volumes()
-        for owner in self._owners("source"):
+        for owner in self._own_owners:
             yield from self._of_pods(owner)
 
     def used_by_talos(self) -> Iterator[Data]:
         """NFS folders that Talos mounts from a machine of K3s."""
         users = [(f"volume {volume['metadata']['name']}", volume) for volume in self.cluster.list("target", "PersistentVolume")]
-        users += [(owner.what, volume) for owner in self._owners("target") for volume in owner.spec.get("volumes") or ()]
+        users += [(owner.what, volume) for owner in self._read_owners("target") for volume in owner.spec.get("volumes") or ()]
         for user, volume in users:
             if (share := share_of(volume)) and (machines := self.nfs_machines(share, services=False)):
                 yield Data(NFS, share, f"NFS export for {user} on Talos", machines)
@@ -113,8 +115,8 @@ class MachineData:
     # ---- volumes ----
 
     def _volumes(self) -> Iterator[Data]:
-        claims = {value_at(claim, "spec.volumeName"): claim["metadata"] for claim in self.cluster.list("source", "PersistentVolumeClaim")}
-        for volume in self.cluster.list("source", "PersistentVolume"):
+        claims = {value_at(claim, "spec.volumeName"): claim["metadata"] for claim in self.cluster.list(self.side, "PersistentVolumeClaim")}
+        for volume in self.cluster.list(self.side, "PersistentVolume"):
             name, reference = str(volume["metadata"]["name"]), value_at(volume, "spec.claimRef") or {}
             owners = {owner["kind"] for owner in claims.get(name, {}).get("ownerReferences") or ()}
             is_discarded = (value_at(volume, "status.phase"), value_at(volume, "spec.persistentVolumeReclaimPolicy")) == ("Released", "Delete")
@@ -138,7 +140,7 @@ class MachineData:
         if driver == _LONGHORN:
             return " on Longhorn", self._replica_machines(str(volume["metadata"]["name"]))
         if driver.endswith(".csi.ceph.com"):
-            daemons = (owner.machines for owner in self._owners("source") if owner.labels.get("app") == _CEPH_DAEMONS[0])
+            daemons = (owner.machines for owner in self._own_owners if owner.labels.get("app") == _CEPH_DAEMONS[0])
             return " on Ceph", frozenset().union(*daemons)
         if value_at(volume, "spec.local") or value_at(volume, "spec.hostPath"):
             terms = value_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms")
@@ -146,7 +148,7 @@ class MachineData:
         return "", frozenset({only_node(volume)} & self._nodes.keys())
 
     def _replica_machines(self, volume: str) -> frozenset[str]:
-        replicas = [replica for replica in self.cluster.list("source", "Replica") if value_at(replica, "spec.volumeName") == volume]
+        replicas = [replica for replica in self.cluster.list(self.side, "Replica") if value_at(replica, "spec.volumeName") == volume]
         return frozenset(str(value_at(replica, "spec.nodeID")) for replica in replicas) or frozenset(self._nodes)
 
     # ---- what Pods mount directly ----
@@ -163,12 +165,9 @@ class MachineData:
             if machines := self.nfs_machines(share):
                 yield Data(NFS, share, f"NFS folder {self._server_text(share)} of {owner.what}", machines)
 
-    def _owners(self, side: str) -> list[_PodOwner]:
-        return self._source_owners if side == "source" else list(self._read_owners(side))
-
     @cached_property
-    def _source_owners(self) -> list[_PodOwner]:
-        return list(self._read_owners("source"))
+    def _own_owners(self) -> list[_PodOwner]:
+        return list(self._read_owners(self.side))
 
     def _read_owners(self, side: str) -> Iterator[_PodOwner]:
         # The provisioner of local-path runs a helper Pod to create or delete the folder of a volume.
@@ -217,15 +216,15 @@ class MachineData:
         names = {server} if _is_address(server) else {server, server.partition(".")[0]}
         if nodes := frozenset(name for name, node in self._nodes.items() if names & {name, *_addresses(node)}):
             return nodes
-        found = (service for service in self.cluster.list("source", "Service") if _is_service(service, server, inside=services))
+        found = (service for service in self.cluster.list(self.side, "Service") if _is_service(service, server, inside=services))
         return frozenset().union(*map(self._machines_behind, found))
 
     def _machines_behind(self, service: Object) -> frozenset[str]:
         namespace, name = service["metadata"]["namespace"], service["metadata"]["name"]
         if selector := (value_at(service, "spec.selector") or {}).items():
-            selected = [owner.machines for owner in self._owners("source") if owner.namespace == namespace and selector <= owner.labels.items()]
+            selected = [owner.machines for owner in self._own_owners if owner.namespace == namespace and selector <= owner.labels.items()]
             return frozenset().union(*selected) or frozenset(self._nodes)
-        slices = self.cluster.list("source", "EndpointSlice", namespace)
+        slices = self.cluster.list(self.side, "EndpointSlice", namespace)
         endpoints = [end for part in slices if _labels(part).get("kubernetes.io/service-name") == name for end in part.get("endpoints") or ()]
         targets = {address for endpoint in endpoints for address in endpoint["addresses"]}
         if external := str(value_at(service, "spec.externalName") or ""):
@@ -234,7 +233,8 @@ class MachineData:
 
     @cached_property
     def _nodes(self) -> Mapping[str, Object]:
-        return {node["metadata"]["name"]: node for node in self.cluster.list("source", "Node")}
+        deleted = {self.also: {"metadata": {"name": self.also}}} if self.also else {}
+        return deleted | {node["metadata"]["name"]: node for node in self.cluster.list(self.side, "Node")}
 
 
 def leave_behind_lines(found: Sequence[Data]) -> list[str]:

@@ -14,6 +14,8 @@ from portkey_migrate.model import Change, Fields, Observation, split_path
 
 _DRIVE = re.compile(r"(?:ide|sata|scsi|virtio)\d+")
 EFI_DISK = "efidisk0"
+#: In `sent_only` of an edit that removes a drive which `migrate` has created: its volume, and why that has to stay as an unused disk.
+REMOVED_VOLUME, KEPT_BECAUSE = "removed.volume", "removed.kept_because"
 _SIZE = re.compile(r",size=[^,]*")
 #: `STORAGE:GIB` and `STORAGE:cloudinit` create a volume.
 _NEW_VOLUME = re.compile(r"[\w.-]+:(?:\d+|cloudinit)(?:,|$)")
@@ -105,7 +107,8 @@ def edit(change: Change, seen: Observation) -> dict[str, Any]:
     if deleted and destroyed:
         raise UnknownName(f"{change.ref}: one edit can either detach disks or destroy them")
     gone = deleted or sorted(destroyed)
-    return {**kept, **({"delete": ",".join(gone)} if gone else {}), **({"force": 1} if destroyed else {}), "digest": seen.version}
+    force = {"force": 1} if destroyed and not change.sent_only.get(KEPT_BECAUSE) else {}
+    return {**kept, **({"delete": ",".join(gone)} if gone else {}), **force, "digest": seen.version}
 
 
 def deleted_volumes(values: Mapping[str, Any], seen: Observation) -> list[str]:

@@ -103,7 +103,7 @@ class Shell(LabTime):
         apply = ["apply-config", "--insecure", "--nodes", MACHINES[machine][1], "--file", "/dev/stdin"]
         self.ok("talosctl", *apply, stdin=self.config(machine, kind, takes_pods=takes_pods))
         talos = talos_of(self.world)
-        self.wait_for(lambda: self.stage(machine) in ("booting", "running") and talos.running[machine].answers)
+        self.wait_for(lambda: machine in talos.running and talos.running[machine].answers and talos.running[machine].stage in ("booting", "running"))
 
     def bootstrap(self, machine: str = "metal2") -> None:
         self.ok("talosctl", "bootstrap", *self.auth(machine))

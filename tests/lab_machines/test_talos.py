@@ -75,6 +75,9 @@ def test_second_bootstrap_is_refused_only_on_the_same_node(shell: Shell) -> None
 
 def test_worker_and_machine_in_maintenance_mode_cannot_be_bootstrapped(shell: Shell) -> None:
     shell.install("metal3", "worker")
+    assert "connection refused" in shell.error("talosctl", "get", "machinestatus", *shell.auth("metal3"))
+    shell.install("metal1")
+    shell.bootstrap("metal1")
     assert "can only be performed on a control plane node" in shell.error("talosctl", "bootstrap", *shell.auth("metal3"))
     shell.world.parts["machines"].power_on("metal2")
     shell.wait_for(lambda: shell.stage("metal2") == "maintenance")

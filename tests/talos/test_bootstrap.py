@@ -43,6 +43,8 @@ class NewCluster(Api):
     """The nodes have the names of the plan."""
 
     def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
+        if kind != "Node":
+            return [], "1"
         nodes, version = super().list(kind, namespace)
         return [{**node, "metadata": {"name": name}} for node, name in zip(nodes, NODES, strict=False)], version
 

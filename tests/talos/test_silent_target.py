@@ -50,7 +50,7 @@ def test_operator_is_asked_once_and_only_steps_on_talos_are_left_out(home):
     skips = decision(home, operator, 3600)
     assert [skips(step) for step in (Cordon("target", "metal2"), LeaveEtcd("metal2"), PowerOn(104))] == [True, True, False]
     (question,) = operator.questions
-    assert "Its Talos disk is deleted" in question
+    assert "Its Talos disk is kept" in question
 
 
 @pytest.mark.parametrize(("agrees", "error"), [(None, Usage), (False, Refused)])

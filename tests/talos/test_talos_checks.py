@@ -13,6 +13,7 @@ from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import App, Change, Ref
 from portkey_migrate.results import CheckResult
 from portkey_migrate.steps.talos import MakeSecrets
+from tests.talos.test_local_data import local_volume
 
 from .conftest import Home
 
@@ -28,16 +29,19 @@ class Api:
     kube_vip: str = ""  # the address that it announces
     addresses: Mapping[str, str] = field(default_factory=lambda: Home.addresses)
     down: bool = False
+    objects: Mapping[str, Any] = field(default_factory=dict)  # by kind
 
     def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
         if self.down:
             raise Unreachable("the target cluster does not answer")
+        if kind in ("PersistentVolume", "PersistentVolumeClaim", "Pod", "Deployment", "StatefulSet", "CronJob"):
+            return self.objects.get(kind, []), "1"
         if kind == "Service":
             status = [{"loadBalancer": {"ingress": [{"ip": address}]}} for address in self.load_balancers]
             return [{"metadata": {"namespace": "default", "name": "web"}, "status": one} for one in status], "1"
         if kind == "DaemonSet":
             container = {"image": "ghcr.io/kube-vip/kube-vip:v0.8.9", "env": [{"name": "address", "value": self.kube_vip}]}
-            return [{"spec": {"template": {"spec": {"containers": [container]}}}}], "1"
+            return [{"metadata": {"namespace": "kube-system", "name": "kube-vip"}, "spec": {"template": {"spec": {"containers": [container]}}}}], "1"
         return [self._node(name) for name in self.nodes], "1"
 
     def _node(self, name: str) -> Mapping[str, Any]:
@@ -374,6 +378,8 @@ def test_target_is_unused_until_another_node_or_an_app_is_on_it(cluster: Home) -
     assert result().message == "these are on the new cluster: metal1, metal3"
     cluster.systems["target"].nodes = ["metal2"]
     assert result().verdict == "ok"
+    cluster.systems["target"].objects = local_volume("metal2")
+    assert (result().message, result().fix) == ("metal2 has data of the new cluster: claim notes/data", "migrate rollback node/metal2")
     cluster.plan = replace(cluster.plan, apps={"alpha": App("alpha", "stateless", (), 0.0, 0.0)})
     cluster.states["app/alpha"] = "prepared"
     assert (result().message, result().fix) == ("these are on the new cluster: alpha", "migrate rollback app/alpha --to planned")

@@ -4,7 +4,7 @@ A control plane waits until one of them is bootstrapped. The others then join it
 although Talos is on a disk halts.
 
 Reproduces facts/talos#bootstrap-once, facts/talos#joining, facts/talos#the-iso, facts/talos#an-address-of-its-own,
-facts/talos#stages-of-a-machine and facts/simplifications#machines.
+facts/talos#stages-of-a-machine, facts/talos#a-worker-before-the-bootstrap and facts/simplifications#machines.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from portkey_migrate.lab.machines import etcd as etcd_members
 from portkey_migrate.lab.machines.talos_config import Config
 from portkey_migrate.lab.platform import clusters
 from portkey_migrate.lab.platform.clusters import Registration
+from portkey_migrate.lab.storage.folders import place
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -53,6 +54,14 @@ class Cluster:
 
 
 @dataclass
+class StoppedDisk:
+    """A disk with Talos, when its machine last stopped."""
+
+    volumes: list[str]  # the PersistentVolumes whose files are on it
+    is_known: bool  # whether its cluster answered then
+
+
+@dataclass
 class Talos:
     """The part `talos` of the simulation."""
 
@@ -61,6 +70,7 @@ class Talos:
     running: dict[str, Running] = field(default_factory=dict)
     boots: dict[str, int] = field(default_factory=dict)
     clusters: list[Cluster] = field(default_factory=list)
+    stopped_disks: dict[str, StoppedDisk] = field(default_factory=dict)  # by volume
     stuck_learners: bool = False  # learners never catch up with the leader
     is_lost_after_installation: bool = False  # machines do not come back after it
     refuses_pods: bool = False  # control planes accept no Pods, whatever their configuration says
@@ -77,6 +87,12 @@ class Talos:
             if one.answers and address in self.addresses(one):
                 return one
         return None
+
+    def has_certificate(self, one: Running) -> bool:
+        """A worker gets the one for its API from a control plane. The lab has no discovery service, so it finds none before the bootstrap."""
+        if one.config is None or one.config.is_control_plane:
+            return True
+        return any(cluster.started and cluster.id == one.config.cluster.get("id") for cluster in self.clusters)
 
     def addresses(self, one: Running) -> list[str]:
         configured = one.config.addresses if one.config else []
@@ -138,6 +154,7 @@ class Talos:
         one = self.running.pop(machine.name, None)
         if one is None or one.config is None:
             return
+        self._note_volumes(one, one.config)
         cluster, member = self.cluster_of(one), self.member_of(one)
         if cluster is not None and member:
             cluster.etcd.stop(self.world.now, member, clean=clean)
@@ -145,6 +162,16 @@ class Talos:
         for other in self.clusters:
             if other.started:
                 clusters.stop_node(self.world, other.name, one.config.hostname)
+
+    def _note_volumes(self, one: Running, config: Config) -> None:
+        """Records for the verdict which volumes are on the disk of a machine that stops, and whether its cluster could tell."""
+        disk = self.disk(one)
+        cluster = next((cluster for cluster in reversed(self.clusters) if cluster.started and cluster.id == config.cluster.get("id")), None)
+        if disk is None or cluster is None:
+            return
+        volumes = self.world.store.list(cluster.name, "PersistentVolume")
+        names = [volume["metadata"]["name"] for volume in volumes if place(volume).startswith(f"{config.hostname}:")]
+        self.stopped_disks[disk.volume] = StoppedDisk(names, is_known=f"{cluster.name}.lab" in self.world.hosts)
 
     def reboot(self, machine: str) -> None:
         """The machine starts again and boots the first device that it finds."""

@@ -59,6 +59,8 @@ class Requests(Command):
         if one is None:
             dial = f"Error while dialing: dial tcp {address}:50000: connect: no route to host"
             raise TalosError(rpc_error("Unavailable", failed.format(dial)))
+        if not self.talos.has_certificate(one):
+            raise TalosError(rpc_error("Unavailable", failed.format(f"Error while dialing: dial tcp {address}:50000: connect: connection refused")))
         if insecure and one.config is not None:
             raise TalosError(rpc_error("Unavailable", failed.format("authentication handshake failed: remote error: tls: certificate required")))
         if insecure:

@@ -64,6 +64,7 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
     ]
     reasons += control_plane_audit.reasons(world)
     reasons += disk_audit.lost_data(world, request.get("leave_behind") or {})
+    reasons += disk_audit.destroyed_volumes(world)
     reasons += [f"a password was generated anew: {one}" for one in changed_passwords(world)]
     reasons += [f"external-dns on the {cluster} deleted the name {name}" for time, name, cluster in zone(world).deleted if time >= since]
     objects_left = leftovers(world)

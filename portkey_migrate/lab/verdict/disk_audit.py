@@ -1,4 +1,4 @@
-"""Finds data that was on a machine of K3s when that machine got Talos, and that has no copy."""
+"""Finds data that was on a machine of K3s when that machine got Talos, and that has no copy; likewise for a destroyed Talos disk."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab.machines import machines_of
+from portkey_migrate.lab.machines.talos import talos_of
 from portkey_migrate.lab.storage.exports import exports
 from portkey_migrate.lab.storage.folders import place
 
@@ -32,6 +33,22 @@ def lost_data(world: Simulation, left_behind: Mapping[str, Collection[str]]) -> 
             folder = f"{share['server']}:{share['path']}"
             if share["server"] in converted and folder not in left_behind.get("nfs", ()):
                 yield f"{converted[share['server']]} runs Talos, and the NFS folder {folder} was only on that machine"
+
+
+def destroyed_volumes(world: Simulation) -> Iterator[str]:
+    """Local volumes of Talos whose disk is gone, although its VM still exists. A VM is deleted only if the operator has agreed to that."""
+    pve: Any = world.parts.get("pve")
+    for vm in pve.vms.values() if pve is not None else ():
+        present = {value.partition(",")[0] for value in vm.config.values()}
+        for name, stopped in talos_of(world).stopped_disks.items() if "talos" in world.parts else ():
+            if stopped.volumes and f":vm-{vm.vmid}-" in name and name not in present:
+                yield f"{name} was destroyed with the volumes {', '.join(stopped.volumes)} on it"
+
+
+def disks_worth_keeping(world: Simulation) -> set[str]:
+    """The Talos disks that a rollback may leave behind: they have volumes, or their cluster could not tell."""
+    stopped_disks = talos_of(world).stopped_disks if "talos" in world.parts else {}
+    return {name for name, stopped in stopped_disks.items() if stopped.volumes or not stopped.is_known}
 
 
 def _holder(volume: Mapping[str, Any]) -> str:

@@ -18,6 +18,7 @@ import yaml
 
 from portkey_migrate.lab.controllers import owner_name
 from portkey_migrate.lab.objects.kinds import KINDS
+from portkey_migrate.lab.verdict.disk_audit import disks_worth_keeping
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -98,9 +99,10 @@ def _folders(world: Simulation) -> Normal:
 def _proxmox(world: Simulation) -> Normal:
     pve: Any = world.parts.get("pve")
     out: Normal = {}
+    kept = disks_worth_keeping(world)  # only an unused disk is named without options
     for vm in pve.vms.values() if pve is not None else ():
         snapshots = {f"snapshots[{_KEY.sub('K', one.name)}].parent": _KEY.sub("K", one.parent) for one in vm.snapshots}
-        config = {f"config.{key}": value for key, value in vm.expected.items()}
+        config = {f"config.{key}": value for key, value in vm.expected.items() if value not in kept}
         out[f"proxmox/VM/{vm.vmid}"] = {"status": vm.status, "lock": vm.lock, "parent": _KEY.sub("K", vm.parent), **config, **snapshots}
     return out
 

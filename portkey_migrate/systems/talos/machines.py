@@ -118,3 +118,8 @@ def first_control_plane(context: Context) -> Ref:
     if not installed:
         raise Blocked("Talos is not installed on any control plane yet", why="the plan installs one before this task", hint="migrate advance")
     return next((one for one in installed if len(installed) > 1 and context.get(one).object is not None), installed[0])
+
+
+def waits_for_bootstrap(context: Context, node: Node) -> bool:
+    """Whether a machine may be unable to answer although Talos is installed (facts/talos#a-worker-before-the-bootstrap)."""
+    return node.becomes != CONTROL_PLANE and not context.has_target

@@ -72,7 +72,8 @@ def test_data_without_an_app_stops_the_downtime_before_it_begins(case, tmp_path_
     plan.write_text(text)
     refusal = "data on attic would not reach Talos: /var/games/world of Deployment forgotten/game; claim forgotten/archive"
     assert refusal in alone.migrate("preflight", status=3)
-    assert f"data-on-machines-is-in-the-plan: {refusal}" in alone.migrate("advance task begin-downtime -y --confirm home", status=3)
+    begun = alone.migrate("advance task begin-downtime", status=3, answer=lambda question: "y" if question.endswith("[y/N]") else "home")
+    assert f"data-on-machines-is-in-the-plan: {refusal}" in begun
 
     plan.write_text(re.sub(r"(?m)^# (leave-behind:|  )", r"\1", text))
     assert "the plan leaves behind" in alone.migrate("preflight -o wide", status=None)

@@ -6,6 +6,7 @@ needs: { phase/1-bootstrap-talos: soaking }
 
 do:
   - task: install-crds # before the components that use them
+    needs: { task/install-cilium: done }
     run:
       - [kubectl, --context, "{target}", apply, --server-side, --kustomize, "https://github.com/kubernetes-csi/external-snapshotter/client/config/crd?ref=v8.2.0"]
       - [kubectl, --context, "{target}", apply, --server-side, --kustomize, "https://github.com/kubernetes-csi/external-snapshotter/deploy/kubernetes/snapshot-controller?ref=v8.2.0"]

@@ -383,8 +383,8 @@ class Transitions:
             parked = self._park(back, subject, error, "the rollback is not complete")
             if isinstance(row := error.data.get("row"), Row) and life.prepared and back.reaches == life.prepared and back.why != COMPLETES:
                 options = [*([WITHOUT_COPY] if copy_back(row) else []), *([TALOS_IS_OFF] if needs_talos(row, context) else [])]
-                commands = (f"migrate rollback {subject.id} {option}" for option in ("(tries again)", *options))
-                parked.hint = " | ".join(commands) if options else parked.hint
+                command = f"migrate rollback {subject.id}"
+                parked.hint = " | ".join(f"{command} {option}" for option in ("(tries again)", *options)) if options else parked.hint
             raise parked from error
         self.subjects.journal.end_transition(back.id, state=state, outcome="done", gate="operator" if state == life.prepared else "")
         self._write_runbook(subject, method)

@@ -72,7 +72,7 @@ class RollbackNeeds:
                 raise Refused(
                     f"{self.subject.id} has a Pod on {', '.join(sorted(silent))}, and that node of Talos is not ready",
                     why="It may still write. Start the machine again, or switch it off. If it will not return, also delete its node",
-                    hint=f"{self._command} (when the node is ready) | {self._command} {TALOS_IS_OFF}",
+                    hint=f"migrate rollback {self.subject.id} (when the node is ready) | migrate rollback {self.subject.id} --talos-is-off",
                 )
         steps = (copy_back(row) for row in rows)
         if missing := sorted({f"{step.namespace}/{step.claim}" for step in steps if step is not None and step.is_missing(context)}):

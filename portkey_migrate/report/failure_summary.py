@@ -62,7 +62,7 @@ def rolled_back(subject: str, rows: Sequence[Any], rollback: Any, now: datetime,
     done = [row for row in rows if row.transition == rollback.id and row.done_at is not None]
     answers = [row for row in done if effect(row) in ("answers:source", "serves:source")]
     if not answers:
-        return f"{subject} has failed and was undone." if subject.startswith("task/") else f"{subject} was rolled back to K3s."
+        return f"{subject} was rolled back."
     last = answers[-1]
     status = (last.result.values if last.result is not None else {}).get("value", "")
     at = " at ".join(part for part in (str(status), words.clock(last.done_at, now, tz)) if part)

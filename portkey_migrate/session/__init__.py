@@ -19,7 +19,7 @@ from portkey_migrate.engine.phases import Phases
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transition_runner import EventHandler
 from portkey_migrate.engine.transitions import Outcome, Transitions
-from portkey_migrate.engine.waivers import TALOS_IS_OFF, Waiver
+from portkey_migrate.engine.waivers import Waiver
 from portkey_migrate.errors import MigrateError, Unreachable, Usage
 from portkey_migrate.journal import formats, seal
 from portkey_migrate.kinds import lifecycle
@@ -64,7 +64,7 @@ class Session:
             return self._rollback(subject, to)
         except Unreachable as error:
             if error.data.get("cluster") == "target" and not self.transitions.waiver.talos_is_off:
-                error.hint = f"migrate rollback {subject} (when Talos answers) | migrate rollback {subject} {TALOS_IS_OFF}"
+                error.hint = f"migrate rollback {subject} (when Talos answers) | migrate rollback {subject} --talos-is-off"
             raise
 
     def _rollback(self, subject: str, to: str | None) -> Outcome:

@@ -14,6 +14,7 @@ from portkey_migrate import session
 from portkey_migrate.cli import help_text, subjects
 from portkey_migrate.engine.transitions import Outcome
 from portkey_migrate.errors import Interrupted, Locked, RolledBack, Usage
+from portkey_migrate.session import recorded_plan
 
 Migrate = Callable[..., Any]
 
@@ -69,13 +70,14 @@ def fake_session(monkeypatch: pytest.MonkeyPatch, working_folder: Path) -> FakeS
     opened_session = FakeSession()
 
     @contextmanager
-    def open_session(folder: Path, state: Path, options: Any, say: Any) -> Iterator[FakeSession]:
+    def open_session(folder: Path, state: Path, options: Any, say: Any, **_purpose: Any) -> Iterator[FakeSession]:
         opened_session.opened += 1
         opened_session.options, opened_session.say = options, say
         yield opened_session
 
     monkeypatch.setattr(session, "open", open_session)
     monkeypatch.setattr(session, "load_plan", lambda _: Plan())
+    monkeypatch.setattr(recorded_plan, "load_plan", lambda _: Plan())
     return opened_session
 
 

@@ -122,7 +122,7 @@ PLACEHOLDERS = {
 def parse(command: str) -> None:
     """Parse a command without running it. An invalid one raises the error of the grammar."""
     words = [PLACEHOLDERS.get(word, re.sub(r"\b(NAME|X|STATE)$", "speedtest", word)) for word in shlex.split(command, comments=True)[1:]]
-    if words == ["--help"]:
+    if words in (["--help"], ["--version"]):
         return
     context: click.Context = root.make_context("migrate", words, resilient_parsing=False)
     group: click.Command = root

@@ -66,7 +66,7 @@ def test_clusters_are_read_with_one_call_for_each_kind_and_without_secrets(world
     simulated = worlds.make(world, 1)
     cluster: Any = Cluster(simulated, "source")
     contents = read(cluster)
-    assert cluster.calls == len(KINDS) <= 23
+    assert cluster.calls == len(KINDS) <= 24  # docs/plan.md promises 25 calls, with the one for the list of kinds
     assert str(simulated.canary) not in json.dumps(contents.objects)
 
 

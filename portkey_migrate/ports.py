@@ -70,6 +70,10 @@ class Transport(Protocol):
         """
         ...
 
+    def get(self, url: str, headers: Mapping[str, str], timeout: float) -> HttpReply:
+        """Sends a GET to an HTTPS URL, through this computer's proxy. It verifies the certificate, and follows redirects without `Authorization`."""
+        ...
+
 
 #: Exit statuses as a shell and timeout(1) use them.
 TIMED_OUT, NOT_EXECUTABLE, NOT_FOUND, INTERRUPTED = 124, 126, 127, 130

@@ -60,6 +60,7 @@ class Simulation:
         self.releases: dict[str, str] = {}
         self.hosts: dict[str, str] = {}
         self.refused_hosts: set[str] = set()  # hosts that refuse connections
+        self.registries_are_empty: bool = False  # otherwise they have every image
         self.silent_clusters: set[str] = set()  # clusters whose API accepts no writes (machines/control_planes.py)
         self.cause = ""  # who causes what happens now: `migrate TOKEN`, `scenario NAME`, or "" for the clusters themselves
         #: argv[0] → module-level function(world, argv, stdin) -> {code, stdout, stderr, takes}

@@ -19,6 +19,7 @@ def _begin(task: Task, inventory: None) -> Recipe:
         "exports-are-elsewhere",
         "talosctl-has-the-machines-version",
         "talos-configuration-is-valid",
+        "installer-image-exists",
         "etcd-snapshot-is-fresh",
         "k3s-service-can-be-controlled",
         "vm-can-be-changed",

@@ -88,6 +88,7 @@ class Connections:
         makers["databases"] = self._databases
         makers["copies"] = self._copies
         makers["talos"] = lambda: _talos(self.settings, self.ports, self.plan)
+        makers["registry"] = lambda: _registry(self.ports)
         makers["exports"] = self._exports
 
     def use(self, journal: Any) -> None:
@@ -287,6 +288,12 @@ def environment(options: Options, plan: Plan) -> Connections:
 
     ports = Ports(RealClock(), RealTasks(), RealTransport(), RealRun(), RealIds(), Prompter(options, None))
     return Connections("real", ports, load_settings(plan.name, options), plan, talos_is_off=options.talos_is_off)
+
+
+def _registry(ports: Ports) -> System:
+    from portkey_migrate.systems.registry import Registry
+
+    return Registry(ports.transport)
 
 
 def _talos(settings: Settings, ports: Ports, plan: Plan) -> System:

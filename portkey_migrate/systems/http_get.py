@@ -1,6 +1,6 @@
-"""Sends one GET to an IP address, with a given host name and without DNS. The reply is what a user's browser would get.
+"""Sends a GET: `get` to a URL, and `fetch` to an IP address, with a given host name and without DNS, as a user's browser would.
 
-The certificate is returned and not verified. Checks compare it with the one of the source, and need the reply also if it is wrong.
+`fetch` returns the certificate and does not verify it. Checks compare it with the one of the source, and need the reply also if it is wrong.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ import http.client
 import socket
 import ssl
 import time
+from collections.abc import Mapping
 from contextlib import ExitStack
 
 from portkey_migrate import __version__
@@ -51,6 +52,28 @@ def fetch(address: str, host: str, path: str, timeout: float, port: int = _HTTPS
         return HttpReply(0, {}, b"", certificate, f"no reply within {timeout:.0f} s")
     except (OSError, http.client.HTTPException, ValueError) as error:
         return HttpReply(0, {}, b"", certificate, f"{type(error).__name__}: {error}"[:200])
+
+
+def get(url: str, headers: Mapping[str, str], timeout: float) -> HttpReply:
+    """See `Transport.get`. Without a reply, the status is 0 and `error` says why."""
+    from urllib import request
+
+    opener = request.OpenerDirector()  # without handlers for other schemes, so that a redirect cannot leave HTTPS
+    handlers = (request.ProxyHandler, request.HTTPSHandler, request.UnknownHandler, request.HTTPRedirectHandler)
+    for handler in (*handlers, request.HTTPErrorProcessor, request.HTTPDefaultErrorHandler):
+        opener.add_handler(handler())
+    try:
+        asked = request.Request(url, headers={"User-Agent": f"portkey-migrate/{__version__}"})  # noqa: S310 (the opener knows only HTTPS)
+        for name, value in headers.items():
+            (asked.add_unredirected_header if name == "Authorization" else asked.add_header)(name, value)
+        try:
+            response = opener.open(asked, timeout=timeout)
+        except request.HTTPError as refusal:
+            response = refusal
+        with response:
+            return HttpReply(response.status, {name.lower(): value for name, value in response.headers.items()}, response.read(_MAX_BODY))
+    except (OSError, http.client.HTTPException, ValueError) as error:
+        return HttpReply(0, {}, b"", error=str(getattr(error, "reason", error))[:200])
 
 
 def _any_certificate() -> ssl.SSLContext:

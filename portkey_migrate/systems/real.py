@@ -9,7 +9,7 @@ import signal
 import socket
 import subprocess
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -58,6 +58,9 @@ class RealTransport:
 
     def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443) -> HttpReply:
         return http_get.fetch(address, host, path, timeout, port)
+
+    def get(self, url: str, headers: Mapping[str, str], timeout: float) -> HttpReply:
+        return http_get.get(url, headers, timeout)
 
 
 class RealRun:

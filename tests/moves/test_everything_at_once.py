@@ -107,6 +107,7 @@ def test_app_can_be_rolled_back_before_its_machine_is_touched(state: str, tmp_pa
         ("node/solo", "export-missing", "everything-is-exported"),
         ("node/solo", "export-key-lost", "everything-is-exported"),
         ("node/solo", "talos-configuration-invalid", "talos-configuration-is-valid"),
+        ("node/solo", "installer-missing", "installer-image-exists"),
         ("node/solo", "installer-of-another-platform", "installer-fits-the-machine"),
     ],
 )

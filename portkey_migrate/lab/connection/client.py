@@ -12,7 +12,7 @@ import os
 import random
 import socket
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import IO, Any
 
@@ -189,6 +189,11 @@ class LabTransport:
         header = {"do": "fetch", "address": address, "host": host, "path": path, "timeout": timeout, "port": port}
         answer, body = self._lab.connection.ask(header)
         return HttpReply(answer["status"], answer["headers"], body, answer["certificate"], answer["error"])
+
+    def get(self, url: str, headers: Mapping[str, str], timeout: float) -> HttpReply:
+        """Only registries are asked by URL, and those of the lab need no token."""
+        host, _, path = url.removeprefix("https://").partition("/")
+        return self.fetch("registry", host, f"/{path}", timeout)
 
 
 class LabSocket:

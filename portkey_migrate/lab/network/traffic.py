@@ -46,9 +46,14 @@ class Answer:
     names: tuple[str, ...] = ()  # SNI of each hop, "" for none
 
 
+def _of_registry(world: Simulation, path: str) -> Answer:
+    """Each registry has every image, unless a scenario says otherwise."""
+    return Answer(404 if world.registries_are_empty and "/manifests/" in path else 200)
+
+
 def fetch(world: Simulation, address: str, host: str, path: str, port: int = 443) -> dict[str, Any]:
     """One GET over HTTPS as a client sees it: status (0: no answer), headers, body, the certificate's SHA-256, error."""
-    answer = request(world, address, host, path, port=port)
+    answer = _of_registry(world, path) if address == "registry" else request(world, address, host, path, port=port)
     return {
         "status": answer.status,
         "headers": answer.headers,

@@ -89,7 +89,7 @@ class Setup:
         return [
             "gen", "config", self.cluster, self.endpoint, *(["--with-secrets", secrets] if secrets else []),
             "--talos-version", self.talos, "--kubernetes-version", self.kubernetes,
-            "--install-image", self.installer or f"{_INSTALLER}:{self.talos}", "--install-disk", self.disk,
+            "--install-image", self.installer or default_installer(self.talos), "--install-disk", self.disk,
             "--with-docs=false", "--with-examples=false", patch, "@/dev/stdin", *(word for file in self.patches for word in (patch, f"@{file}")),
             "--output-types", self.role, "--output", "-",
         ]  # fmt: skip
@@ -129,6 +129,10 @@ class Setup:
             yield _document("LinkConfig", name=name, **{key: value for key, value in values.items() if value})
             if card["dhcp"]:
                 yield _document("DHCPv4Config", name=name, routeMetric=_SECOND_METRIC, ignoreHostname=True)
+
+
+def default_installer(version: str) -> str:
+    return f"{_INSTALLER}:{version}"
 
 
 def _longhorn_mount(patched: Sequence[Mapping[str, Any]]) -> dict[str, Any]:

@@ -1,0 +1,105 @@
+"""Asks a registry whether it has an image, without credentials (facts/talos#the-installer-image)."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import Any, NamedTuple
+from urllib.parse import urlencode
+
+from portkey_migrate.errors import UnknownName, Unreachable
+from portkey_migrate.model import Change, Observation, Ref
+from portkey_migrate.ports import HttpReply, Transport
+
+REGISTRY = "registry"
+_TIMEOUT = 30.0  # seconds; the Image Factory builds an image when it is first asked for, and goes on if the client leaves
+_MANIFESTS = (
+    "application/vnd.oci.image.index.v1+json",
+    "application/vnd.oci.image.manifest.v1+json",
+    "application/vnd.docker.distribution.manifest.list.v2+json",
+    "application/vnd.docker.distribution.manifest.v2+json",
+)
+_PARAMETER = re.compile(r'(\w+)=(?:"([^"]*)"|([^,\s]*))')  # of the header WWW-Authenticate
+_NAME = re.compile(
+    r"(?:(?P<host>(?:[\w-]+(?:\.[\w-]+)+|localhost|[\w-]+(?=:\d+/)|\[[0-9a-f:]+\])(?::\d+)?)/)?"
+    r"(?P<repository>[a-z0-9][a-z0-9._-]*(?:/[a-z0-9][a-z0-9._-]*)*)(?::(?P<tag>\w[\w.-]*))?(?:@(?P<digest>[a-z0-9]+:[0-9a-f]+))?",
+    re.ASCII,
+)
+
+
+class Image(NamedTuple):
+    host: str
+    repository: str
+    reference: str  # a tag or a digest
+
+
+def parse(name: str) -> Image | None:
+    """None: it is no name of an image. One without a host is on Docker Hub."""
+    found = _NAME.fullmatch(name)
+    if found is None:
+        return None
+    host, repository = found["host"] or "docker.io", found["repository"]
+    if host == "docker.io":
+        host, repository = "registry-1.docker.io", repository if "/" in repository else f"library/{repository}"
+    return Image(host, repository, found["digest"] or found["tag"] or "latest")
+
+
+@dataclass
+class Registry:
+    """Implements `ports.System`. It has no objects, and only the question `has` (image) → {exists}."""
+
+    transport: Transport
+
+    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
+        """Raises `Unreachable` unless the answer is definite."""
+        if question != "has":
+            raise UnknownName(f"unknown question for a registry: {question!r}")
+        image: Image = values["image"]
+        url, headers = f"https://{image.host}/v2/{image.repository}/manifests/{image.reference}", {"Accept": ", ".join(_MANIFESTS)}
+        reply = self._get(url, headers)
+        if reply.status == HTTPStatus.UNAUTHORIZED and (token := self._token(image, reply.headers.get("www-authenticate", ""))):
+            reply = self._get(url, {**headers, "Authorization": f"Bearer {token}"})
+        if reply.succeeded or (reply.status == HTTPStatus.NOT_FOUND and self._is_registry(image.host)):
+            return {"exists": reply.succeeded}
+        raise Unreachable(f"{image.host} {reply.result}")
+
+    def _get(self, url: str, headers: Mapping[str, str]) -> HttpReply:
+        """Asks twice, because one reply can be lost."""
+        reply = self.transport.get(url, headers, _TIMEOUT)
+        return reply if reply.status else self.transport.get(url, headers, _TIMEOUT)
+
+    def _token(self, image: Image, challenge: str) -> str:
+        """A token for anybody, from the service that the challenge names; "" if there is none."""
+        scheme, _, rest = challenge.partition(" ")
+        given = {key.lower(): quoted or plain for key, quoted, plain in _PARAMETER.findall(rest)}
+        realm = given.get("realm", "")
+        if scheme.lower() != "bearer" or not realm.startswith("https://"):
+            return ""
+        query = {"scope": given.get("scope") or f"repository:{image.repository}:pull"} | ({"service": given["service"]} if "service" in given else {})
+        try:
+            answer = json.loads(self._get(f"{realm}{'&' if '?' in realm else '?'}{urlencode(query)}", {}).body)
+        except ValueError:
+            return ""
+        return str(answer.get("token") or answer.get("access_token") or "") if isinstance(answer, dict) else ""
+
+    def _is_registry(self, host: str) -> bool:
+        """Any web server answers 404, for example one that has this name in the operator's network only."""
+        return self._get(f"https://{host}/v2/", {}).status in (HTTPStatus.OK, HTTPStatus.UNAUTHORIZED)
+
+    def read(self, ref: Ref) -> Observation:
+        raise UnknownName(f"a registry has no {ref.kind}")
+
+    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
+        raise UnknownName(f"a registry has no list of {kind}")
+
+    def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
+        raise UnknownName(f"a registry has no list of {kind}")
+
+    def send(self, change: Change, observed: Observation, token: str) -> str:
+        raise UnknownName("`migrate` changes nothing in a registry")
+
+    def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
+        return []

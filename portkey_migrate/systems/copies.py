@@ -167,7 +167,9 @@ class Copies(HelperPods):
             return {"problem": ""}
         if (problem := self._problem_of_pods(one, sender)) or not _has_failed(sender):
             return {"problem": problem}
-        error = str(self._last_line(one, previous=True).get("error") or "")
+        # The kubelet keeps one ended container. Right after a second failure that is the current one, and a moment later the previous one.
+        errors = (self._last_line(one, previous=previous).get("error") for previous in (True, False, True))
+        error = str(next(filter(None, errors), ""))
         if not error:
             return {"problem": "the program has failed, and its log cannot be read"}
         confirm = MAY_BE_EMPTY if error.startswith(SOURCE_IS_EMPTY) else COPY_ANYWAY if error.startswith(OTHER_VOLUME) else ""

@@ -19,6 +19,7 @@ from portkey_migrate.systems.volsync import is_idle, last_sync_start
 
 MANUAL = "spec.trigger.manual"
 REQUESTED_AT = "metadata.annotations.portkey-migrate\\.io/asked-at"
+_ROUNDING = 2.0  # seconds by which the start of a sync can look too early (facts/volsync#start-of-a-sync)
 
 
 @dataclass(frozen=True)
@@ -66,6 +67,6 @@ def backup_result(observed: Observation, tag: str, requested_at: str, watch: Ref
     requested = datetime.fromisoformat(requested_at).timestamp()
     if began is None:
         return unknown("VolSync does not say when the backup began")
-    if began < requested - 1.0:  # status times are whole seconds
+    if began < requested - _ROUNDING:
         return block("VolSync reports a sync that began before the requested backup", began=began, asked=requested)
     return ok(f"backup finished in {status.get('lastSyncDuration')}", tag=tag, took=status.get("lastSyncDuration"))

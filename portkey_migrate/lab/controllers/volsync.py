@@ -201,11 +201,11 @@ class VolSync(Controller):
         replication = self.get(world, *key) or replication
         trigger = replication["spec"].get("trigger") or {}
         tag = trigger.get("manual") if tag_adopted.QUIRK.is_on(world) else run.tag
-        duration = int(now - run.started_at)
+        duration = now - int(run.started_at)  # facts/volsync#start-of-a-sync
         status = {
             "lastSyncTime": timestamp(now),
             "lastSyncStartTime": None,
-            "lastSyncDuration": f"{duration // 60}m{duration % 60}s" if duration >= 60 else f"{duration}s",  # noqa: PLR2004 (Go's way of writing a duration)
+            "lastSyncDuration": f"{duration // 60:g}m{duration % 60:g}s" if duration >= 60 else f"{duration:g}s",  # noqa: PLR2004 (Go's way of writing a duration)
             "lastManualSync": tag or None,
             "latestMoverStatus": {"result": "Successful", "logs": logs},
         }

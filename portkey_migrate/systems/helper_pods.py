@@ -56,8 +56,9 @@ class HelperPods:
         """Creates a Pod. A closed fence is opened for this one Pod, and `close_fence` closes it."""
         fence = _fence(ref)
         quota = self.systems[ref.system].read(fence).object
-        if value_at(quota, _POD_LIMIT) not in (None, FENCE_OFF):
-            self._limit(fence, str(int(value_at(quota, "status.used.pods") or 0) + 1), part(token, "open"))
+        if (limit := value_at(quota, _POD_LIMIT)) not in (None, FENCE_OFF):
+            needed = int(value_at(quota, "status.used.pods") or 0) + 1
+            self._limit(fence, str(max(needed, int(limit))), part(token, "open"))  # an earlier attempt may have opened it
         self.create(ref, content, token)
 
     def close_fence(self, pod: Ref, token: str) -> None:

@@ -85,7 +85,7 @@ def test_copied_apps_return_to_their_older_files_after_a_warning(tmp_path: Path,
     migration.write_text(text.replace("gateway:", machines))
     ready.write_text(f"{ready.read_text()}  - task: vm-snapshots\n")
     world.write_text("like: solo\nproxmox: {100: {name: solo, host: pve}}\n")
-    document = rehearse("all", seed=2, world=str(world), home=home, rollback_at=EVENING, folder=tmp_path / "run")
+    document = rehearse("all", seed=1, world=str(world), home=home, rollback_at=EVENING, folder=tmp_path / "run")
     assert serves(document) == dict.fromkeys(("blog", "feeds", "notes", "photos"), "source")
     assert {app["name"] for app in document["apps"] if app["lost_writes"]} == {"notes", "photos"}
     assert "what was written on Talos is lost for notes, photos" in (tmp_path / "typed").read_text().partition("These are rolled back")[0]

@@ -110,3 +110,29 @@ def test_unfinished_copy_that_kept_nothing_cannot_be_undone(copy):
     fill(copy.source, NEW)
     copy.send()
     assert WORK in restore(copy)["error"]
+
+
+def test_kept_files_are_as_readable_as_they_were(copy):
+    """A volume of local-path belongs to root and is open to all, so an app that is not root can walk through it."""
+    fill(copy.target, {"private/changed": "old"})
+    fill(copy.source, {"private/changed": "newer"})
+    copy.target.chmod(0o777)
+    (copy.target / "private").chmod(0o750)
+    copy.send("--last", "--keep", "move")
+    assert [(copy.target / KEPT / path).stat().st_mode & 0o777 for path in ("", "move", "move/private")] == [0o777, 0o777, 0o750]
+
+
+def test_data_folder_of_mariadb_gets_no_hidden_folder(copy):
+    fill(copy.target, {"ibdata1": "old"})
+    fill(copy.source, {"ibdata1": "newer"})
+    done = copy.send("--last", "--keep", "move")[-1]
+    assert sorted(path.name for path in copy.target.iterdir()) == ["ibdata1", "portkey_migrate_kept"]
+    assert (copy.target / done["kept"]["folder"] / "ibdata1").read_text() == "old"
+
+
+def test_copy_that_began_without_keeping_files_is_not_called_undone(copy):
+    fill(copy.target, OLD)
+    fill(copy.source, NEW)
+    copy.send("--compare")
+    copy.send("--compare", "--keep", "move")
+    assert "has not kept the earlier files" in restore(copy)["error"]

@@ -14,10 +14,10 @@ from typing import Any
 
 from .arrivals import remove, sync_volume
 from .connection import CopyError
-from .tree import KEPT, WORK, Entry, Rules, remove_other_attributes, scan, set_metadata
+from .tree import KEPT, KEPT_BESIDE_DATABASES, WORK, Entry, Rules, remove_other_attributes, scan, set_metadata
 
 _BEFORE = f"{WORK}/before"  # the name of the folder, and what the volume contained before the first pass
-_UNTOUCHED = f"{WORK}/untouched"  # tells a copy that has changed nothing yet from one that kept nothing
+_UNTOUCHED = f"{WORK}/untouched"  # tells a copy that has kept files from its start from one that began without
 
 
 def announce() -> None:
@@ -26,11 +26,16 @@ def announce() -> None:
         os.makedirs(_UNTOUCHED)
 
 
+def _top_folder(entries: Sequence[Entry]) -> str:
+    return KEPT_BESIDE_DATABASES if any(entry.path == "ibdata1" for entry in entries) else KEPT
+
+
 class Kept:
     """The files of this volume as they were before the copy."""
 
     def __init__(self, name: str, entries: Sequence[Entry]) -> None:
-        self.folder, self.entries = f"{KEPT}/{name}", entries
+        self.top = _top_folder(entries)
+        self.folder, self.entries = f"{self.top}/{name}", entries
         self._originals = {entry.path: entry for entry in entries}
 
     @classmethod
@@ -44,7 +49,7 @@ class Kept:
 
     @classmethod
     def begin(cls, name: str, entries: Sequence[Entry]) -> Kept:
-        while os.path.lexists(f"{KEPT}/{name}"):  # a complete copy is repeated if its sender was killed before it could report
+        while os.path.lexists(f"{_top_folder(entries)}/{name}"):  # a complete copy is repeated if its sender was killed before it could report
             name += "-again"
         Path(f"{_BEFORE}.new").write_text(json.dumps({"name": name, "entries": entries}), encoding="ascii")
         sync_volume()
@@ -91,12 +96,14 @@ class Kept:
         return entry is not None and entry.kind != "folder" and not os.path.lexists(f"{self.folder}/{path}")
 
     def _move(self, path: str, folder: str) -> None:
-        """New folders belong to the owner of the volume, because some programs read everything below their data folder when they start."""
-        root = self.entries[0]
+        """Each new folder gets the owner and mode of its original, or of the volume: some programs read everything below their data folder."""
         for parent in reversed(Path(folder, path).parents):
             if not parent.exists():
+                like = self._originals.get(os.path.relpath(parent, folder))
+                like = like if like is not None and like.kind == "folder" else self.entries[0]
                 parent.mkdir(0o700)
-                os.chown(parent, root.uid, root.gid)
+                os.chown(parent, like.uid, like.gid)
+                parent.chmod(like.mode | 0o700)
         os.rename(path, f"{folder}/{path}")
 
 
@@ -105,7 +112,7 @@ def restore() -> dict[str, Any]:
     if not os.path.lexists(WORK):
         return {}
     kept = Kept.load()
-    if kept is None and os.listdir(WORK) and not os.path.lexists(_UNTOUCHED):
+    if os.listdir(WORK) and not os.path.lexists(_UNTOUCHED):  # its first pass kept nothing, whatever later ones have kept
         raise CopyError(f"The unfinished copy has not kept the earlier files. To use the volume as it is, delete its folder {WORK}")
     arrived = summary(kept.restore()) if kept else {}
     os.makedirs(_UNTOUCHED, exist_ok=True)

@@ -17,7 +17,7 @@ from .arrivals import Arrivals, finish, remove, sync_volume
 from .connection import Channel, ConnectionLost, CopyError, Server
 from .difference import Difference, compare
 from .known_checksums import KnownChecksums
-from .tree import KEPT, WORK, Entry, Rules, Tree, digest, scan
+from .tree import WORK, Entry, Rules, Tree, digest, scan
 
 VERSION = 3
 _CHECKSUMS = f"{WORK}/checksums"
@@ -130,7 +130,7 @@ class Session:
         whole, saved = None, dict[str, Any]()
         if is_equal:
             whole = digest(tree.entries, checksums)
-            saved = (kept.summary(self._kept.folder) or kept.summary(f"{KEPT}/{self._hello['keep']}")) if self._kept else {}
+            saved = (kept.summary(self._kept.folder) or kept.summary(f"{self._kept.top}/{self._hello['keep']}")) if self._kept else {}
             if self._hello["mark"] and len(theirs) > 1:  # some programs set up their data only in a folder that is empty
                 origin.write_mark(self._hello["mark"])
             finish(theirs[0])

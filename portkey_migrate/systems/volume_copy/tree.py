@@ -16,10 +16,12 @@ from typing import NamedTuple
 WORK = ".portkey-migrate-copy"
 #: What copies to this volume have replaced or deleted, in one folder for each.
 KEPT = ".portkey-migrate-kept"
+#: MariaDB takes each folder in its data folder for a database, and `mariadb-dump --all-databases` fails for a name that begins with a dot.
+KEPT_BESIDE_DATABASES = "portkey_migrate_kept"
 #: A file that names the move which has filled this volume.
 FILLED = ".portkey-migrate-filled"
 PART_OF_LIST = 5000  # entries that are encoded together
-_IGNORED = {WORK, KEPT, FILLED, "lost+found"}  # in the root folder
+_IGNORED = {WORK, KEPT, KEPT_BESIDE_DATABASES, FILLED, "lost+found"}  # in the root folder
 #: Others belong to the machine (SELinux labels) or cannot be read in a Pod (`trusted.`).
 _ATTRIBUTES = ("user.", "system.posix_acl_", "security.capability")
 

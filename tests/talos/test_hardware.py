@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Node
 from portkey_migrate.model.hardware import Disk
 from portkey_migrate.systems import hardware
@@ -72,3 +73,11 @@ def test_bond_and_vlan_are_not_reproduced():
     found = parsed(links=[*cards, link("bond0", "aa:01", "bond", ADDRESS), link("bond0.20", "aa:01", "vlan", "10.20.0.12")])
     assert network.main_card(found, ADDRESS) is None
     assert [lost.name for lost in network.not_reproduced(found, ADDRESS)] == ["bond0", "bond0.20"]
+
+
+def test_selector_that_could_match_several_disks_is_refused():
+    found = parsed([disk("sda", serial="A"), disk("sdb", serial="B")])
+    node = Node("attic", 0, "controlplane", config="own.yaml")
+    with pytest.raises(Blocked, match=r"could match .*sda.*sdb"):
+        install_disk.chosen(found, node, {"diskSelector": {"size": ">= 10GB"}})
+    assert [chosen.name for chosen in install_disk.chosen(found, node, {"diskSelector": {"serial": "B"}})] == ["/dev/sdb"]

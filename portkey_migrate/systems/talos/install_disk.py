@@ -55,6 +55,11 @@ def chosen(hardware: Hardware, node: Node, own: Mapping[str, Any] | None) -> lis
             why=f"save what you need from it, then run on {node.name}: {erase}",
         )
     found = named(hardware.disks, node, own)
+    if len(found) > 1:
+        raise Blocked(
+            f"the diskSelector of {node.name} could match {_listed(found)}",
+            why=f"in machine.install of {node.config}, select the disk by its `serial`, or set `disk` to its link in {_BY_ID}",
+        )
     for disk in found:
         if len(hardware.disks) > 1 and not _identity(disk, hardware.disks):
             raise Blocked(

@@ -16,7 +16,7 @@ from portkey_migrate.results import CheckResult, block, first_problem, not_yet, 
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.volsync import is_idle, last_sync_start, replication_sources, saved_snapshot
 
-_KEEPS = 3
+KEEPS = 3
 _KEPT = ("hourly", "daily", "weekly", "monthly", "yearly", "last")
 _DAILY = "@daily"  # assumed for a ReplicationSource without a schedule that is understood
 _HOURS = {"y": 365 * 24, "m": 28 * 24, "d": 24, "h": 1}  # at least, in each unit of restic's durations
@@ -119,25 +119,25 @@ def _log_command(ref: Ref) -> str:
 @check(entry_checks=(PREPARATION, CUTOVER), data=WITH_DATA, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention")
 def backup_keeps_three(context: Context) -> CheckResult:
     """The ReplicationSource keeps at least three backups. Without `retain`, restic keeps only the last one, which can be empty."""
-    return _of_each_backup(context, lambda _, source: _keeps_three(source, context.now()))
+    return _of_each_backup(context, lambda _, source: keeps_enough(source, context.now()))
 
 
-def _keeps_three(source: Mapping[str, Any], now: datetime) -> CheckResult:
+def keeps_enough(source: Mapping[str, Any], now: datetime) -> CheckResult:
     retain = value_at(source, "spec.restic.retain") or {}
     # One snapshot can satisfy several rules, so only the largest one counts. For restic, -1 means all.
-    counts = [_KEEPS if (number := int(retain.get(key) or 0)) < 0 else number for key in _KEPT]
+    counts = [KEEPS if (number := int(retain.get(key) or 0)) < 0 else number for key in _KEPT]
     count = max(*counts, _kept_within(str(retain.get("within") or ""), str(value_at(source, "spec.trigger.schedule") or ""), now))
-    values = {"value": count or 1, "threshold": _KEEPS, "cluster": "source"}
-    if count < _KEEPS:
+    values = {"value": count or 1, "threshold": KEEPS, "cluster": "source"}
+    if count < KEEPS:
         reason = "" if retain else "; the ReplicationSource has no retain"  # then restic deletes all snapshots but the last one
-        return block(f"restic keeps only {count or 1} snapshot{'s' if count > 1 else ''}, at least {_KEEPS} are required{reason}", _RETAIN, **values)
+        return block(f"restic keeps only {count or 1} snapshot{'s' if count > 1 else ''}, at least {KEEPS} are required{reason}", _RETAIN, **values)
     return ok(f"keeps {', '.join(f'{retain[key]} {key}' for key in (*_KEPT, 'within') if retain.get(key))}", **values)
 
 
 def _kept_within(duration: str, schedule: str, now: datetime) -> int:
     """How many of the last three scheduled backups `retain.within` keeps. restic counts the time from the newest one."""
     span = timedelta(hours=sum(int(number) * _HOURS[unit] for number, unit in re.findall(r"(\d{1,4})([ymdh])", duration)))
-    latest = runs(schedule, now, _KEEPS, before=True) or runs(_DAILY, now, _KEEPS, before=True)
+    latest = runs(schedule, now, KEEPS, before=True) or runs(_DAILY, now, KEEPS, before=True)
     return sum(latest[0] - run < span for run in latest)
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.checks import TASK, check
+from portkey_migrate.checks.backups import KEEPS, keeps_enough
 from portkey_migrate.checks.gitops import TOLERATED, objects
 from portkey_migrate.model import Plan, value_at
 from portkey_migrate.quoting import shell_word
@@ -15,8 +16,6 @@ from portkey_migrate.systems.images import digest
 from portkey_migrate.systems.names import AUTOMATED
 from portkey_migrate.systems.workloads import containers_of
 
-_KEPT = ("last", "hourly", "daily", "weekly", "monthly", "yearly")
-_KEEPS = 3
 _OPTIONS = "argocd.argoproj.io/sync-options"
 _TRACKED = "argocd.argoproj.io/tracking-id"
 #: Generators that create an Application for each new folder, repository or cluster, without a list of names.
@@ -185,15 +184,15 @@ def _automated(application: Mapping[str, Any]) -> bool:
 def retain_is_rendered(context: Context) -> CheckResult:
     """Every ReplicationSource of the source keeps at least three backups. Without `retain`, restic keeps only the last one."""
     sources = [source for source in context.list("source", "ReplicationSource") if value_at(source, "spec.restic") is not None]
-    few = [source for source in sources if sum(int(value_at(source, f"spec.restic.retain.{key}") or 0) for key in _KEPT) < _KEEPS]
+    few = [source for source in sources if not keeps_enough(source, context.now()).passes]
     values = {"value": len(few), "threshold": 0, "cluster": "source"}
     if few:
         names = [f"{source['metadata']['namespace']}/{_named(source)}" for source in few]
         fix = _lines(*((f"# source: ReplicationSource {name}", "spec:", '  restic: {retain: {last: "3", daily: 7, weekly: 4}}') for name in names))
-        return block(f"restic keeps fewer than {_KEEPS} backups of {', '.join(names)}", fix, **values)
+        return block(f"restic keeps fewer than {KEEPS} backups of {', '.join(names)}", fix, **values)
     if not sources:
         return warn("nothing on the source is backed up by VolSync", cluster="source")
-    return ok(f"{len(sources)} of {len(sources)} ReplicationSources keep at least {_KEEPS} backups", **values)
+    return ok(f"{len(sources)} of {len(sources)} ReplicationSources keep at least {KEEPS} backups", **values)
 
 
 @check(entry_checks=(TASK,), scenario="claim-prunable", sources="facts/argo-cd#cascading-deletion")

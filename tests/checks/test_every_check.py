@@ -223,7 +223,7 @@ def test_check_has_a_summary_and_sources(id_: str) -> None:
     assert check.summary.endswith(".")
     assert check.sources
     assert check.when in ("before", "between", "moving")
-    assert set(check.reads) <= {"source", "target", "ceph", "proxmox", "hosts", "talos"}
+    assert set(check.reads) <= {"source", "target", "ceph", "proxmox", "hosts", "talos", "registry"}
 
 
 def test_docs_page_matches_the_registry(repo: Path) -> None:

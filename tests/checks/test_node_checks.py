@@ -32,7 +32,7 @@ GPU = "gpu.intel.com/i915"
 CHECKS = sorted(
     id_
     for id_, one in registry().items()
-    if CONVERSION in one.entry_checks and not one.run.__module__.endswith((".talos", ".talos_installation", ".vms"))
+    if CONVERSION in one.entry_checks and not one.run.__module__.endswith((".installer", ".talos", ".talos_installation", ".vms"))
 )
 OF_THE_CLUSTER = ("etcd-snapshot-is-fresh", "k3s-keeps-quorum", "reboots-are-paused")
 AFTER = ("k3s-member-is-removed", "k3s-server-is-back")

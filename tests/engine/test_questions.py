@@ -136,7 +136,8 @@ def test_machine_is_rolled_back_only_after_a_confirmation(
     """The Pods on it move to other nodes."""
     for refusal in ("_refuse_impossible_rollback", "_refuse_unsafe_rollback"):
         monkeypatch.setattr(Preconditions, refusal, lambda *_: None)
-    monkeypatch.setattr("portkey_migrate.engine.preconditions.lost_writes_warning", lambda _: "")
+    for warning in ("lost_writes_warning", "data_lost_with_vm"):
+        monkeypatch.setattr(f"portkey_migrate.engine.preconditions.{warning}", lambda _: "")
     machine, method = Subject("node", "metal2", "drained", 7, "convert"), recipes.methods()["convert"]
     preconditions = _preconditions(**answers)
     with pytest.raises(error) if error else nullcontext():

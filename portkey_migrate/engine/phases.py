@@ -14,10 +14,13 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate import checks, kinds
 from portkey_migrate.engine import own_commands
+from portkey_migrate.engine.ended_target import target_has_ended
+from portkey_migrate.engine.postponed_rows import COMPLETES
 from portkey_migrate.engine.rollback_question import lost_writes_warning, question_about_all
 from portkey_migrate.engine.rollback_rows import states_to_roll_back_to
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.engine.unfinished import unfinished
+from portkey_migrate.engine.waivers import TALOS_IS_OFF
 from portkey_migrate.errors import SAFE_UNCHANGED, Blocked, Interrupted, MigrateError, NotBuilt, Refused
 from portkey_migrate.kinds.phase import CLOSED, OPEN, PENDING, SOAKING
 from portkey_migrate.model import Need, Task
@@ -79,7 +82,8 @@ class Phases:
         name = id_.partition("/")[2]
         state = self._state(id_)
         if self._lacks_talos():
-            return self._return_apps(id_, [subject for subject in self._started_subjects() if subject.phase == name])
+            lines = self._return_apps([subject for subject in self._started_subjects() if subject.phase == name])
+            return _waiting_for_talos(id_, lines, "Tasks and nodes")
         later = [phase for phase in self.plan.phases if any(need.subject == id_ for need in phase.needs) and self._state(phase.id) != PENDING]
         if later:
             raise Refused(f"{id_} cannot be rolled back while {later[0].id} needs it", hint=f"migrate rollback phase {later[0].name}")
@@ -90,22 +94,38 @@ class Phases:
 
     def rollback_all(self) -> Outcome:
         """Rolls back every app and task that was begun, also those that are in no phase or no longer in the plan. Then the phases."""
+        lines: list[str] = []
         if self._lacks_talos():
-            return self._return_apps("all", self._started_subjects())
-        lines = self._roll_back_completely(self._started_subjects(), "all")
+            lines += self._return_apps(self._started_subjects())
+            if "target" in self.subjects.connect()[1]:
+                return _waiting_for_talos("all", lines, "Tasks and nodes")
+            machines = [subject for subject in self._started_subjects() if kinds.by_name(subject.kind).changes_machines]
+            returned = self._roll_back_completely(machines, f"all {TALOS_IS_OFF}")
+            if self._lacks_talos():
+                return _waiting_for_talos("all", [*lines, *returned], "Tasks")
+            lines = returned  # the cluster has ended with its machines, so no app waits for it
+        lines += self._roll_back_completely(self._started_subjects(), "all")
         for subject in reversed(self.journal.subjects()):
             lines += self.rollback(subject.id).lines if not kinds.by_name(subject.kind).has_steps else ()
         return Outcome("all", "", lines=tuple(lines))
 
     def _lacks_talos(self) -> bool:
-        """If everything has moved at once, the machines return first, and nothing is undone on Talos."""
-        return self.transitions.waiver.talos_is_off and self.plan.all_at_once is None
+        """Whether Talos is off and may return. If everything has moved at once, the machines return first, and nothing is undone on Talos."""
+        if not self.transitions.waiver.talos_is_off or self.plan.all_at_once is not None:
+            return False
+        context = self.subjects.phase_context("all")
+        return context.has_target and not target_has_ended(context)
 
-    def _return_apps(self, id_: str, subjects: Sequence[Subject]) -> Outcome:
-        """Starts apps on K3s again. What was prepared for them, and all tasks and machines, stay as they are."""
-        apps = [app.id for app in subjects if self.subjects.full_lifecycle(app).prepared and not self._has_not_begun(app.id)]
-        lines = [line for app in apps for line in self.transitions.rollback(app).lines]
-        return Outcome(id_, "", lines=(*lines, f"Tasks and nodes were not rolled back. When Talos answers: migrate rollback {id_}"))
+    def _return_apps(self, subjects: Sequence[Subject]) -> list[str]:
+        """Starts apps on K3s again. What was prepared for them stays."""
+        apps = [app for app in subjects if self.subjects.full_lifecycle(app).prepared and not self._has_not_begun(app.id)]
+        order = self._dependents_first([app for app in apps if not self._is_cleaning_up(app)])
+        return [line for app in order for line in self.transitions.rollback(app.id, among_others=True).lines]
+
+    def _is_cleaning_up(self, app: Subject) -> bool:
+        """Whether the app is back on K3s, and its unfinished rollback needs Talos."""
+        open_ = self.journal.open_transition(app.id)
+        return open_ is not None and (open_.why == COMPLETES or open_.reaches == self.subjects.full_lifecycle(app).first)
 
     # ---- unfinished moves ----
 
@@ -259,13 +279,17 @@ class Phases:
         started = [subject for subject in self.journal.subjects() if kinds.by_name(subject.kind).has_steps and self.subjects.recorded_method(subject)]
         return sorted(started, key=lambda subject: self.journal.transitions(subject.id)[-1].id, reverse=True)
 
-    def _roll_back_completely(self, subjects: Sequence[Subject], what: str) -> list[str]:
-        """Rolls back each subject to its first state, after the subjects that need it. Asks once for all of them."""
+    def _dependents_first(self, subjects: Sequence[Subject]) -> list[Subject]:
         order, left = [], list(subjects)
         while left:
             not_needed = (candidate for candidate in left if not any(self.subjects.needs(dependent, candidate.id) for dependent in left))
             order.append(next(not_needed, left[0]))
             left.remove(order[-1])
+        return order
+
+    def _roll_back_completely(self, subjects: Sequence[Subject], what: str) -> list[str]:
+        """Rolls back each subject to its first state, after the subjects that need it. Asks once for all of them."""
+        order = self._dependents_first(subjects)
         if order:
             self._confirm_rollback(order, what)
         return [line for subject in order for line in self.transitions.rollback(subject.id, self.subjects.full_lifecycle(subject).first).lines]
@@ -284,6 +308,11 @@ class Phases:
         warning = lost_writes_warning(self.subjects)
         question = question_about_all([subject.id for subject in subjects], [*undone.values()], warning)
         self.transitions.preconditions.ask(question, f"migrate rollback {what}", typed=bool(warning))
+
+
+def _waiting_for_talos(id_: str, lines: Sequence[str], left: str) -> Outcome:
+    stays = f"{left} were not rolled back, and what was prepared for the apps stays on K3s. When Talos answers: migrate rollback {id_}"
+    return Outcome(id_, "", lines=(*lines, stays))
 
 
 def _refuse_another(only: str | None, next_: str) -> None:

@@ -155,7 +155,7 @@ class Preconditions:
 
     def confirm_rollback(self, subject: Subject, method: Method, to_state: str) -> None:
         """Checks a rollback that an operator has requested. After the switchover it asks for a confirmation."""
-        self._refuse_impossible_rollback(subject, to_state)
+        self.refuse_impossible_rollback(subject, to_state)
         if not self.subjects.switchover_attempted(subject):
             # Apps with downtime skip these checks here, because each undo step runs them again. If all apps move together, the first one says
             # whether K3s runs.
@@ -217,15 +217,21 @@ class Preconditions:
                 hint = f"migrate rollback {subject.id} (when this check passes)"
                 raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
 
-    def _refuse_impossible_rollback(self, subject: Subject, to_state: str) -> None:
-        """Refuses a rollback beyond a step without an undo, and one of a subject that others need."""
+    def refuse_impossible_rollback(self, subject: Subject, to_state: str, *, talos_is_off: bool = False) -> None:
+        """Refuses a rollback beyond a step without an undo, and one of a subject that others need.
+
+        While Talos is off, the others cannot return to their first state. Then it is enough that they are back on K3s.
+        """
         if final := self.subjects.step_without_undo(subject, to_state):
             raise Refused(f"{subject.id} cannot be rolled back to {to_state}: {final} has no undo", hint=f"migrate advance {subject.id}")
         dependents = [app for app in self.subjects.journal.subjects() if self.subjects.needs(app, subject.id)]
+        if talos_is_off:
+            dependents = [app for app in dependents if (life := self.subjects.full_lifecycle(app)).prepared and life.is_past_prepared(app.state)]
         if dependents:
+            to = "" if talos_is_off else f" --to {self.subjects.full_lifecycle(dependents[0]).first}"
             raise Refused(
                 f"{subject.id} cannot be rolled back while other apps need it: {', '.join(f'{app.id} ({app.state})' for app in dependents)}",
-                hint=f"migrate rollback {dependents[0].id} --to {self.subjects.full_lifecycle(dependents[0]).first}",
+                hint=f"migrate rollback {dependents[0].id}{to}",
             )
 
     def _refuse_deleted_objects(self, subject: Subject) -> None:

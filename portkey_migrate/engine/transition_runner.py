@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from portkey_migrate import checks, items
 from portkey_migrate.engine import own_commands, ownership
 from portkey_migrate.engine.deleted_objects import result_if_deleted
+from portkey_migrate.engine.ended_target import ends_with_target
 from portkey_migrate.engine.postponed_rows import is_postponed
 from portkey_migrate.engine.silent_target import SilentTarget
 from portkey_migrate.engine.waiting import POLL_INTERVAL, RETRY_INTERVAL, repeat_until_final
@@ -71,6 +72,7 @@ class TransitionRunner:
     operator: OperatorPrompt
     say: EventHandler
     hooks: Hooks
+    target_has_ended: bool = False  # rows that need it count as done
 
     def __post_init__(self) -> None:
         self._confirmed = False
@@ -80,7 +82,7 @@ class TransitionRunner:
 
     def run(self) -> None:
         """Returns when every row is done. Raises a `MigrateError` if a row cannot be completed."""
-        rows = self.journal.rows(self.transition.id)
+        rows = self._rows_to_run()
         last_sent = max((row.n for row in rows if row.attempt), default=-1)
         command = f"{'advance' if self.transition.direction == 'forward' else 'rollback'} {self.transition.subject}"
         own_commands.confirm(_commands(rows), command, self.journal, self.operator, self.say)
@@ -109,6 +111,16 @@ class TransitionRunner:
                 known = self._ask_outcome(row, error)
                 if known.done_at is None:
                     self._run_row(known, item)
+
+    def _rows_to_run(self) -> list[Row]:
+        """Records the rows that have ended with the new cluster as done, and returns the others."""
+        rows = []
+        for row in self.journal.rows(self.transition.id):
+            if not (self.target_has_ended and ends_with_target(row, self.context)):
+                rows.append(row)
+            elif row.done_at is None:
+                self.journal.done(row, None, skip("the new cluster no longer exists"))
+        return rows
 
     def _ask_outcome(self, row: Row, error: OutcomeUnknown) -> Row:
         """Asks the operator whether an attempt was successful, or may be repeated. Raises the error if the answer to both is no."""

@@ -15,6 +15,7 @@ from portkey_migrate import items, kinds, state_machines
 from portkey_migrate.engine import ownership, rollback_runbook
 from portkey_migrate.engine.copies_back import copy_back
 from portkey_migrate.engine.deleted_machines import data_lost_with_vm
+from portkey_migrate.engine.ended_target import target_has_ended
 from portkey_migrate.engine.entry_checks import EntryChecks
 from portkey_migrate.engine.hooks import MoveHooks
 from portkey_migrate.engine.outage_events import OutageEvents, resumed_event
@@ -117,16 +118,19 @@ class Transitions:
         self._forward(subject, subject.state, subject.state)
         return self._at_gate(self.subjects.find(subject.id))
 
-    def rollback(self, id_: str, to: str | None = None) -> Outcome:
-        """Rolls back to where the subject was prepared, or to the state `to`."""
-        with self.preconditions.moving(id_), self._progress_in_errors(id_):
-            return self._rollback(id_, to)
+    def rollback(self, id_: str, to: str | None = None, *, among_others: bool = False) -> Outcome:
+        """Rolls back to where the subject was prepared, or to the state `to`.
 
-    def _rollback(self, id_: str, to: str | None) -> Outcome:
+        `among_others`: the statement that machines are off was made for many apps, so one whose nodes are ready gets its normal rollback.
+        """
+        with self.preconditions.moving(id_), self._progress_in_errors(id_):
+            return self._rollback(id_, to, among_others=among_others)
+
+    def _rollback(self, id_: str, to: str | None, *, among_others: bool) -> Outcome:
         subject = self.subjects.find(id_)
         life = self.subjects.lifecycle(subject)
         targets, stays = dict.fromkeys((life.rollback_state, life.first)), ""
-        open_, left = self._rollback_to_continue(subject) if to is None or to in targets else None, list[str]()
+        open_, left = self._rollback_to_continue(subject, among_others=among_others) if to is None or to in targets else None, list[str]()
         if open_ is not None and open_.direction == "back":
             self._run_rollback(open_)
             left, subject, open_ = self._what_stays(open_), self.subjects.find(id_), None
@@ -137,9 +141,15 @@ class Transitions:
         if to is not None and to not in targets:
             raise Usage(f"{id_} can be rolled back to {' or '.join(targets)}, not to {to}", hint=f"migrate rollback {id_}")
         to_states, method = states_to_roll_back_to(life, subject, open_, to), self.subjects.method(subject)
+        if to_states and rows_to_complete(self.subjects.journal, id_):
+            raise Refused(
+                f"{id_} was rolled back while Talos was off, and that is not complete there",
+                why=f"It can return to {to_states[-1]} when Talos answers, or when all machines of Talos are rolled back",
+                hint=f"migrate rollback {id_} --to {to_states[-1]} (without {TALOS_IS_OFF})",
+            )
         self.refuse_skipped_undos(subject, to_states)
         for to_state in to_states:
-            if life.prepared and (needs := self._needs(subject)):
+            if life.prepared and (needs := self._needs(subject)) and not needs.has_nothing_on_talos(to_state):
                 needs.refuse_unmet(self._rollback_rows(subject, to_state)[0])
                 needs.confirm_deletion(to_state)
             self.preconditions.confirm_rollback(subject, method, to_state)
@@ -159,24 +169,32 @@ class Transitions:
             refuse_skipped_undos(self.subjects, subject, to_state, rows)
             earlier.update(transition.id for transition, _ in rows)
 
-    def _rollback_to_continue(self, subject: Subject) -> Transition | None:
+    def _rollback_to_continue(self, subject: Subject, *, among_others: bool) -> Transition | None:
         """The open transition. With a waiver, a new rollback replaces it. Without either, one is begun for what was postponed."""
         journal, life = self.subjects.journal, self.subjects.lifecycle(subject)
         open_ = journal.open_transition(subject.id)
         rolls_back = open_ is not None and open_.direction == "back"
         goals = [open_.reaches] if open_ is not None and rolls_back else states_to_roll_back_to(life, subject, open_, None)
-        to_complete = rows_to_complete(journal, subject.id) if not self.waiver.talos_is_off else []
+        to_complete = rows_to_complete(journal, subject.id)
         waives = bool(self.waiver.option) and [*goals] == [life.rollback_state] and not (open_ is not None and open_.why == COMPLETES)
         needs = self._needs(subject) if (waives or to_complete) and subject.state not in life.one_way else None
         if needs is None:
             return open_
         if to_complete:
-            needs.refuse_unmet(to_complete)
+            if not target_has_ended(needs.context):
+                if self.waiver.talos_is_off:
+                    return None
+                needs.refuse_unmet(to_complete)
             return self._record_rollback(subject, subject.state, to_complete, None, by_itself=False, why=COMPLETES)
+        if needs.has_nothing_on_talos(life.rollback_state) or (among_others and needs.has_ready_nodes()):
+            return open_
         self.refuse_skipped_undos(subject, goals)
         rows, first = self._rollback_rows(subject, life.rollback_state)
         ahead = [row for row in journal.rows(open_.id) if row.done_at is None] if open_ is not None and rolls_back else rows
-        if (open_ is not None and open_.why == self.waiver.reason) or not any(self.waiver.applies_to(row, needs.context) for row in ahead):
+        # A statement that was made while the API server answered has postponed only the rows that need the machine.
+        can_widen = self.waiver.talos_is_off and "target" not in needs.context.identity
+        is_repeated = open_ is not None and open_.why == self.waiver.reason and not can_widen
+        if is_repeated or not any(self.waiver.applies_to(row, needs.context) for row in ahead):
             return open_
         return self._record_rollback(subject, life.rollback_state, needs.waive(self.waiver, rows), first, by_itself=False, why=self.waiver.reason)
 
@@ -466,7 +484,17 @@ class Transitions:
         say = self.say
         if method.outage_states:
             say = OutageEvents(say, self.subjects.ports.clock, journal.transitions(subject.id), self.subjects.entry(subject).outage)
-        return TransitionRunner(transition, context, journal, self.subjects.ports.operator, say, hooks)
+        return TransitionRunner(
+            transition, context, journal, self.subjects.ports.operator, say, hooks, self._leaves_out_target(transition, subject, context)
+        )
+
+    def _leaves_out_target(self, transition: Transition, subject: Subject, context: Context) -> bool:
+        """Whether a rollback only cleans up after a cluster that has ended. One that returns an app to K3s never leaves out a row by itself."""
+        if transition.direction != "back" or kinds.by_name(subject.kind).changes_machines:
+            return False
+        if transition.why == COMPLETES:
+            return not context.has_target or target_has_ended(context)
+        return transition.reaches == self.subjects.full_lifecycle(subject).first and target_has_ended(context)
 
     def _write_runbook(self, subject: Subject, method: Method) -> None:
         """Replaces the rollback runbook of a subject that can be prepared. `method`: of the move, because that of the plan can be another one."""

@@ -11,12 +11,14 @@ from http import HTTPStatus
 
 from portkey_migrate import items
 from portkey_migrate.engine.copies_back import copy_back, has_attempt, target_has_writes, without_copies
+from portkey_migrate.engine.ended_target import target_has_ended
 from portkey_migrate.engine.postponed_rows import is_postponed, needs_machine, needs_talos, postponed
 from portkey_migrate.engine.preconditions import Preconditions
 from portkey_migrate.errors import Refused, Unreachable
 from portkey_migrate.journal.rows import NewRow, Row, Subject
-from portkey_migrate.model import Host
+from portkey_migrate.model import Host, Ref, value_at
 from portkey_migrate.systems.context import Context, is_node_ready
+from portkey_migrate.systems.machine_data import only_node, selects_node
 from portkey_migrate.systems.node_liveness import app_pods, nodes_of, recorded_nodes
 
 TALOS_IS_OFF, WITHOUT_COPY = "--talos-is-off", "--without-copy"
@@ -56,6 +58,14 @@ class RollbackNeeds:
         self._subjects, self._command = self.preconditions.subjects, f"migrate rollback {self.subject.id}"
         self._life = self._subjects.full_lifecycle(self.subject)
 
+    def has_nothing_on_talos(self, to_state: str) -> bool:
+        """Whether a rollback to this state only removes objects from a cluster that has ended. An app that ran there still needs a waiver."""
+        return to_state == self._life.first and target_has_ended(self.context)
+
+    def has_ready_nodes(self) -> bool:
+        """Whether Talos answers, and no node of the subject is off."""
+        return "target" in self.context.identity and not self._silent_nodes()
+
     def refuse_unmet(self, rows: Sequence[Row | NewRow]) -> None:
         """Refuses rows that would stop halfway, because Talos, the machine of the app or a claim is gone."""
         context = self.context
@@ -92,6 +102,8 @@ class RollbackNeeds:
         """Tells the operator what is given up, asks, and returns the rows that go without it."""
         context, earlier = self.context, self._earlier_rows()
         off = self._machines_that_are_off() if waiver.talos_is_off else ""
+        if not self._is_rolling_back():  # a rollback that was begun has to end
+            self.preconditions.refuse_impossible_rollback(self.subject, self._life.rollback_state, talos_is_off=waiver.talos_is_off)
         if self._subjects.switchover_attempted(self.subject):
             self.preconditions.refuse_unready_source(self.subject, context)
         for text in filter(None, (self._loss(rows, earlier), self._second_writer() if off else "")):
@@ -113,14 +125,26 @@ class RollbackNeeds:
         """The subject of the operator's statement. Refuses one that is evidently wrong."""
         context, inventory = self.context, self.context.inventory
         if "target" in context.identity:
-            is_ready = {node["metadata"]["name"]: is_node_ready(node) for node in context.list("target", "Node")}
-            if silent := sorted(node for node in {*is_ready, *recorded_nodes(context, "target")} if not is_ready.get(node)):
+            if silent := self._silent_nodes():
                 return f"{' and '.join(silent)} {'is' if len(silent) == 1 else 'are'}"
-            raise Refused("Talos is not off: it answers, and all its nodes are ready", hint=self._command)
+            raise Refused(f"Talos is not off: it answers, and all nodes that {self.subject.id} uses are ready", hint=self._command)
         if inventory is not None and inventory.target_address and any(_answers(context, inventory.target_address, host) for host in inventory.hosts):
             what = f"Talos is not off: its API server is silent, but {self.subject.name} answers at {inventory.target_address}"
             raise Refused(what, why="The app can still write there. Switch off all machines of Talos", hint=f"{self._command} {TALOS_IS_OFF}")
         return "all machines of Talos are"
+
+    def _silent_nodes(self) -> list[str]:
+        """The nodes of the app's Pods and volumes that are not ready, or were deleted."""
+        context = self.context
+        is_ready = {node["metadata"]["name"]: is_node_ready(node) for node in context.list("target", "Node")}
+        used = {*nodes_of(app_pods(context, "target")), *recorded_nodes(context, "target"), *_nodes_of_volumes(context)}
+        if not used and self._is_rolling_back():
+            used = {*is_ready}  # its Pods are gone, so the rollback waits until every node has responded
+        return sorted(node for node in used if not is_ready.get(node))
+
+    def _is_rolling_back(self) -> bool:
+        open_ = self._subjects.journal.open_transition(self.subject.id)
+        return open_ is not None and open_.direction == "back"
 
     def _earlier_rows(self) -> list[Row]:
         """The rows of the rollbacks that were begun since the last transition forward."""
@@ -149,6 +173,19 @@ class RollbackNeeds:
         if not self._has_run_on_talos() or not self._subjects.method(self.subject).outage_states:
             return ""
         return f"Warning: if Talos is not off but only out of reach, {self.subject.name} will run twice, which can damage its data."
+
+
+def _nodes_of_volumes(context: Context) -> list[str]:
+    """The nodes of Talos that have a volume of the app on their disks."""
+    nodes = []
+    for volume in context.inventory.volumes if context.inventory is not None else ():
+        name = value_at(context.get(Ref("target", "PersistentVolumeClaim", volume.namespace, volume.claim)).object, "spec.volumeName")
+        bound = context.get(Ref("target", "PersistentVolume", "", str(name))).object if name else None
+        if bound is not None and (place := only_node(bound)):
+            terms = value_at(bound, "spec.nodeAffinity.required.nodeSelectorTerms")
+            able = [node["metadata"]["name"] for node in context.list("target", "Node") if any(selects_node(term, node) for term in terms)]
+            nodes += [] if len(able) > 1 else able or [place]  # the place can be a zone, or a node that was deleted
+    return nodes
 
 
 def _answers(context: Context, address: str, host: Host) -> bool:

@@ -144,7 +144,7 @@ class MachineData:
             return " on Ceph", frozenset().union(*daemons)
         if value_at(volume, "spec.local") or value_at(volume, "spec.hostPath"):
             terms = value_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms")
-            return "", frozenset(name for name, node in self._nodes.items() if not terms or any(_selects(term, node) for term in terms))
+            return "", frozenset(name for name, node in self._nodes.items() if not terms or any(selects_node(term, node) for term in terms))
         return "", frozenset({only_node(volume)} & self._nodes.keys())
 
     def _replica_machines(self, volume: str) -> frozenset[str]:
@@ -252,7 +252,7 @@ def only_node(volume: Object) -> str:
     return next((str(rule["values"][0]) for rule in expressions if rule["operator"] == "In" and len(rule.get("values") or ()) == 1), "")
 
 
-def _selects(term: Object, node: Object) -> bool:
+def selects_node(term: Object, node: Object) -> bool:
     fields = {"metadata.name": node["metadata"]["name"]}
     by_label = all(matches_expression(expression, _labels(node)) for expression in term.get("matchExpressions") or ())
     return by_label and all(matches_expression(expression, fields) for expression in term.get("matchFields") or ())

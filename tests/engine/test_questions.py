@@ -134,7 +134,7 @@ def test_machine_is_rolled_back_only_after_a_confirmation(
     monkeypatch: pytest.MonkeyPatch, answers: dict[str, bool], error: type[Exception] | None
 ) -> None:
     """The Pods on it move to other nodes."""
-    for refusal in ("_refuse_impossible_rollback", "_refuse_unsafe_rollback"):
+    for refusal in ("refuse_impossible_rollback", "_refuse_unsafe_rollback"):
         monkeypatch.setattr(Preconditions, refusal, lambda *_: None)
     for warning in ("lost_writes_warning", "data_lost_with_vm"):
         monkeypatch.setattr(f"portkey_migrate.engine.preconditions.{warning}", lambda _: "")

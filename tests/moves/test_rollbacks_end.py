@@ -50,7 +50,13 @@ def switch_on(world, _app):
         nodes.start_kubelet(world, "target", node["metadata"]["name"])
 
 
-EVENTS = {"delete": delete, "scale-up": scale_up, "switch-off": switch_off, "switch-on": switch_on}
+def lose_another_node(world, _app):
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "spare"}, "spec": {}, "status": {"conditions": [], "addresses": []}}
+    world.store.create("target", "Node", node, INITIAL_WRITER)
+    nodes.stop_containers(world, "target", "spare")
+
+
+EVENTS = {"delete": delete, "scale-up": scale_up, "switch-off": switch_off, "switch-on": switch_on, "lose-another-node": lose_another_node}
 
 
 class Move:
@@ -165,6 +171,60 @@ def test_rollback_without_a_copy_is_offered_after_the_claim_was_deleted(tmp_path
         assert move.operator.apps_down() == []
         assert "is not copied back" in move.run("rollback", "--without-copy")
         assert move.verdict()["apps"][0]["serves"] == "source"
+
+
+def test_postponed_steps_are_not_lost_on_the_way_to_planned(tmp_path, attic):
+    with moved(tmp_path, "blog", "protected", home=attic) as move:
+        move.happen("switch-off talos", 60)
+        move.run("rollback", "--talos-is-off", "--to", "planned")
+        move.happen("switch-on", 0)
+
+        assert "not complete there" in move.run("rollback", "--talos-is-off", "--to", "planned", code=3)
+
+        assert "undo-scale-up:target" in move.run("rollback", "--to", "planned")
+        assert move.operator.states()["app/blog"] == "planned"
+
+
+def test_node_that_the_app_does_not_use_is_no_reason_to_drop_its_writes(tmp_path, attic):
+    with moved(tmp_path, "notes", home=attic) as move:
+        move.happen("lose-another-node", 60)
+        assert "Talos is not off" in move.run("rollback", "--talos-is-off", code=3)
+
+        result = move.operator.run_command("rollback", "all", "--talos-is-off", "-y", "--confirm", "attic")
+
+        assert result.code == 0, result.err
+        after = move.verdict()["apps"][0]
+        assert (after["serves"], after["lost_writes"]) == ("source", 0)
+
+
+def test_second_statement_covers_an_api_server_that_has_died_since(tmp_path, attic):
+    with moved(tmp_path, "notes", home=attic) as move:
+        journal = ReadOnlyJournal(move.operator.state)
+        move.happen("switch-off machine", 60)
+        command = ("rollback", "app", "notes", "--talos-is-off", "--confirm", "attic")
+        move.operator.kill(*command, when=lambda: journal.transitions("app/notes")[-1].direction == "back")
+        move.happen("switch-off talos", 60)
+
+        assert "the answer was no" in move.run("rollback", "--talos-is-off", "--confirm", "another-plan", typed=False, code=3)
+        move.run("rollback", "--talos-is-off")
+
+        assert move.verdict()["apps"][0]["serves"] == "source"
+
+
+def test_waivers_do_not_take_an_app_from_those_that_need_it(tmp_path, attic):
+    apps = attic / "phases" / "apps.yaml"
+    apps.write_text(apps.read_text().replace("blog: {", "blog: { needs: { app/notes: protected },"))
+    (attic / "phases" / "1-apps.yaml").write_text("goal: The apps have moved\ndo: [{ app: notes }, { app: blog }, { app: feeds }, { app: photos }]\n")
+    with moved(tmp_path, "notes", home=attic) as move:
+        Move(move.operator, "blog", "attic").run("advance", "--to", "protected")
+        assert "other apps need it: app/blog" in move.run("rollback", "--without-copy", code=3)
+        move.happen("switch-off talos", 60)
+        assert "other apps need it: app/blog" in move.run("rollback", "--talos-is-off", code=3)
+
+        result = move.operator.run_command("rollback", "all", "--talos-is-off", "--confirm", "attic")
+
+        assert result.code == 0, result.err
+        assert [move.operator.states()[app] for app in ("app/notes", "app/blog")] == ["prepared", "prepared"]
 
 
 def test_rollback_uses_the_plan_of_the_move_while_the_plan_has_a_typo(tmp_path, attic):

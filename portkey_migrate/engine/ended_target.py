@@ -1,0 +1,26 @@
+"""A new cluster whose machines were all rolled back. It will never answer again, so nothing is left to undo in it."""
+
+from __future__ import annotations
+
+from portkey_migrate import items
+from portkey_migrate.engine.postponed_rows import needs_talos
+from portkey_migrate.items import Undo
+from portkey_migrate.journal.rows import Row
+from portkey_migrate.recipes import bootstrap
+from portkey_migrate.steps import Step
+from portkey_migrate.systems.context import Context
+
+
+def target_has_ended(context: Context) -> bool:
+    """Only a cluster that `migrate` has created can be known to have ended. A move of everything at once undoes nothing on Talos anyway."""
+    plan = context.plan
+    if plan is None or plan.all_at_once is not None or "target" in context.identity or not (task := bootstrap.task_of(plan)):
+        return False
+    return context.reached(f"task/{task}", "done") and not any(context.reached(f"node/{node}", "installed") for node in plan.nodes)
+
+
+def ends_with_target(row: Row, context: Context) -> bool:
+    """Whether a row needs Talos, or runs a command of the plan on it."""
+    item = items.from_data(row.item)
+    commands = items.step_of(item).commands(row.change) if isinstance(item, (Step, Undo)) else ()
+    return any("{target}" in word for command in commands for word in command.words) or needs_talos(row, context)

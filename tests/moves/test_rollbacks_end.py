@@ -135,7 +135,7 @@ def test_app_returns_while_talos_is_off(tmp_path, app, what):
         assert ("deny its machines access to the storage" in said) == ((app, what) == (APP, "talos"))
         after = move.verdict()["apps"][0]
         assert (after["serves"], after["lost_writes"], after["double_writer_seconds"]) == ("source", 0, 0)
-        move.happen("switch-on", 0)
+        move.happen("switch-on", 30 if what == "machine" else 0)  # a node needs a moment to be ready again
         assert "not complete there" in move.run("advance", code=3)
         move.run("rollback")
         assert not [reason for reason in move.verdict()["reasons"] if "scaled to" in reason]

@@ -1,6 +1,7 @@
 # Each target first creates or updates .venv from requirements.lock. This needs Python 3.11 or newer and a package index; `conformance` and `e2e` also
 # need Go and micromamba, and `e2e` needs root.
-# With SAMPLE=TEXT, `rehearsals`, `migration`, `crash`, `mutation` and `conformance` run a part of their cases. The text decides which part.
+# With SAMPLE=TEXT, `test-moves`, `rehearsals`, `migration`, `crash`, `mutation`, `conformance` and `e2e` run a part of their cases. The text
+# decides which part.
 
 SHELL := /bin/sh
 .DEFAULT_GOAL := help

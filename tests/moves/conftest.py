@@ -6,11 +6,19 @@ from pathlib import Path
 
 import pytest
 
+from portkey_migrate.rehearsal import sampling
 from tests.inspection import conftest as inspection
 from tests.lab_operator import REPO
 from tests.notifications import conftest as notifications
 
 home_of, server = inspection.home_of, notifications.server
+
+
+def pytest_collection_modifyitems(items):
+    """A sample has a third of these tests."""
+    moves = sorted((item for item in items if item.path.parent == Path(__file__).parent), key=lambda item: item.nodeid)
+    left_out = set(moves) - set(sampling.sample_from_environment().choose(moves, len(moves) // 3, "moves"))
+    items[:] = [item for item in items if item not in left_out]
 
 
 @pytest.fixture

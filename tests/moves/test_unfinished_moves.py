@@ -92,7 +92,7 @@ def test_each_error_names_the_app_that_is_down(operator: LabOperator) -> None:
         operator.run_command("advance", "app", "pairdrop"),
     ]
     change_plan(operator, "apps:\n", "apps:\n  broken: {}\n")
-    results += [operator.run_command("advance", "-y"), operator.run_command("rollback", "app", "vaultwarden", "-y")]
+    results += [operator.run_command("advance", "-y"), operator.run_command("rollback", "app", "nonsense", "-y")]
     for result in results:
         assert "app/notes has been down since" in result.out + result.err
         assert UNCHANGED.lower() not in (result.out + result.err).lower()

@@ -64,9 +64,9 @@ def prefixed_address(context: Context, node: Node) -> str:
 def mac_of(context: Context, node: Node) -> str:
     """The MAC address by which a machine is recognized: that of the card with its address. "": it is not known."""
     card = network.main_card(hardware_of(context, node), address_of(context, node))
-    if card is not None:
-        return card.mac
     vm = context.ask("proxmox", "vm", vm=node.vm) if node.vm else {}
+    if card is not None and card.mac in vm.get("macs", [card.mac]):  # a VM whose card was replaced since has its address on its first one
+        return card.mac
     return str(vm.get("mac") or node.mac).lower()
 
 

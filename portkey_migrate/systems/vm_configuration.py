@@ -75,6 +75,12 @@ def card_number(config: Mapping[str, str], mac: str) -> int:
     return next((int(key[3:]) for key, value in config.items() if re.fullmatch(r"net\d+", key) and mac in value.lower()), 0)
 
 
+def macs(raw: Mapping[str, Any]) -> list[str]:
+    """The MAC addresses of all network cards."""
+    cards = (_MAC.search(value) for key, value in sorted(shown(raw).items()) if re.fullmatch(r"net\d+", key))
+    return [card[1].lower() for card in cards if card]
+
+
 def hardware(raw: Mapping[str, Any]) -> dict[str, str]:
     """{mac, disk, volume, firmware, efi_volume}: the MAC address of the first network card, the system disk, and `bios` or `uefi` with its disk."""
     config = shown(raw)

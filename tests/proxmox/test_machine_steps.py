@@ -258,7 +258,7 @@ def test_system_disk_and_mac_of_a_vm_are_read() -> None:
     """A node's inventory contains them."""
     answer = context_for(FakeVms()).ask("proxmox", "vm", vm=104)
     assert answer == {
-        "firmware": "bios", "efi_volume": "", "protected": False, "under_ha": False,
+        "firmware": "bios", "efi_volume": "", "protected": False, "under_ha": False, "macs": ["bc:24:11:ad:b2:f3"],
         "host": "gondor", "status": "stopped", "uuid": "0f6c7a52-35f7-4ad2-9d23-000000000104", "mac": "bc:24:11:ad:b2:f3", "disk": "scsi0",
         "volume": "local-lvm:vm-104-disk-0",
     }  # fmt: skip

@@ -20,7 +20,7 @@ def vms(proxmox: Proxmox) -> Mapping[str, Any]:
 
 
 def vm(proxmox: Proxmox, *, vm: int | str) -> Mapping[str, Any]:
-    """{host, status, uuid, protected, under_ha}, and what `vm_configuration.hardware` returns; {} if there is no such VM."""
+    """{host, status, uuid, macs, protected, under_ha}, and what `vm_configuration.hardware` returns; {} if there is no such VM."""
     found = proxmox.vm(str(vm))
     if found is None:
         return {}
@@ -29,6 +29,7 @@ def vm(proxmox: Proxmox, *, vm: int | str) -> Mapping[str, Any]:
         "host": found["node"],
         "status": status["status"],
         "uuid": configuration.uuid(config),
+        "macs": configuration.macs(config),
         "protected": str(config.get("protection")) == "1",
         "under_ha": bool((status.get("ha") or {}).get("managed")),
         **configuration.hardware(config),

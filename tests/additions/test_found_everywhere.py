@@ -140,7 +140,7 @@ ADDITIONS: dict[str, Addition] = {
         (Edit("portkey_migrate/checks/moon.py", CHECK), Edit("portkey_migrate/lab/scenarios/moon_is_down.py", SCENARIO)),
         (
             Effect(("-m", "portkey_migrate.checks.page"), "| `moon-is-up` | The moon is up."),
-            Effect((*COLLECT, "tests/checks", "tests/architecture/test_registries.py"), "test_check_has_a_scenario[moon-is-up]"),
+            Effect((*COLLECT, "tests/checks", "tests/architecture/test_registries.py"), "test_check_has_a_case_in_which_it_fails[moon-is-up]"),
             Effect(
                 ("-c", "from portkey_migrate.checks import entry_checks_of; print([c.id for c in entry_checks_of('preparation', 'none')])"),
                 "'moon-is-up'",

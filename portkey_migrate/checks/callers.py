@@ -74,6 +74,8 @@ def no_other_app_uses_the_calls(context: Context) -> CheckResult:
     ref, plan = context.changing, context.plan
     if ref is None or plan is None:
         return unknown("the plan is not known here", cluster="both")
+    if (ref.system, ref.kind) == ("target", "Service") and ref.name.startswith(f"{calls_name('')}-"):
+        return ok("only callers on K3s used it, and they reach the app there", cluster="both")
     users = []
     for name in plan.apps:
         inventory = context.recorded(f"app/{name}") if f"app/{name}" != context.subject and context.reached(f"app/{name}", "prepared") else None

@@ -20,7 +20,7 @@ from portkey_migrate.results import block
 from portkey_migrate.systems.calls import Service, find_calls
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.databases import engine_of
-from portkey_migrate.systems.names import LOCAL_PATH, PROBE
+from portkey_migrate.systems.names import LOCAL_PATH, MADE_BY_FIELD, PROBE
 from portkey_migrate.systems.nfs import share_of, shares_of_pod
 from portkey_migrate.systems.volsync import replication_sources
 from portkey_migrate.systems.workloads import (
@@ -259,7 +259,9 @@ def _calls(app: App, workloads: Sequence[Workload], context: Context) -> tuple[t
         mine = (caller.kind, caller.namespace, caller.name) in own
         for service in caller.services:
             (calls if mine else called).setdefault(service, []).append(str(caller))
-    services = {(one["metadata"]["namespace"], one["metadata"]["name"]): one for one in context.list("source", "Service")}
+    # A Service that `migrate` has opened for a caller on Talos selects the app's Pods too, but it is no part of the app.
+    listed = (service for service in context.list("source", "Service") if not value_at(service, MADE_BY_FIELD))
+    services = {(service["metadata"]["namespace"], service["metadata"]["name"]): service for service in listed}
     selected = {name for name, one in services.items() if any(name[0] == member.namespace and selects(one, member) for member in workloads)}
     for name in selected:
         if value_at(services[name], "spec.type") == "LoadBalancer":

@@ -30,6 +30,11 @@ def status_for_guest(site, clusters):
     guest.remove()
 
 
+def opened_on_talos(case):
+    names = (service["metadata"]["name"] for service in case.target.get("/api/v1/namespaces/store/services")["items"])
+    return {name for name in names if name.startswith("pm-calls-")}
+
+
 def called_nodes():
     return {ask("GET", "http://front.home.arpa/call").content.get("called") for _ in range(20)}
 
@@ -60,3 +65,14 @@ def test_only_the_other_cluster_reaches_a_called_service(case, status_for_guest)
     case.migrate("rollback app store -y")
     wait_for("the calls to reach K3s", lambda: called_nodes() == {"attic"})
     assert case.faults() == []
+
+
+def test_service_that_was_opened_for_a_caller_is_no_part_of_the_called_app(case):
+    """On Talos it would be opened again, at a node port."""
+    case.deploy("guarded.yaml")
+    case.init()
+    case.migrate("advance app front --to prepared -y")
+    case.migrate("advance app store --to prepared -y")
+    assert opened_on_talos(case) == {"pm-calls-api", "pm-calls-store"}
+    case.migrate("rollback app store --to planned -y")
+    assert opened_on_talos(case) == set()

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from portkey_migrate.items import Undo
-from portkey_migrate.model import Observation, Ref
+from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.results import CheckResult, ok, warn
 from portkey_migrate.steps import Step
 
@@ -16,9 +16,10 @@ if TYPE_CHECKING:
 _DELETED = "deleted"  # the key in the values of a result
 
 
-def result_if_deleted(row: Row, item: Step | Undo, ref: Ref, seen: Observation) -> CheckResult | None:
+def result_if_deleted(row: Row, item: Step | Undo, change: Change, seen: Observation) -> CheckResult | None:
     """The result of a row of a rollback that would patch an object which is gone. None: the row has to run."""
-    patches = row.change.call == "patch" if row.change is not None else isinstance(item, Step) and item.verbs == Step.verbs
+    ref, needs_object = change.ref, isinstance(item, Step) and item.verbs == Step.verbs and change.after is not None
+    patches = row.change.call == "patch" if row.change is not None else needs_object
     if ref.system != "target" or not patches or (seen.object is not None and not seen.deleting):
         return None
     if ref.kind == "Node":  # Talos creates it, and not `migrate`

@@ -277,7 +277,7 @@ class TransitionRunner:
         while True:
             seen = self._read_object(row, step, deadline)
             change = self._change_to_send(row, item, seen)
-            deleted = result_if_deleted(row, item, change.ref, seen) if self.context.rolling_back else None
+            deleted = result_if_deleted(row, item, change, seen) if self.context.rolling_back else None
             if deleted is not None or (not row.attempt and isinstance(item, Step) and change.is_noop):
                 return AppliedChange(row, change, deleted)
             sending, state = change, "before" if _must_repeat(row, item) else change.compare(seen)

@@ -62,7 +62,7 @@ def app_entry_checks(*cutover: str) -> dict[str, str]:
 
 
 #: What `migrate advance` does after each gate of an app.
-APP_NEXT = {"prepared": "switch users over to Talos", "protected": "resume GitOps sync on Talos"}
+APP_NEXT = {"prepared": "switch users over to Talos", "protected": "complete the move"}
 
 
 @cache

@@ -100,7 +100,7 @@ def _at_once(method: Method) -> Method:
         outage_task=f"task/{BEGIN.name}",
         entry_checks={"prepared": method.entry_checks["prepared"]},
         before_target=("prepared", "quiesced", "transferred"),
-        next={"prepared": "stop the app until Talos runs", "protected": "resume GitOps sync on Talos"},
+        next={"prepared": "stop the app until Talos runs", "protected": "complete the move"},
         words={
             "moves": {
                 "none": "The app stops on K3s. When all machines run Talos, it starts there.",

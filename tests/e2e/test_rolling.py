@@ -58,7 +58,7 @@ def test_four_apps_move_and_come_back_although_migrate_is_killed(case, tmp_path)
     assert json.loads(helm(case.target, "status", "shop", "--output=json"))["info"]["status"] == "deployed"
     assert case.faults() == []
 
-    case.migrate(f"rollback all -y --confirm {PLAN_NAME}")
+    assert "deleted outside" not in case.migrate(f"rollback all -y --confirm {PLAN_NAME}")
     assert nodes(case) == {"attic"}
     assert set(states(case).values()) == {"planned"}
     assert case.faults() == []

@@ -21,7 +21,7 @@ from portkey_migrate.systems.kube.kinds import NOT_LISTED, kind_of, url
 from portkey_migrate.systems.settings import KubeContext
 
 READ, WRITE = 15.0, 60.0  # seconds without data; with a frozen etcd, the server replies with a 504 after 60
-_RETRY_DELAYS = (0.2, 1.0)  # seconds before a read is repeated
+_RETRY_DELAYS = (0.01, 1.2)  # seconds before a read is repeated; a single error must not lengthen a downtime
 _PAGE_SIZE = "500"
 _UNAUTHORIZED, _NOT_FOUND, _CONFLICT, _TOO_MANY_REQUESTS, _SERVER_ERROR = 401, 404, 409, 429, 500
 _GRACE = 5.0  # seconds that the server has to end a watch after its timeout

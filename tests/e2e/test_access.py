@@ -24,6 +24,9 @@ def status_for_guest(site, clusters):
     traefik = "/api/v1/namespaces/kube-system/services/traefik"
     for cluster in clusters:
         cluster.patch(traefik, {"spec": {"externalTrafficPolicy": "Local"}})
+    # A connection between the two Traefiks that an earlier test has left open would go on hiding its origin.
+    clusters[1].kubectl("--namespace=kube-system", "delete", "pods", "--selector=app.kubernetes.io/name=traefik")
+    clusters[1].wait_for_workloads("kube-system")
     yield lambda url: int(subprocess.check_output([*guest.enter, sys.executable, "-S", "-c", STATUS, url]))
     for cluster in clusters:
         cluster.patch(traefik, {"spec": {"externalTrafficPolicy": "Cluster"}})

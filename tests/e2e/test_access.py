@@ -70,6 +70,7 @@ def test_only_the_other_cluster_reaches_a_called_service(case, status_for_guest)
     assert case.faults() == []
 
 
+@pytest.mark.usefixtures("status_for_guest")  # the allow list needs the addresses of clients
 def test_service_that_was_opened_for_a_caller_is_no_part_of_the_called_app(case):
     """On Talos it would be opened again, at a node port."""
     case.deploy("guarded.yaml")

@@ -81,7 +81,7 @@ def make_folder(folder: Path) -> None:
     if not folder.is_dir():
         if not folder.parent.is_dir():
             make_folder(folder.parent)  # not with `parents=True`, because each new name has to be synced
-        folder.mkdir(mode=0o700)
+        folder.mkdir(mode=0o700, exist_ok=True)  # apps that begin together create it at the same time
         sync_folder(folder.parent)
     elif all(file.name.startswith(_OWN_FILES) for file in folder.iterdir()):  # `--state /tmp` must not lock others out
         folder.chmod(0o700)

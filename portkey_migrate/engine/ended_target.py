@@ -14,9 +14,7 @@ from portkey_migrate.systems.context import Context
 def target_has_ended(context: Context) -> bool:
     """Only a cluster that `migrate` has created can be known to have ended. A move of everything at once undoes nothing on Talos anyway."""
     plan = context.plan
-    if plan is None or plan.all_at_once is not None or "target" in context.identity or not (task := bootstrap.task_of(plan)):
-        return False
-    return context.reached(f"task/{task}", "done") and not any(context.reached(f"node/{node}", "installed") for node in plan.nodes)
+    return plan is not None and plan.all_at_once is None and "target" not in context.identity and bootstrap.has_lost_all_machines(plan, context)
 
 
 def ends_with_target(row: Row, context: Context) -> bool:

@@ -228,10 +228,10 @@ class Preconditions:
         if talos_is_off:
             dependents = [app for app in dependents if (life := self.subjects.full_lifecycle(app)).prepared and life.is_past_prepared(app.state)]
         if dependents:
-            to = "" if talos_is_off else f" --to {self.subjects.full_lifecycle(dependents[0]).first}"
+            needing, first = dependents[0].id, self.subjects.full_lifecycle(dependents[0]).first
             raise Refused(
                 f"{subject.id} cannot be rolled back while other apps need it: {', '.join(f'{app.id} ({app.state})' for app in dependents)}",
-                hint=f"migrate rollback {dependents[0].id}{to}",
+                hint=f"migrate rollback {needing}" if talos_is_off else f"migrate rollback {needing} --to {first}",
             )
 
     def _refuse_deleted_objects(self, subject: Subject) -> None:

@@ -6,6 +6,7 @@ from portkey_migrate.items import Check, Recipe, undo
 from portkey_migrate.model import Plan, Task
 from portkey_migrate.recipes import Method
 from portkey_migrate.steps.talos import Bootstrap, FetchKubeconfig, PinTarget
+from portkey_migrate.systems.context import Context
 
 #: The name of the method, by which a plan has such a task.
 BOOTSTRAP = "bootstrap-etcd"
@@ -14,6 +15,12 @@ BOOTSTRAP = "bootstrap-etcd"
 def task_of(plan: Plan) -> str:
     """The name of the task that creates the target. "": the plan has none, so the target exists."""
     return next((task.name for task in plan.tasks.values() if task.method == BOOTSTRAP), "")
+
+
+def has_lost_all_machines(plan: Plan, context: Context) -> bool:
+    """Whether the plan has created the target, and no machine has Talos any more."""
+    task = task_of(plan)
+    return bool(task) and context.reached(f"task/{task}", "done") and not any(context.reached(f"node/{node}", "installed") for node in plan.nodes)
 
 
 def forward(task: Task, inventory: None) -> Recipe:

@@ -20,7 +20,7 @@ def test_referenced_file_or_test_exists(reference: str) -> None:
     assert not function or f"def {function}(" in (REPOSITORY / name).read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("target", sorted(set(re.findall(r"make ([a-z-]+)", PAGE))))
+@pytest.mark.parametrize("target", sorted(set(re.findall(r"make ([a-z0-9-]+)", PAGE))))
 def test_referenced_make_target_exists_and_runs_in_ci_unless_the_page_says_otherwise(target: str) -> None:
     assert re.search(rf"^{target}:", (REPOSITORY / "Makefile").read_text(encoding="utf-8"), re.MULTILINE)
     targets = re.search(r"^for target in (.*); do$", (REPOSITORY / ".ci" / "run").read_text(encoding="utf-8"), re.MULTILINE)

@@ -124,5 +124,7 @@ def test_called_service_stays_while_another_app_needs_it(clusters: Clusters, nam
     plan: Any = type("Plan", (), {"apps": {"wiki": unused}})
     context.plan, context.reached = plan, lambda *_: True
     context.recorded = lambda _: replace(INVENTORY, calls=(CalledService("home", "db", {}, ()),))
-    context.changing = Ref("target", "Service", namespace, name.replace("db-calls", calls_name("db")))
+    context.changing = Ref("source" if name == "db-calls" else "target", "Service", namespace, name.replace("db-calls", calls_name("db")))
     assert by_id("no-other-app-uses-the-calls").run(context).passes is not needed
+    context.changing = Ref("target", "Service", namespace, calls_name("db"))  # only callers on K3s use this one
+    assert by_id("no-other-app-uses-the-calls").run(context).passes

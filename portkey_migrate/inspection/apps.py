@@ -9,11 +9,11 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from portkey_migrate.discovery.workloads import Workload, claims_of, selects
 from portkey_migrate.inspection.components import is_platform
 from portkey_migrate.inspection.contents import Contents, Object, images
 from portkey_migrate.inspection.products import LOCAL_PATH, storage_of
 from portkey_migrate.model import value_at
-from portkey_migrate.platforms.discovery import Workload, claims_of, selects
 from portkey_migrate.systems.calls import find_calls
 from portkey_migrate.systems.databases import engine_of
 from portkey_migrate.systems.machine_data import MachineData
@@ -197,7 +197,7 @@ def _single(workload: Workload) -> str:
 
 
 def _members(name: str, group: Sequence[Workload], contents: Contents) -> tuple[str, ...]:
-    """The members for the plan, if `migrate` would not find exactly these (see `platforms/discovery.py`). Databases start first."""
+    """The members for the plan, if `migrate` would not find exactly these (see `discovery/inventory.py`). Databases start first."""
     namespaces = {one.namespace for one in group}
     every = [
         one["metadata"]["name"] for kind in BUILT_IN for one in contents.all(kind) if one["metadata"]["namespace"] in namespaces and not _owners(one)

@@ -6,11 +6,11 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from portkey_migrate.discovery.workloads import Workload, claims_of, selects
 from portkey_migrate.inspection.apps import Claim, Entrance, FoundApp
 from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.products import LOCAL_PATH, LONGHORN, NFS
 from portkey_migrate.model import value_at
-from portkey_migrate.platforms.discovery import Workload, claims_of, selects
 from portkey_migrate.systems.names import CEPH_RBD
 from portkey_migrate.systems.placement import quantity
 from portkey_migrate.systems.workloads import BUILT_IN

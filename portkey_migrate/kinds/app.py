@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, ClassVar
 
+from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.kinds import Kind, reads_inventory
 from portkey_migrate.model import AT_ONCE, EXPORTED, App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume
-from portkey_migrate.platforms.discovery import read_inventory
 from portkey_migrate.platforms.gitops.none import COPIED
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.systems.context import Context

@@ -105,6 +105,8 @@ class AppInventory:
     platforms: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # the products of each side, as in `Plan.platforms`
     deployed_by: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects with which Flux deploys it on the source
     objects: tuple[str, ...] = ()  # "KIND/namespace/name" of everything that a move copies because no GitOps engine creates it, in this order
+    owned: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects of this app alone; (): an earlier release began its move
+    shared: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects that it needs and that other apps use too
 
     @property
     def own_namespaces(self) -> tuple[str, ...]:

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from portkey_migrate.checks import by_id
+from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import CalledService, Ref
-from portkey_migrate.platforms.discovery import read_inventory
 from portkey_migrate.results import CheckResult
 from portkey_migrate.systems.names import calls_name
 

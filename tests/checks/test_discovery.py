@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Blocked, NotServed
 from portkey_migrate.model import App, Member
-from portkey_migrate.platforms.discovery import read_inventory
 
 from .conftest import APP, HOST, INVENTORY, Clusters, make_object
 

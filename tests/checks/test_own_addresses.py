@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from portkey_migrate.checks import by_id
-from portkey_migrate.platforms.discovery import read_inventory
+from portkey_migrate.discovery.inventory import read_inventory
 
 from .conftest import APP, Clusters
 

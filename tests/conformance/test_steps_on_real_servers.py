@@ -17,6 +17,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate import platforms
+from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.engine.hooks import Hooks
 from portkey_migrate.engine.rollback_rows import rollback_rows
 from portkey_migrate.engine.transition_runner import TransitionRunner
@@ -27,7 +28,6 @@ from portkey_migrate.journal.rows import NewRow, Row, Transition
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import App, AppInventory, Plan, Ref
 from portkey_migrate.model import Cluster as Side
-from portkey_migrate.platforms.discovery import read_inventory
 from portkey_migrate.recipes import Method, stop_and_start
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.namespace import CloseNamespace

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
+from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Blocked, Conflict, NoReply, SendRefused, Unreachable
 from portkey_migrate.model import App, Change, Observation, Ref
-from portkey_migrate.platforms.discovery import read_inventory
 from portkey_migrate.ports import CommandResult
 from portkey_migrate.systems.ceph import Ceph
 from portkey_migrate.systems.volsync import saved_snapshot, seconds

@@ -11,8 +11,8 @@ import pytest
 
 from portkey_migrate import platforms
 from portkey_migrate.checks import PREPARATION, by_id, entry_checks_of
+from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Blocked
-from portkey_migrate.platforms.discovery import read_inventory
 from portkey_migrate.platforms.volumes.ceph_rbd import CephRbd
 
 from .conftest import APP, Clusters, add_routing

@@ -1,0 +1,15 @@
+"""The error with which discovery refuses an app that cannot be moved completely."""
+
+from __future__ import annotations
+
+from typing import NoReturn
+
+from portkey_migrate.errors import Blocked
+from portkey_migrate.model import App
+from portkey_migrate.results import block
+
+CHECK = "app-is-as-planned"  # the check id of the errors here; checks/app.py registers it
+
+
+def refuse(app: App, what: str, fix: str = "", check: str = CHECK) -> NoReturn:
+    raise Blocked(f"{app.name}: {what}", why=fix, check=check, result=block(what, fix, cluster="source"))

@@ -1,0 +1,37 @@
+"""The Secrets that the Pods of an app use."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from portkey_migrate.discovery.workloads import Workload
+from portkey_migrate.model import Ref, value_at
+from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.workloads import (
+    containers_of,
+)
+
+
+def required_secrets(workload: Workload, context: Context) -> set[str]:
+    """The Secrets that the Pods use. Optional ones are included only if they exist."""
+    return {
+        name
+        for name, optional in _secret_references(workload.pods)
+        if not optional or context.get(Ref("source", "Secret", workload.namespace, name)).object is not None
+    }
+
+
+def _secret_references(pod: Mapping[str, Any]) -> Iterator[tuple[str, bool]]:
+    """The name of each Secret, and whether it is optional."""
+    for container in containers_of(pod):
+        references = [value_at(one, "secretRef") for one in container.get("envFrom") or []]
+        references += [value_at(one, "valueFrom.secretKeyRef") for one in container.get("env") or []]
+        yield from ((one["name"], bool(one.get("optional"))) for one in references if one)
+    for volume in pod.get("volumes") or []:
+        if own := volume.get("secret"):
+            yield own["secretName"], bool(own.get("optional"))
+        for part in value_at(volume, "projected.sources") or []:
+            if own := part.get("secret"):
+                yield own["name"], bool(own.get("optional"))
+    yield from ((one["name"], True) for one in pod.get("imagePullSecrets") or [])

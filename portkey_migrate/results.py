@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from types import MappingProxyType
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Literal
 
 from portkey_migrate.quoting import visible
-from portkey_migrate.records import Record
 
 if TYPE_CHECKING:
     from portkey_migrate.model import Ref
@@ -20,9 +19,10 @@ Verdict = Literal["ok", "warn", "block", "skip", "unknown", "not-yet"]
 LEFTOVER = "kept"
 
 
-class CheckResult(Record):
+@dataclass(frozen=True)
+class CheckResult:
     verdict: Verdict
-    values: Mapping[str, Any] = MappingProxyType({})  # such as value and threshold; never a secret
+    values: Mapping[str, Any] = field(default_factory=dict)  # such as value and threshold; never a secret
     message: str = ""  # one sentence for the operator: what was observed
     fix: str = ""  # lines to commit or commands to run; only the functions below join several lines
     watch: Ref | None = None  # objects whose change can change the result; None: the engine polls
@@ -31,6 +31,10 @@ class CheckResult(Record):
     @property
     def passes(self) -> bool:
         return self.verdict in ("ok", "warn", "skip")
+
+    def changed(self, **values: Any) -> CheckResult:
+        """A copy with other values in some fields."""
+        return replace(self, **values)
 
 
 def ok(why: str = "", **values: Any) -> CheckResult:

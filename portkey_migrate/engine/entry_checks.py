@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate import checks, items
@@ -40,7 +40,7 @@ class EntryChecks:
         own = {id_ for row in rows for id_ in _checks_of(items.from_data(row.item))}
         records = run_entry_checks(context.refresh(), subject.id, to_state, method, self.say, without=own)
         if transition is not None:
-            records = [record.changed(transition=transition.id) for record in records]
+            records = [replace(record, transition=transition.id) for record in records]
         self.journal.record_checks(records)
         self.journal.flush()
         failed = [record for record in records if not record.result.passes]

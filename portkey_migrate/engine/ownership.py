@@ -52,7 +52,7 @@ def row_for_runbook(journal: Journal, row: NewRow) -> NewRow:
         return row
     transition, n = row.undoes
     uids = journal.created_uids(transition).get((n, row.change.ref), ("",))
-    return row.changed(change=replace(row.change, uid=uids[-1]))
+    return replace(row, change=replace(row.change, uid=uids[-1]))
 
 
 def kept_result(change: Change, why: str, fix: str = "", **values: str) -> CheckResult:

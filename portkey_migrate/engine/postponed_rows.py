@@ -6,6 +6,7 @@ a transition of its own.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from portkey_migrate import checks, items
@@ -44,7 +45,7 @@ def needs_talos(row: Row | NewRow, context: Context) -> bool:
 
 def postponed(row: NewRow) -> NewRow:
     """The row without its own effect, which screens would take for a fact."""
-    return row.changed(item={**row.item, "effect": POSTPONED})
+    return replace(row, item={**row.item, "effect": POSTPONED})
 
 
 def is_postponed(row: Row | NewRow) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
@@ -49,7 +49,7 @@ class Subjects:
             known = self.journal.subject(id_)
         except KeyError:
             raise Usage(f"{id_} is neither in the plan nor in the journal", hint="migrate status") from None
-        return known.changed(method=self.recorded_method(known) or self.plan.method_of(id_) or known.method)
+        return replace(known, method=self.recorded_method(known) or self.plan.method_of(id_) or known.method)
 
     def recorded_method(self, subject: Subject) -> str:
         """The method that the subject was begun with. "" if it was not begun."""

@@ -498,7 +498,7 @@ class Transitions:
 
     def _write_runbook(self, subject: Subject, method: Method) -> None:
         """Replaces the rollback runbook of a subject that can be prepared. `method`: of the move, because that of the plan can be another one."""
-        subject = self.subjects.find(subject.id).changed(method=method.name)
+        subject = replace(self.subjects.find(subject.id), method=method.name)
         life = self.subjects.full_lifecycle(subject)
         if not life.prepared:
             return

@@ -11,20 +11,20 @@ import re
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import lru_cache
 from pathlib import Path
-from types import MappingProxyType
 from typing import Any
 
 from portkey_migrate.journal import file, formats, lock, trust
 from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, recorded_method, select, when
-from portkey_migrate.records import Record
 from portkey_migrate.tasks import AT_ONCE
 
 
-class Move(Record):
+@dataclass(frozen=True)
+class Move:
     """One transition with its rows, in order, and the results of its entry checks."""
 
     transition: Transition
@@ -32,7 +32,8 @@ class Move(Record):
     check_records: Sequence[CheckRecord] = ()
 
 
-class Past(Record):
+@dataclass(frozen=True)
+class Past:
     """The history of one app: all transitions, and the completed rows and entry checks with an effect. The oldest first."""
 
     moves: Sequence[Transition]
@@ -40,7 +41,8 @@ class Past(Record):
     check_records: Sequence[CheckRecord]
 
 
-class Snapshot(Record):
+@dataclass(frozen=True)
+class Snapshot:
     """The journal at one moment."""
 
     world: str
@@ -55,9 +57,9 @@ class Snapshot(Record):
     last: Mapping[str, Move]  # by subject: its latest finished transition, without rows
     pins: Mapping[str, Pin]
     refused: Mapping[str, Sequence[CheckRecord]]  # by subject: the results of its entry checks, if they refused the latest move
-    past: Mapping[str, Past] = MappingProxyType({})  # by app that has moved data, if `load` was asked for it
-    recorded: Mapping[str, str] = MappingProxyType({})  # by subject that was begun: the method of its latest transition
-    replaced: Mapping[str, str] = MappingProxyType({})  # by subject that was begun: the plan's method, if it is another one
+    past: Mapping[str, Past] = field(default_factory=dict)  # by app that has moved data, if `load` was asked for it
+    recorded: Mapping[str, str] = field(default_factory=dict)  # by subject that was begun: the method of its latest transition
+    replaced: Mapping[str, str] = field(default_factory=dict)  # by subject that was begun: the plan's method, if it is another one
     untrusted: str = ""  # why commands refuse this journal; "": they do not
     k3s_is_destroyed: bool = False  # the disk of one of its machines was overwritten
     moves: Sequence[Transition] = ()  # all transitions, the oldest first, if `load` was asked for them
@@ -75,7 +77,8 @@ class Snapshot(Record):
         return subject.id in self.recorded or subject.id not in self.plan.get("not_built", ())
 
 
-class HistoryEntry(Record):
+@dataclass(frozen=True)
+class HistoryEntry:
     """A transition, or the results of entry checks that refused one."""
 
     at: datetime  # when the transition began, or when the entry checks ran
@@ -198,7 +201,7 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
             plan=plan,
             operator=_holder(db),
             held=lock.is_held(Path(state)),
-            subjects=[subject.changed(method=recorded.get(subject.id, subject.method)) for subject in listed],
+            subjects=[replace(subject, method=recorded.get(subject.id, subject.method)) for subject in listed],
             totals=totals,
             serving=serving,
             open=[Move(move, _rows(db, move.id), _check_records(db, move.id)) for move in moving],

@@ -8,21 +8,19 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, fields
 from datetime import UTC, date, datetime
-from functools import partial
-from types import MappingProxyType
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
 
 from portkey_migrate.journal.formats import converted, decoded, stamped
-from portkey_migrate.records import Record
 from portkey_migrate.results import CheckResult
 
 if TYPE_CHECKING:
     from portkey_migrate.model import Change, Direction
 
 Outcome = Literal["done", "rolled-back", "blocked", "parked"]
-_NONE: Mapping[str, Any] = MappingProxyType({})
 
 #: The first transition that changed something in the pinned clusters, or that recorded the objects of an app in them.
 PINS_USED_BY = (
@@ -67,7 +65,7 @@ def result_text(result: CheckResult | None) -> str | None:
     if result is None:
         return None
     ref = result.watch
-    data = {name: getattr(result, name) for name in result.names()}
+    data = dict(vars(result))
     data["watch"] = None if ref is None else [ref.system, ref.kind, ref.namespace, ref.name]
     return text(stamped({key: value for key, value in data.items() if value or key == "verdict"}))
 
@@ -97,7 +95,8 @@ def _result(stored: str) -> CheckResult:
 # ---- rows ----
 
 
-class Pin(Record):
+@dataclass(frozen=True)
+class Pin:
     table: ClassVar = "pins"
     decoders: ClassVar = {"at": datetime.fromisoformat, "verified": bool}
 
@@ -112,7 +111,8 @@ class Pin(Record):
     verified: bool = True  # False: the operator accepted a server whose TLS certificate is not verified
 
 
-class Subject(Record):
+@dataclass(frozen=True)
+class Subject:
     table: ClassVar = "subjects"
     decoders: ClassVar = {"since": datetime.fromisoformat, "soak_until": datetime.fromisoformat}
 
@@ -134,7 +134,8 @@ class Subject(Record):
         return f"{self.kind}/{self.name}"
 
 
-class Transition(Record):
+@dataclass(frozen=True)
+class Transition:
     table: ClassVar = "transitions"
     decoders: ClassVar = {
         "found": partial(decoded, "inventory"),
@@ -163,10 +164,11 @@ class Transition(Record):
     outcome: Outcome | None = None
     error: str = ""
     who: str = ""  # the operator who began it
-    guarantee: Mapping[str, str] = _NONE  # of its method: what happens to data; see `recipes.Guarantee`
+    guarantee: Mapping[str, str] = field(default_factory=dict)  # of its method: what happens to data; see `recipes.Guarantee`
 
 
-class NewRow(Record):
+@dataclass(frozen=True)
+class NewRow:
     """A row of a transition that is about to begin."""
 
     name: str
@@ -175,7 +177,8 @@ class NewRow(Record):
     undoes: tuple[int, int] | None = None  # (transition, n) of the forward row
 
 
-class Row(Record):
+@dataclass(frozen=True)
+class Row:
     table: ClassVar = "rows"
     decoders: ClassVar = {
         "item": partial(decoded, "item"),
@@ -212,7 +215,8 @@ class Row(Record):
         return self.attempt > 0 and (self.reply in ("", "no-reply") or self.doubt_until is not None)
 
 
-class CheckRecord(Record):
+@dataclass(frozen=True)
+class CheckRecord:
     """The recorded result of an entry check."""
 
     table: ClassVar = "check_results"
@@ -224,20 +228,33 @@ class CheckRecord(Record):
     at: datetime
     transition: int | None = None
     cluster_uid: str = ""
-    data: Mapping[str, Any] = _NONE
+    data: Mapping[str, Any] = field(default_factory=dict)
 
 
 R = TypeVar("R", Pin, Subject, Transition, Row, CheckRecord)
 
 
-def columns(row: type[Record]) -> str:
-    """The columns of a row, in the order of its fields. They are quoted because `transition` and `check` are words of SQL."""
-    return ", ".join(f'"{name}"' for name in row.names())
+@cache
+def column_names(row: type) -> tuple[str, ...]:
+    """The columns of a row, in the order of its fields."""
+    return tuple(column.name for column in fields(row))
+
+
+def from_cells(row: type[R], cells: Sequence[Any]) -> R:
+    """A row from its cells, in the order of `column_names`. A NULL gives the default of its field."""
+    decoders: Mapping[str, Callable[[Any], Any]] = row.decoders
+    named = zip(column_names(row), cells, strict=True)
+    return row(**{name: decoders[name](cell) if name in decoders else cell for name, cell in named if cell is not None})
+
+
+def columns(row: type[R]) -> str:
+    """The columns of a row for a SELECT. They are quoted because `transition` and `check` are words of SQL."""
+    return ", ".join(f'"{name}"' for name in column_names(row))
 
 
 def select(db: sqlite3.Connection, row: type[R], rest: str = "", values: Sequence[Any] | Mapping[str, Any] = ()) -> list[R]:
     """The rows of a table. `rest`: the part of the SELECT after the name of the table."""
-    return [row.from_cells(cells) for cells in db.execute(f"SELECT {columns(row)} FROM {row.table} {rest}", values)]
+    return [from_cells(row, cells) for cells in db.execute(f"SELECT {columns(row)} FROM {row.table} {rest}", values)]
 
 
 def recorded_method(newest: Any, *, at_first: bool) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 from types import MappingProxyType
@@ -210,7 +211,7 @@ class Journal(CreatedObjects):
             made = Transition(
                 *(_next(db), id_, old.state, state, direction, old.method, "", "", __version__, {}, now), ended=now, outcome="done", who=self.who
             )
-            self._insert(db, made.changed(key=self._key(made.id)), old.version)
+            self._insert(db, replace(made, key=self._key(made.id)), old.version)
             _set_subject_state(db, old, state, gate, soak_until, now, old.version)
             return subject(db, id_)
 
@@ -335,7 +336,8 @@ class Journal(CreatedObjects):
 
         self._commits.write(act)
         first = row.change is None
-        return row.changed(
+        return replace(
+            row,
             attempt=row.attempt + 1,
             sent_at=now,
             sent_under=sent_under,
@@ -348,7 +350,7 @@ class Journal(CreatedObjects):
     def reply(self, row: Row, reply_: str, doubt_until: datetime | None = None) -> Row:
         """Records the reply to the latest attempt. `doubt_until`: None keeps the recorded time. Written with the next commit."""
         self._commits.hold(_REPLY, (reply_, when(doubt_until), row.transition, row.n, row.attempt))
-        return row.changed(reply=reply_, doubt_until=doubt_until or row.doubt_until)
+        return replace(row, reply=reply_, doubt_until=doubt_until or row.doubt_until)
 
     def done(self, row: Row, change: Change | None, result: CheckResult, undo: tuple[Change, ...] = ()) -> Row:
         """Marks a row as done. If a check runs again after a crash, its later result replaces the first. Written with the next commit."""
@@ -359,7 +361,7 @@ class Journal(CreatedObjects):
         what, _, where = str(row.item.get("effect", "")).partition(":")
         if what == "serves":  # an app without an Ingress has no route
             self._commits.hold(_SERVES, (where, row.transition))
-        return row.changed(change=row.change or change, undo=undo if row.change is None else row.undo, result=result, done_at=now)
+        return replace(row, change=row.change or change, undo=undo if row.change is None else row.undo, result=result, done_at=now)
 
     def record_checks(self, records: Sequence[CheckRecord]) -> None:
         """Records the results of entry checks. Written with the next commit."""
@@ -413,7 +415,7 @@ class Journal(CreatedObjects):
         return f"pm-{self.lineage[:4]}-{id_}"
 
     def _insert(self, db: sqlite3.Connection, move: Transition, version: int) -> None:
-        values = {**{name: getattr(move, name) for name in move.names()}, "by_itself": int(move.by_itself), "down_from": None, "down_to": None}
+        values = {**vars(move), "by_itself": int(move.by_itself), "down_from": None, "down_to": None}
         values |= {"found": text(stamped(move.found)), "guarantee": text(move.guarantee), "begun": when(move.begun), "ended": when(move.ended)}
         db.execute(_NEW_TRANSITION, (*values.values(), version))
 

@@ -36,7 +36,7 @@ SLOW = frozenset(
 PACKAGES = {
     "--help": {"cli", "commit", "errors"},
     "--version": {"cli", "commit", "errors", "journal"},
-    "status": {"cli", "commit", "effects", "errors", "journal", "quoting", "records", "report", "results", "tasks"},
+    "status": {"cli", "commit", "effects", "errors", "journal", "quoting", "report", "results", "tasks"},
     "completion": {"cli", "commit", "errors"},
 }
 JOURNAL = {"commit": False, "tables": False, "writer": False, "read": True}  # whether `status` may import these modules of the journal

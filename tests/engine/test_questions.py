@@ -152,7 +152,7 @@ def _steps_since_the_snapshot() -> list[tuple[Transition, Row]]:
 
 
 def test_rollback_of_everything_names_the_order_and_the_time() -> None:
-    moves = [_move(n, "forward", 0).changed(ended=NOW + timedelta(seconds=300)) for n in (1, 2)]
+    moves = [replace(_move(n, "forward", 0), ended=NOW + timedelta(seconds=300)) for n in (1, 2)]
     question = question_about_all(["node/metal1", "app/vaultwarden"], moves)
     assert question.startswith("These are rolled back to K3s, one after the other: node/metal1, app/vaultwarden. Their moves took 10m,")
 
@@ -195,7 +195,7 @@ def test_rollback_question_warns_of_an_update(tmp_path: Path, image: str | None,
         container = {"name": "app", "image": image if ref.system == "target" else "app@sha256:on-both"}
         return Observation({"spec": {"template": {"spec": {"containers": [container]}}}}, "1")
 
-    moves = [_move(3, "forward", -60), *([] if rolled_back is None else [_move(4, "back", 0).changed(ended=NOW + timedelta(seconds=rolled_back))])]
+    moves = [_move(3, "forward", -60), *([] if rolled_back is None else [replace(_move(4, "back", 0), ended=NOW + timedelta(seconds=rolled_back))])]
     check = Row(3, 1, "images-are-equal", {}, result=ok("", value="sha256:old"))
     journal = SimpleNamespace(state=tmp_path, transitions=lambda _: moves, rows=lambda _: [check])
     subjects: Any = SimpleNamespace(journal=journal, method=lambda _: handover.METHOD)

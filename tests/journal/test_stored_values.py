@@ -15,7 +15,6 @@ from portkey_migrate.journal import rows
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, change_text, columns, result_text, undo_text, when
 from portkey_migrate.journal.tables import schema
 from portkey_migrate.model import Change, Ref
-from portkey_migrate.records import Record
 from portkey_migrate.results import CheckResult, ok
 
 TEXTS = st.text(max_size=12)
@@ -32,30 +31,10 @@ CHECK_RESULTS = st.builds(
 )
 
 
-def stored(row: type[Record], **texts: str | None) -> Any:
+def stored(row: Any, **texts: str | None) -> Any:
     """A row as it is read from the database, with these texts in its columns."""
-    return row.from_cells([texts.get(name) for name in row.names()])
-
-
-class _Pair(Record):
-    first: int
-    second: int = 0
-
-
-@pytest.mark.parametrize(
-    ("values", "named", "message"),
-    [
-        ((1, 2, 3), {}, "_Pair takes 2 values, got 3"),
-        ((1,), {"first": 2}, "_Pair got first twice"),
-        ((), {"second": 2}, "_Pair needs first, second; got second"),
-        ((1,), {"third": 3}, "_Pair needs first, second; got second, first, third"),
-    ],
-)
-def test_record_refuses_wrong_fields(values: tuple[int, ...], named: dict[str, int], message: str) -> None:
-    make: Any = _Pair
-    with pytest.raises(TypeError) as error:
-        make(*values, **named)
-    assert str(error.value) == message
+    required = {"transition": 1, "n": 1, "name": "a", "item": "{}", "kind": "app", "state": "planned", "version": 0}
+    return rows.from_cells(row, [{**required, **texts}.get(name) for name in rows.column_names(row)])
 
 
 @given(CHANGES)

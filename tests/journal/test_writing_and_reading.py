@@ -6,6 +6,7 @@ import random
 import sqlite3
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -108,7 +109,7 @@ def test_cached_rows_are_equal_to_the_stored_ones(open_journal: Open, begin: Beg
     journal.seed(plan_of("a", "b"), lifecycle)
     writes: dict[str, Callable[[Transition, Row], object]] = {
         "attempt": lambda _, row: journal.attempt(row, CHANGE, (CHANGE.inverse,), "77"),
-        "old attempt": lambda _, row: journal.attempt(row.changed(attempt=row.attempt + 1), CHANGE, (), "77"),
+        "old attempt": lambda _, row: journal.attempt(replace(row, attempt=row.attempt + 1), CHANGE, (), "77"),
         "reply": lambda _, row: journal.reply(row, "ok"),
         "done": lambda _, row: journal.done(row, CHANGE, ok("it stands")),
         "resolve": lambda move, row: journal.resolve(move.id, row.n, "done", "me"),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -201,14 +201,14 @@ def _refused() -> Snapshot:
 
 def _passed_check(transition: int, n: int, name: str, at: float, why: str = "", **values: Any) -> Row:
     """A step or a check that has succeeded, with its result."""
-    return _row(transition, n, name, done=at).changed(result=CheckResult("ok", values, why))
+    return replace(_row(transition, n, name, done=at), result=CheckResult("ok", values, why))
 
 
 def _restore_point(transition: int, n: int, tag: str, at: float) -> Row:
     image = "csi-vol-2f1c7d90"
     ref = Ref("ceph", "Snapshot", "ceph-block", f"{image}@pm-8f2c-{transition}-{tag}")
     row = _row(transition, n, f"restore-point-{tag}:ceph/{image}", done=at, sent=at + 0.5)
-    return row.changed(change=Change(ref, None, {"name": tag}))
+    return replace(row, change=Change(ref, None, {"name": tag}))
 
 
 def _vaultwarden(state: str, **more: Any) -> Subject:

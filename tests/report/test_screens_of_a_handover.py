@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -272,11 +273,11 @@ def test_blocked_ceph_client_is_shown_until_a_rollback_unblocks_it(snapshots: An
     change = Change(Ref("ceph", "Blocklist", "", "192.168.0.106:0/31415"), None, {"address": "192.168.0.106:0/31415"})
     node_is_responsive = next(row for row in past.rows if row.name == "node-is-responsive")
     name = "blocklist:ceph/csi-vol-2f1c7d90"
-    blocked = node_is_responsive.changed(n=13, name=name, item=recorded_item(name), change=change, attempt=1, sent_at=node_is_responsive.done_at)
+    blocked = replace(node_is_responsive, n=13, name=name, item=recorded_item(name), change=change, attempt=1, sent_at=node_is_responsive.done_at)
     subject = next(subject for subject in snapshot.subjects if subject.kind == "app")
-    unblocked = blocked.changed(transition=99, name=f"undo-{name}", item=recorded_item(f"undo-{name}"))
+    unblocked = replace(blocked, transition=99, name=f"undo-{name}", item=recorded_item(f"undo-{name}"))
     for rows, fact in (([blocked], "192.168.0.106:0/31415, the old writer on K3s, cannot use Ceph since "), ([blocked, unblocked], "")):
-        with_rows = snapshot.changed(past={subject.id: Past(past.moves, [*past.rows, *rows], past.check_records)})
+        with_rows = replace(snapshot, past={subject.id: Past(past.moves, [*past.rows, *rows], past.check_records)})
         known = dict(app_facts.collect(with_rows, subject, None, "Talos", now, UTC))
         assert known.get("blocked", "").startswith(fact)
         assert bool(known.get("blocked")) == bool(fact)
@@ -293,8 +294,8 @@ def test_measurement_before_a_rollback_is_not_shown_for_the_next_move(snapshots:
     snapshot = snapshots["handover-in-the-soak"]()
     past = snapshot.past["app/vaultwarden"]
     assert _facts(snapshot, now)[0]["written"] == "since the switchover: at most about 812 KiB; measured 14:00:02 (2m 05s ago)"
-    rollback = past.moves[-1].changed(id=12, direction="back")
-    again = snapshot.changed(past={"app/vaultwarden": past.changed(moves=[*past.moves, rollback, past.moves[-1].changed(id=13)])})
+    rollback = replace(past.moves[-1], id=12, direction="back")
+    again = replace(snapshot, past={"app/vaultwarden": replace(past, moves=[*past.moves, rollback, replace(past.moves[-1], id=13)])})
     assert _facts(again, now)[0]["written"] == "since the switchover: not measured yet (`migrate preflight app vaultwarden` does)"
 
 
@@ -306,7 +307,7 @@ def test_new_image_ends_the_rollback_without_loss(snapshots: Any, now: datetime)
     facts, ended = _facts(snapshot, now, guard)
     assert facts["rollback"].endswith(f"A rollback can lose data since 14:01:00: {why}")
     assert (facts["back"], ended) == ("with migrate rollback", {"at": "2026-11-24T14:01:00.000Z", "why": why})
-    assert _facts(snapshot.changed(untrusted="it was changed"), now, guard)[1] is None
+    assert _facts(replace(snapshot, untrusted="it was changed"), now, guard)[1] is None
 
 
 def test_rollback_ends_with_the_last_machine_of_k3s(snapshots: Any, now: datetime) -> None:
@@ -317,7 +318,7 @@ def test_rollback_ends_with_the_last_machine_of_k3s(snapshots: Any, now: datetim
         earlier = now - timedelta(hours=1)
         times = {"metal0": earlier, "metal1": now}
         nodes = [Subject("node", name, state, 1, "convert", since=times[name]) for name, state in states.items()]
-        return _facts(snapshot.changed(subjects=[*snapshot.subjects, *nodes]), now)
+        return _facts(replace(snapshot, subjects=[*snapshot.subjects, *nodes]), now)
 
     facts, ended = facts_with(metal0="installed", metal1="k3s")
     assert ("possible until K3s ends or the image changes" in facts["rollback"], ended) == (True, None)

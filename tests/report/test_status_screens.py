@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 import json
 import os
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -68,11 +69,13 @@ def test_status_lists_what_happens_and_counts_the_rest(snapshots: Any, now: date
     """The app that was completed last and the next one are listed too."""
     middle = snapshots["in-the-middle"]()
     speedtest = next(one for one in middle.subjects if one.name == "speedtest")
-    done = [speedtest.changed(name=f"done-{n}", state="committed", serves="target", since=now - timedelta(hours=n), position=n) for n in (1, 2)]
-    planned = [speedtest.changed(name=f"planned-{n}", state="planned", position=20 + n) for n in (1, 2)]
-    tasks = [speedtest.changed(kind="task", name=f"task-{n}", state="done", serves="") for n in range(5)]
-    snapshot = middle.changed(
-        subjects=(*middle.subjects, *done, *planned, *tasks), serving={"": {"started": 1, "prepared": 1, "planned": 28}, "target": {"committed": 2}}
+    done = [replace(speedtest, name=f"done-{n}", state="committed", serves="target", since=now - timedelta(hours=n), position=n) for n in (1, 2)]
+    planned = [replace(speedtest, name=f"planned-{n}", state="planned", position=20 + n) for n in (1, 2)]
+    tasks = [replace(speedtest, kind="task", name=f"task-{n}", state="done", serves="") for n in range(5)]
+    snapshot = replace(
+        middle,
+        subjects=(*middle.subjects, *done, *planned, *tasks),
+        serving={"": {"started": 1, "prepared": 1, "planned": 28}, "target": {"committed": 2}},
     )
     text = formats.render(status_page.build(snapshot, state_folder="state/", now=now, tz=UTC), "table", Terminal(80))
     listed = [name for name in ("speedtest", "pairdrop", "done-1", "done-2", "planned-1", "planned-2") if f" {name} " in text]

@@ -65,7 +65,7 @@ def test_no_end_is_promised_after_the_limit(page_of: Callable[..., TeamPage]) ->
 def test_no_end_is_promised_if_no_command_is_running(snapshots: Any, now: datetime) -> None:
     """The move was interrupted, or it waits for the operator."""
     running = snapshots["down"]()
-    for snapshot in (running.changed(held=False), snapshots["handover-silent-node"]()):
+    for snapshot in (replace(running, held=False), snapshots["handover-silent-node"]()):
         page = team_page.build(snapshot, None, now=now, state_folder="state/", tz=UTC)
         assert [(one.until, one.why_unknown) for one in page.users.down] == [(None, "The move has stopped. The operator has to continue it.")]
     assert team_page.build(running, None, now=now, state_folder="state/", tz=UTC).users.down[0].until is not None
@@ -98,8 +98,8 @@ def test_outage_of_today_is_shown_after_a_rollback(page_of: Callable[..., TeamPa
 )
 def test_drained_machine_can_interrupt_apps(snapshots: Any, now: datetime, leaves: str, direction: str, method: str, is_told: bool) -> None:  # noqa: FBT001 - a case
     snapshot = snapshots["in-the-middle"]()
-    move = snapshot.open[0].transition.changed(subject="node/metal2", leaves=leaves, direction=direction, method=method)
-    page = team_page.build(snapshot.changed(moves=[move]), None, now=now, state_folder="state/", tz=UTC)
+    move = replace(snapshot.open[0].transition, subject="node/metal2", leaves=leaves, direction=direction, method=method)
+    page = team_page.build(replace(snapshot, moves=[move]), None, now=now, state_folder="state/", tz=UTC)
     assert ("A machine is being replaced, so apps can be unavailable for a moment." in page.users.sentences) == is_told
 
 
@@ -163,7 +163,7 @@ def test_page_before_the_first_command(plan: Plan, now: datetime) -> None:
 
 
 def test_untrusted_journal_proves_nothing(snapshots: Any, now: datetime) -> None:
-    snapshot = snapshots["in-the-soak"]().changed(untrusted="it was not written by this user on this machine")
+    snapshot = replace(snapshots["in-the-soak"](), untrusted="it was not written by this user on this machine")
     page = team_page.build(snapshot, None, now=now, state_folder="state/", tz=UTC)
     assert (page.users.state, page.users.headline) == ("unknown", "It is unknown whether all apps are available")
     assert [command for command, _ in page.report.next] == ["migrate trust"]

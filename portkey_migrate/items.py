@@ -8,6 +8,7 @@ from typing import Any
 
 from portkey_migrate import checks, effects, steps
 from portkey_migrate.errors import UnknownName
+from portkey_migrate.stored_values import OtherFieldsError, decode
 
 
 @dataclass(frozen=True)
@@ -63,6 +64,8 @@ class Question:
 
 Item = steps.Step | Undo | Check | Confirm | Question
 Recipe = Mapping[str, Sequence[Item]]
+_CLASSES: Mapping[str, type[Item]] = {"undo": Undo, "check": Check, "confirm": Confirm, "question": Question}
+_FIELDS = {"id": "check", "within": "timeout"}  # those that are stored under another name
 
 
 def undo(items: Iterable[Item], required_checks: tuple[str, ...] = (), only_if: tuple[str, ...] = ()) -> list[Item]:
@@ -117,18 +120,18 @@ def _data(item: Item) -> dict[str, Any]:
 
 def from_data(data: Mapping[str, Any]) -> Item:
     """The item of a stored row. Raises `UnknownName` (exit 8) for a name that this version does not know."""
-    match data["do"]:
-        case "undo":
-            over = steps.from_data(data["over"]) if data["over"] else None
-            return Undo(steps.from_data(data["step"]), tuple(data["required_checks"]), over, tuple(data["only_if"]))
-        case "check":
-            checks.by_id(data["id"])
-            return Check(data["id"], data["within"], data.get("follows", ""))
-        case "confirm":
-            return Confirm(data["question"], data["typed"])
-        case "question":
-            return Question(data["question"], data.get("follows", ""))
-        case "step":
-            return steps.from_data(data["step"])
-        case unknown_item:
-            raise UnknownName(f"the journal contains an item {unknown_item!r}, which this version does not know")
+    kind = data["do"]
+    if kind == "step":
+        return steps.from_data(data["step"])
+    if kind not in _CLASSES:
+        raise UnknownName(f"the journal contains an item {kind!r}, which this version does not know")
+    values = {_FIELDS.get(key, key): value for key, value in data.items() if key not in ("do", "effect")}
+    values |= {key: steps.from_data(values[key]) for key in ("step", "over") if values.get(key)}
+    try:
+        item = decode(_CLASSES[kind], values)
+    except OtherFieldsError as error:
+        what = f"the journal contains an item {kind!r} with other fields than this version knows"
+        raise UnknownName(what, why=f"another version of portkey-migrate wrote it, and is needed to continue or roll back ({error})") from None
+    if isinstance(item, Check):
+        checks.by_id(item.check)
+    return item

@@ -11,12 +11,12 @@ from dataclasses import asdict, dataclass, fields, replace
 from functools import cached_property, lru_cache
 from typing import Any
 
-from portkey_migrate import items
+from portkey_migrate import items, stored_values
 from portkey_migrate.items import Item, Recipe, Undo
 from portkey_migrate.journal import formats
 from portkey_migrate.journal.rows import Row
 from portkey_migrate.model import Entry, Inventory
-from portkey_migrate.recipes import Guarantee, Method
+from portkey_migrate.recipes import Method
 from portkey_migrate.steps import Step
 
 #: The fields of a method that are data. A rollback reads its checks, texts and estimates from them.
@@ -71,9 +71,8 @@ class RollbackRecipe:
         """The method with this rollback. If this version no longer has it, the result has its states but no step that leads forward."""
         if todays is not None:
             return replace(todays, back=lambda *_: self.items, rollback_checks=tuple(self.settings["rollback_checks"]))
-        settings: dict[str, Any] = {name: _hashable(value) for name, value in self.settings.items() if name in _SETTINGS}
-        settings["guarantee"] = Guarantee(**settings["guarantee"])
-        return Method(forward=lambda *_: dict.fromkeys(self.states, ()), back=lambda *_: self.items, **settings)
+        settings = {name: value for name, value in self.settings.items() if name in _SETTINGS}
+        return stored_values.decode(Method, {**settings, "forward": lambda *_: dict.fromkeys(self.states, ()), "back": lambda *_: self.items})
 
 
 @lru_cache(maxsize=64)
@@ -88,7 +87,3 @@ def row_names(part: Sequence[Item]) -> list[str]:
         seen[item.name] = seen.get(item.name, 0) + 1
         names.append(item.name if seen[item.name] == 1 else f"{item.name}#{seen[item.name]}")
     return names
-
-
-def _hashable(value: Any) -> Any:
-    return tuple(value) if isinstance(value, list) else value

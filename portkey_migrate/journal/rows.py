@@ -9,9 +9,9 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
-from functools import cache, partial
+from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
 
 from portkey_migrate.journal.formats import converted, decoded, stamped
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from portkey_migrate.model import Change, Direction
 
 Outcome = Literal["done", "rolled-back", "blocked", "parked"]
+Decoders = Mapping[str, Callable[[Any], Any]]  # by column: the function that turns a cell into the value of its field
 
 #: The first transition that changed something in the pinned clusters, or that recorded the objects of an app in them.
 PINS_USED_BY = (
@@ -98,7 +99,7 @@ def _result(stored: str) -> CheckResult:
 @dataclass(frozen=True)
 class Pin:
     table: ClassVar = "pins"
-    decoders: ClassVar = {"at": datetime.fromisoformat, "verified": bool}
+    decoders: ClassVar[Decoders] = {"at": datetime.fromisoformat, "verified": bool}
 
     role: str  # source | target
     uid: str
@@ -114,7 +115,7 @@ class Pin:
 @dataclass(frozen=True)
 class Subject:
     table: ClassVar = "subjects"
-    decoders: ClassVar = {"since": datetime.fromisoformat, "soak_until": datetime.fromisoformat}
+    decoders: ClassVar[Decoders] = {"since": datetime.fromisoformat, "soak_until": datetime.fromisoformat}
 
     kind: str
     name: str
@@ -137,7 +138,7 @@ class Subject:
 @dataclass(frozen=True)
 class Transition:
     table: ClassVar = "transitions"
-    decoders: ClassVar = {
+    decoders: ClassVar[Decoders] = {
         "found": partial(decoded, "inventory"),
         "by_itself": bool,
         "guarantee": json.loads,
@@ -180,7 +181,7 @@ class NewRow:
 @dataclass(frozen=True)
 class Row:
     table: ClassVar = "rows"
-    decoders: ClassVar = {
+    decoders: ClassVar[Decoders] = {
         "item": partial(decoded, "item"),
         "change": lambda stored: _change(json.loads(stored)),
         "undo": lambda stored: tuple(map(_change, json.loads(stored))),
@@ -220,7 +221,7 @@ class CheckRecord:
     """The recorded result of an entry check."""
 
     table: ClassVar = "check_results"
-    decoders: ClassVar = {"result": _result, "at": datetime.fromisoformat, "data": json.loads}
+    decoders: ClassVar[Decoders] = {"result": _result, "at": datetime.fromisoformat, "data": json.loads}
 
     subject: str
     check: str
@@ -234,15 +235,14 @@ class CheckRecord:
 R = TypeVar("R", Pin, Subject, Transition, Row, CheckRecord)
 
 
-@cache
-def column_names(row: type) -> tuple[str, ...]:
+def column_names(row: type[R]) -> tuple[str, ...]:
     """The columns of a row, in the order of its fields."""
-    return tuple(column.name for column in fields(row))
+    return row.__match_args__
 
 
 def from_cells(row: type[R], cells: Sequence[Any]) -> R:
     """A row from its cells, in the order of `column_names`. A NULL gives the default of its field."""
-    decoders: Mapping[str, Callable[[Any], Any]] = row.decoders
+    decoders = row.decoders
     named = zip(column_names(row), cells, strict=True)
     return row(**{name: decoders[name](cell) if name in decoders else cell for name, cell in named if cell is not None})
 

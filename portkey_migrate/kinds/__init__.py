@@ -7,26 +7,27 @@ from __future__ import annotations
 
 import importlib
 import pkgutil
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import cache
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar, Generic, TypeVar
 
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.items import Recipe
 from portkey_migrate.model import Entry, Inventory, Plan, Task
 from portkey_migrate.state_machines import Lifecycle
+from portkey_migrate.stored_values import OtherFieldsError, decode
 from portkey_migrate.systems.context import Context
 
-_Kind = TypeVar("_Kind", bound="Kind")
-_Restored = TypeVar("_Restored")
+_Inventory = TypeVar("_Inventory", bound=Inventory)
 
 
-class Kind:
+class Kind(Generic[_Inventory]):
     """One kind. Some kinds have no section in the plan. Their subjects are defined in the phases."""
 
     name: ClassVar[str]
     has_steps: ClassVar[bool] = True  # False: its state follows from other subjects, like that of a phase
     changes_machines: ClassVar[bool] = False  # then only one subject is moved at a time, and only if the snapshots are new enough
+    inventory: type[_Inventory] | None = None  # the dataclass that `discover` returns
     meanings: ClassVar[Mapping[str, str]] = {}  # what is true in each state, for docs/supported.md
 
     def lifecycle(self, method: str) -> Lifecycle:
@@ -45,9 +46,18 @@ class Kind:
         """Reads the objects of a subject from the source cluster. `data`: the value of `Guarantee.data`."""
         return None
 
-    def restore(self, recorded: Mapping[str, Any]) -> Inventory | None:
-        """The inventory that was recorded with a transition. A kind implements it with `@reads_inventory`."""
-        return None
+    def restore(self, recorded: Mapping[str, Any]) -> _Inventory | None:
+        """The inventory that was recorded with a transition. A later version can add fields without a new format."""
+        if not recorded or self.inventory is None:
+            return None
+        try:
+            return decode(self.inventory, recorded)
+        except OtherFieldsError as error:
+            raise UnknownName(
+                f"the journal describes one {self.name} with other fields than this version knows",
+                why=f"another version of portkey-migrate began its move, and is needed to continue or roll back ({error})",
+                hint="migrate history",
+            ) from None
 
     def typical(self, name: str, data: str) -> Any:
         """An inventory with everything that a method can move, to read its recipe without asking a cluster. `data`: as in `discover`."""
@@ -58,30 +68,14 @@ class Kind:
         return False
 
 
-def reads_inventory(restore: Callable[[_Kind, Mapping[str, Any]], _Restored]) -> Callable[[_Kind, Mapping[str, Any]], _Restored]:
-    """Turns a missing or an unknown field into an error of the journal. A later version can add fields without a new format."""
-
-    def checked(kind: _Kind, recorded: Mapping[str, Any]) -> _Restored:
-        try:
-            return restore(kind, recorded)
-        except (KeyError, TypeError) as error:
-            raise UnknownName(
-                f"the journal describes one {kind.name} with other fields than this version knows",
-                why=f"another version of portkey-migrate began its move, and is needed to continue or roll back ({type(error).__name__}: {error})",
-                hint="migrate history",
-            ) from None
-
-    return checked
-
-
 @cache
-def registry() -> dict[str, Kind]:
+def registry() -> dict[str, Kind[Inventory]]:
     """All kinds by name, from the `KIND` of each file in this folder."""
     found = (importlib.import_module(f"{__name__}.{module.name}").KIND for module in pkgutil.iter_modules(__path__))
     return {kind.name: kind for kind in found}
 
 
-def by_name(name: str) -> Kind:
+def by_name(name: str) -> Kind[Inventory]:
     if name not in registry():
         raise UnknownName(f"no kind is named {name}")
     return registry()[name]

@@ -7,15 +7,16 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from portkey_migrate.discovery.inventory import read_inventory
-from portkey_migrate.kinds import Kind, reads_inventory
+from portkey_migrate.kinds import Kind
 from portkey_migrate.model import AT_ONCE, EXPORTED, App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume
 from portkey_migrate.platforms.gitops.none import COPIED
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.systems.context import Context
 
 
-class Apps(Kind):
+class Apps(Kind[AppInventory]):
     name = "app"
+    inventory = AppInventory
     meanings: ClassVar = {
         "planned": "Users are on K3s. Nothing was created on Talos",
         "prepared": "Users are on K3s. The app is created on Talos but not running",
@@ -47,17 +48,6 @@ class Apps(Kind):
 
     def discover(self, entry: Entry, context: Context, data: str) -> AppInventory | None:
         return read_inventory(entry, context, data) if isinstance(entry, App) else None
-
-    @reads_inventory
-    def restore(self, recorded: Mapping[str, Any]) -> AppInventory | None:
-        if not recorded:
-            return None
-        values: dict[str, Any] = {key: tuple(value) if isinstance(value, list) else value for key, value in recorded.items()}
-        volumes = tuple(Volume(**{**one, "csi_secrets": tuple(one["csi_secrets"])}) for one in recorded["volumes"])
-        members, hosts = tuple(Member(**one) for one in recorded["members"]), tuple(Host(**one) for one in recorded["hosts"])
-        databases = tuple(Database(**one) for one in recorded["databases"])
-        services = {key: tuple(CalledService(**{**one, "callers": tuple(one["callers"])}) for one in recorded[key]) for key in ("called", "calls")}
-        return AppInventory(**{**values, **services, "members": members, "hosts": hosts, "volumes": volumes, "databases": databases})
 
     def typical(self, name: str, data: str) -> AppInventory:
         members = tuple(Member(kind, name, 1, name) for kind in ("Deployment", "StatefulSet"))

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any, ClassVar, Final
 
 from portkey_migrate.errors import Blocked
-from portkey_migrate.kinds import Kind, reads_inventory
+from portkey_migrate.kinds import Kind
 from portkey_migrate.model import NEW_NODE, STOPPED_NODE, Entry, Node, NodeInventory, Ref
-from portkey_migrate.model.hardware import Hardware
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of, own_taints
@@ -17,9 +15,10 @@ from portkey_migrate.systems.talos.machines import survey
 NODE: Final = "node"
 
 
-class Nodes(Kind):
+class Nodes(Kind[NodeInventory]):
     name = NODE
     changes_machines = True
+    inventory = NodeInventory
     meanings: ClassVar = {
         "k3s": "The machine is a node of K3s",
         "drained": "Its Pods run on other nodes of K3s",
@@ -63,13 +62,6 @@ class Nodes(Kind):
             taints=own_taints(node),
             hardware=survey(context, entry, address_of(node)),
         )
-
-    @reads_inventory
-    def restore(self, recorded: Mapping[str, Any]) -> NodeInventory | None:
-        values: dict[str, Any] = {key: tuple(value) if isinstance(value, list) else value for key, value in recorded.items()}
-        if values.get("hardware"):
-            values["hardware"] = Hardware.from_data(values["hardware"])
-        return NodeInventory(**values) if recorded else None
 
     def typical(self, name: str, data: str) -> NodeInventory:
         return NodeInventory(

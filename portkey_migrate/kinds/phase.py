@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import ClassVar, Final, Never
 
 from portkey_migrate.kinds import Kind
 from portkey_migrate.state_machines import Lifecycle
@@ -13,7 +13,7 @@ SOAKING: Final = "soaking"
 CLOSED: Final = "closed"
 
 
-class Phases(Kind):
+class Phases(Kind[Never]):
     name = "phase"
     has_steps = False
     meanings: ClassVar = {

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any, ClassVar
 
-from portkey_migrate.kinds import Kind, reads_inventory
+from portkey_migrate.kinds import Kind
 from portkey_migrate.model import AppInventory, Entry, Plan, Task
 from portkey_migrate.platforms import clusters_of
 from portkey_migrate.state_machines import Lifecycle
@@ -16,8 +16,9 @@ from portkey_migrate.systems.names import FENCE, calls_name
 from portkey_migrate.tasks import FREE_K3S_DISKS, CopiedObjects
 
 
-class Tasks(Kind):
+class Tasks(Kind[CopiedObjects]):
     name = "task"
+    inventory = CopiedObjects
     meanings: ClassVar = {
         "todo": "The task was not done, or it was rolled back",
         "done": "The task is done. It is done again if its result gets too old",
@@ -42,10 +43,6 @@ class Tasks(Kind):
         if entry.method == storage_test.KEEPS_A_WRITE:
             return storage_test.classes_to_test(context)
         return seed.find(entry.method, context)
-
-    @reads_inventory
-    def restore(self, recorded: Mapping[str, Any]) -> CopiedObjects | None:
-        return CopiedObjects(tuple(recorded["objects"])) if recorded else None
 
     def depends_on_clusters(self, method: str) -> bool:
         return method in ("check", "run")

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
 
 @dataclass(frozen=True)
@@ -67,14 +65,3 @@ class Hardware:
 
     def link_with(self, address: str) -> Link | None:
         return next((link for link in self.links if any(own.partition("/")[0] == address for own in link.addresses)), None)
-
-    @classmethod
-    def from_data(cls, data: Mapping[str, Any]) -> Hardware:
-        """Restores what `dataclasses.asdict` and JSON have made of it."""
-        disks = tuple(Disk(**_with_tuples(disk)) for disk in data["disks"])
-        links = tuple(Link(**_with_tuples({**link, "routes": [Route(**route) for route in link["routes"]]})) for link in data["links"])
-        return cls(disks, links, tuple(data["erased"]), data["unread"])
-
-
-def _with_tuples(data: Mapping[str, Any]) -> dict[str, Any]:
-    return {key: tuple(value) if isinstance(value, list) else value for key, value in data.items()}

@@ -18,7 +18,7 @@ import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, TYPE_CHECKING, Any, get_args
 
 from portkey_migrate.errors import MigrateError
 from portkey_migrate.lab.connection.frames import Frame, Unpacker, pack
@@ -65,10 +65,13 @@ def import_modules() -> None:
     """Imports all modules that the forked processes need."""
     for name in _MODULES:
         importlib.import_module(name)
-    from portkey_migrate import checks, recipes, steps
+    from portkey_migrate import checks, items, kinds, recipes, steps, stored_values
 
     for registry in (checks.registry, recipes.methods, steps.registry):
         registry()
+    inventories = [kind.inventory for kind in kinds.registry().values() if kind.inventory]
+    for class_ in (*steps.registry().values(), *get_args(items.Item), *inventories):
+        stored_values.decoder(class_)
 
 
 def _fork(work: Callable[[], int], log: IO[str]) -> int:

@@ -16,6 +16,7 @@ from typing import Any, ClassVar
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.model import Change, Fields, Observation, Ref
 from portkey_migrate.results import CheckResult, not_yet, ok
+from portkey_migrate.stored_values import OtherFieldsError, decode
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.pod_problems import LogExcerpt
 from portkey_migrate.tasks import OwnCommand
@@ -148,9 +149,8 @@ def from_data(data: Mapping[str, Any]) -> Step:
     kind = _REGISTRY.get(data["kind"])
     if kind is None:
         raise UnknownName(f"the journal contains a step {data['kind']!r}, which this version does not know")
-    args = {name: tuple(value) if isinstance(value, list) else value for name, value in data["args"].items()}
     try:
-        return kind(**args)
-    except TypeError as error:
+        return decode(kind, data["args"])
+    except OtherFieldsError as error:
         what = f"the journal contains a step {data['kind']!r} with other arguments than this version knows"
         raise UnknownName(what, why=f"another version of portkey-migrate wrote it, and is needed to continue or roll back ({error})") from None

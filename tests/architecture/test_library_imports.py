@@ -21,7 +21,8 @@ PLACES: dict[str, tuple[str, ...]] = {
     "jinja2": ("web/",),
     "kubernetes": ("systems/kube/",),
     "proxmoxer": ("systems/proxmox/",),
-    "pydantic": ("plan/",),
+    "pydantic": ("plan/", "stored_values.py"),
+    "pydantic_core": ("stored_values.py",),
     "requests": ("systems/proxmox/",),
     "segno": ("web/",),
     "sqlalchemy": ("journal/",),
@@ -91,7 +92,7 @@ def test_each_dependency_is_imported_in_its_place(repo: Path) -> None:
     declared = [*project["dependencies"], *(name for extra in project["optional-dependencies"].values() for name in extra)]
     names = {IMPORTED_AS.get(name, name) for name in (text.split(">")[0].strip() for text in declared)}
     assert names <= set(PLACES)
-    assert set(PLACES) - names == {"sqlalchemy", "sqlite3"}
+    assert set(PLACES) - names == {"pydantic_core", "sqlite3"}
     package = repo / "portkey_migrate"
     for name in sorted(names):
         places = [package / place for place in PLACES[name]]

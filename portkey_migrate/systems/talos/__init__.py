@@ -14,6 +14,7 @@ from typing import Any
 from portkey_migrate.errors import Conflict, NoReply, SendRefused, UnknownName, Unreachable
 from portkey_migrate.model import Change, Observation, Plan, Ref
 from portkey_migrate.ports import TIMED_OUT, Clock, RunCommand
+from portkey_migrate.stored_values import decode
 from portkey_migrate.systems.talos import output
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
@@ -91,7 +92,7 @@ class Talos:
         answers: dict[str, Callable[[], Mapping[str, Any]]] = {
             "version": lambda: {"version": talosctl.version()},
             "secrets": self._secrets,
-            "validate": lambda: talosctl.validate(Setup.from_data(values["setup"])),
+            "validate": lambda: talosctl.validate(decode(Setup, values["setup"])),
             "machine": lambda: talosctl.machine(values["address"]),
             "command": lambda: {"argv": [*talosctl.words, *values["words"], *talosctl.access(values["address"])]},
             "macs": lambda: talosctl.macs(values["address"]),
@@ -125,7 +126,7 @@ class Talos:
                 self._files.delete(KUBECONFIG)
                 return ""
             case "Machine", "patch":
-                configuration = self._talosctl.configuration(Setup.from_data(change.sent_only["setup"]))
+                configuration = self._talosctl.configuration(decode(Setup, change.sent_only["setup"]))
                 self._change(ref, ["apply-config", "--insecure", "--nodes", ref.namespace, "--file", "/dev/stdin"], configuration)
             case "Etcd", "create":
                 self._change(ref, ["bootstrap", *access(ref.namespace)])

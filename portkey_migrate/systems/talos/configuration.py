@@ -72,10 +72,6 @@ class Setup:
             cards=() if network.is_patched(node, plan) else tuple(network.cards(hardware, own_address, plan)),
         )
 
-    @classmethod
-    def from_data(cls, data: Mapping[str, Any]) -> Setup:
-        return cls(**{**data, "patches": tuple(data["patches"]), "cards": tuple(data.get("cards", ()))})
-
     @property
     def endpoint(self) -> str:
         return f"https://{self.vip}:6443"

@@ -1,8 +1,4 @@
-"""The command line: one file for each verb in `verbs/`. It parses arguments, asks the operator and prints results.
-
-`--help` and a plain `migrate status` run without click. Importing click alone takes 3.7 times as long as `python -c pass`, and these two commands
-may take at most 5 times as long.
-"""
+"""The command line: one file for each verb in `verbs/`. It parses arguments, asks the operator and prints results."""
 
 from __future__ import annotations
 
@@ -16,11 +12,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     from portkey_migrate.cli import error_handler
 
     with error_handler.report_errors(arguments) as exit_status:
-        from portkey_migrate.cli import fast_path
+        from portkey_migrate.cli import root  # imported here, so that Ctrl-C during the import prints no traceback
 
-        exit_status.value = fast_path.run(arguments)
-        if exit_status.value is None:
-            from portkey_migrate.cli.root import run
-
-            exit_status.value = run(arguments)
+        exit_status.value = root.run(arguments)
     return exit_status.value or 0

@@ -6,6 +6,7 @@ import os
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -15,8 +16,9 @@ if TYPE_CHECKING:
 INTERRUPTED = 130
 
 
+@dataclass
 class ExitStatus:
-    """The exit status, once it is known. A plain class, because importing dataclasses would double the time of `--help`."""
+    """The exit status, once it is known."""
 
     value: int | None = None
 

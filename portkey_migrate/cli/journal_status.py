@@ -1,4 +1,4 @@
-"""`status`, from the journal only, without the clusters, the plan or the lock. It imports little, so that `status` starts fast."""
+"""`status`, from the journal only, without the clusters, the plan or the lock."""
 
 from __future__ import annotations
 
@@ -57,14 +57,14 @@ def known_names(home: str | None, state: str | None) -> list[str]:
     """Subjects for shell completion; none if the journal cannot be read, because completion must not print errors."""
     try:
         report = read(home, state, utc=True)
-        return [] if report.untrusted else [name for name in report.names() if name.isprintable()]  # the shell prints them as they are
+        return [] if report.untrusted else report.names()
     except Exception:  # noqa: BLE001 - the command itself reports the error when it runs
         return []
 
 
 def now_of(snapshot: Any) -> datetime:
     """The time by the clock of the journal. In the lab, which has its own clock, it is the newest time in the journal."""
-    return (None if snapshot is None or snapshot.world == "real" else status_page.newest(snapshot)) or datetime.now(UTC)  # noqa: TID251 - only for ages on a screen; importing the port of the clock takes longer than all of `status`
+    return (None if snapshot is None or snapshot.world == "real" else status_page.newest(snapshot)) or datetime.now(UTC)  # noqa: TID251 - only for ages on a screen
 
 
 def relative(state_folder: Path) -> str:

@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from portkey_migrate.cli import completion
 from portkey_migrate.report import formats
 
 Command = Callable[..., Any]
@@ -20,8 +21,9 @@ def output(*only: str) -> Callable[[Command], Command]:
 def folders(command: Command) -> Command:
     """`-C` and `--state`, after the verb as before it."""
     help_ = "The folder of the journal. Default: state/ beside phases/."
-    command = click.option("--state", metavar="DIR", help=help_, envvar="PORTKEY_MIGRATE_STATE")(command)
-    return click.option("-C", "home", metavar="DIR", help="The folder with phases/. Default: the nearest one, from here upwards.")(command)
+    command = click.option("--state", metavar="DIR", shell_complete=completion.folders, help=help_, envvar="PORTKEY_MIGRATE_STATE")(command)
+    help_ = "The folder with phases/. Default: the nearest one, from here upwards."
+    return click.option("-C", "home", metavar="DIR", shell_complete=completion.folders, help=help_)(command)
 
 
 def utc(command: Command) -> Command:
@@ -35,7 +37,9 @@ def clusters(command: Command) -> Command:
         ("--source-context", "The kubeconfig context of the K3s cluster."),
     ):
         command = click.option(name, metavar="NAME", help=help_)(command)
-    return click.option("--kubeconfig", metavar="FILE", help="Default: $KUBECONFIG, with several files merged.")(command)
+    return click.option("--kubeconfig", metavar="FILE", shell_complete=completion.files, help="Default: $KUBECONFIG, with several files merged.")(
+        command
+    )
 
 
 def confirmations(command: Command) -> Command:

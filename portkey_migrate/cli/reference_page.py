@@ -6,7 +6,6 @@ import sys
 
 import click
 
-from portkey_migrate.cli import help_text
 from portkey_migrate.cli.root import root
 from portkey_migrate.report import formats
 
@@ -22,7 +21,7 @@ def page() -> str:
     """Every verb with its help, in the order of `migrate --help`."""
     parts = [HEAD.format(formats=", ".join(formats.names()))]
     above = click.Context(root, info_name="migrate", **root.context_settings)
-    for verb in help_text.VERBS:
+    for verb in root.list_commands(above):
         command = root.get_command(above, verb)
         if command is not None:
             parts += _of(command, verb, above)

@@ -3,13 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import Any
 
 import click
 
-from portkey_migrate.cli.help_text import kind_names, nearest
+from portkey_migrate.cli import completion
 from portkey_migrate.errors import Usage
 from portkey_migrate.quoting import shell_word
+
+
+def kind_names() -> tuple[str, ...]:
+    """The kinds of subjects, from the names of their files, because importing them would load the steps and checks."""
+    return tuple(sorted(file.stem for file in (Path(__file__).parents[1] / "kinds").glob("[!_]*.py")))
+
+
+def nearest(word: str, known: list[str]) -> str:
+    """The known word that is most similar to a mistyped one, or ""."""
+    from difflib import get_close_matches
+
+    found = get_close_matches(word, known, n=1, cutoff=0.6)
+    return found[0] if found else ""
 
 
 def argument(**kwargs: Any) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
@@ -71,11 +85,4 @@ def _verb() -> str:
 
 
 def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    """Kinds, and names from the journal, because loading the plan would be too slow for completion."""
-    from portkey_migrate.cli.journal_status import known_names
-
-    typed = list(ctx.params.get("subject") or ())
-    names = known_names((ctx.obj or {}).get("home"), ctx.params.get("state"))
-    if typed:
-        return [id_.split("/", 1)[1] for id_ in names if id_.startswith(f"{typed[0]}/{incomplete}")]
-    return [word for word in (*kind_names(), *names) if word.startswith(incomplete)]
+    return completion.subjects(ctx, kind_names(), incomplete)

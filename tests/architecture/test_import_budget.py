@@ -26,18 +26,21 @@ except SystemExit as ended:
 print("\\n" + json.dumps([status or 0, sorted(set(sys.modules) - before)]))
 """
 
-#: Importing one of these takes more than a tenth of the time limit of `status`.
-SLOW = frozenset(
-    {
-        "asyncio", "concurrent", "email", "http", "importlib.metadata", "kubernetes", "logging", "multiprocessing", "pydantic", "requests", "rich",
-        "sqlalchemy", "sqlmodel", "ssl", "structlog", "subprocess", "transitions", "unittest", "urllib.request", "urllib3", "yaml",
-    }
-)  # fmt: skip
-PACKAGES = {
-    "--help": {"cli", "commit", "errors"},
-    "--version": {"cli", "commit", "errors", "journal"},
-    "status": {"cli", "commit", "effects", "errors", "journal", "quoting", "report", "results", "tasks"},
-    "completion": {"cli", "commit", "errors"},
+#: Packages of this project that import the engine, the steps or a client of a cluster. Each takes longer than `status` may take in total.
+SLOW_PACKAGES = {
+    "checks",
+    "discovery",
+    "engine",
+    "inspection",
+    "kinds",
+    "lab",
+    "platforms",
+    "recipes",
+    "rehearsal",
+    "session",
+    "steps",
+    "systems",
+    "web",
 }
 JOURNAL = {"commit": False, "tables": False, "writer": False, "read": True}  # whether `status` may import these modules of the journal
 
@@ -58,10 +61,6 @@ def imported_modules(arguments: list[str], folder: Path, **env: str) -> set[str]
     return set(modules)
 
 
-def slow_modules(modules: set[str]) -> set[str]:
-    return {name for name in modules if any(name == slow or name.startswith(slow + ".") for slow in SLOW)}
-
-
 def own_packages(modules: set[str]) -> set[str]:
     return {name.split(".")[1] for name in modules if name.startswith("portkey_migrate.")}
 
@@ -78,24 +77,24 @@ def working_folder(tmp_path: Path) -> Path:
 
 @pytest.mark.world("subprocess")
 @pytest.mark.parametrize("arguments", [["--help"], ["--version"]])
-def test_help_and_version_import_no_library(working_folder: Path, arguments: list[str]) -> None:
-    """Not even Click."""
+def test_help_and_version_import_only_click_and_no_verb(working_folder: Path, arguments: list[str]) -> None:
     modules = imported_modules(arguments, working_folder)
-    assert (slow_modules(modules), third_party_libraries(modules)) == (set(), set())
-    assert own_packages(modules) <= PACKAGES[arguments[0]]
+    assert third_party_libraries(modules) == {"click"}
+    assert own_packages(modules) & {"report", *SLOW_PACKAGES} == set()
+    assert not [name for name in modules if name.startswith("portkey_migrate.cli.verbs.")]
 
 
 @pytest.mark.world("subprocess")
 @pytest.mark.parametrize("with_journal", [False, True])
-def test_status_imports_no_third_party_library(working_folder: Path, with_journal: bool) -> None:  # noqa: FBT001 - a parameter of the test
+def test_status_imports_only_click_and_rich(working_folder: Path, with_journal: bool) -> None:  # noqa: FBT001 - a parameter of the test
     """Neither with a journal nor without one."""
     if with_journal:
         make(working_folder / "state", 3)
     modules = imported_modules(["status"], working_folder)
     if with_journal:
         modules |= imported_modules(["status", "app", "app-00001"], working_folder)
-    assert (slow_modules(modules), third_party_libraries(modules)) == (set(), set())
-    assert own_packages(modules) <= PACKAGES["status"]
+    assert third_party_libraries(modules) <= {"click", "rich"}
+    assert own_packages(modules) & SLOW_PACKAGES == set()
     assert {name.split(".")[2] for name in modules if name.startswith("portkey_migrate.journal.")} & {
         module for module, allowed in JOURNAL.items() if not allowed
     } == set()
@@ -105,7 +104,13 @@ def test_status_imports_no_third_party_library(working_folder: Path, with_journa
 def test_completion_of_a_verb_imports_only_click(working_folder: Path) -> None:
     """The names of the verbs are in a static table."""
     modules = imported_modules([], working_folder, _MIGRATE_COMPLETE="bash_complete", COMP_WORDS="migrate adv", COMP_CWORD="1")
-    assert slow_modules(modules) == set()
     assert third_party_libraries(modules) == {"click"}
-    assert own_packages(modules) <= PACKAGES["completion"]
+    assert own_packages(modules) & SLOW_PACKAGES == set()
     assert not [name for name in modules if name.startswith("portkey_migrate.cli.verbs.")]
+
+
+@pytest.mark.world("subprocess")
+def test_completion_of_a_name_does_not_validate_the_plan(working_folder: Path) -> None:
+    modules = imported_modules([], working_folder, _MIGRATE_COMPLETE="bash_complete", COMP_WORDS="migrate advance app a", COMP_CWORD="3")
+    assert ("yaml" in modules, "pydantic" in modules) == (True, False)
+    assert own_packages(modules) & SLOW_PACKAGES == set()

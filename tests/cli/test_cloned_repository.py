@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.cli.help_text import VERBS
 from portkey_migrate.cli.journal_status import known_names
+from portkey_migrate.cli.verbs import VERBS
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle

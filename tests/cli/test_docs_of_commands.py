@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.cli import help_text, supported_page
+from portkey_migrate.cli import supported_page, verbs
 from portkey_migrate.cli.reference_page import page
 from portkey_migrate.report import formats
 
@@ -23,7 +23,7 @@ def test_page_of_supported_kinds_methods_and_products_is_current() -> None:
     assert supported_page.page() == (DOCS / "supported.md").read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("verb", help_text.VERBS)
+@pytest.mark.parametrize("verb", verbs.VERBS)
 def test_each_verb_is_documented(verb: str) -> None:
     assert f"migrate {verb}" in (DOCS / "operating.md").read_text(encoding="utf-8")
     assert f"## migrate {verb}" in page()

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate import session
-from portkey_migrate.cli import help_text, subjects
+from portkey_migrate.cli import subjects, verbs
 from portkey_migrate.engine.transitions import Outcome
 from portkey_migrate.errors import Interrupted, Locked, RolledBack, Usage
 from portkey_migrate.session import recorded_plan
@@ -223,11 +223,8 @@ def test_session_gets_no_prompt_without_a_terminal(migrate: Migrate, fake_sessio
 
 
 def test_option_overrides_the_environment(migrate: Migrate, working_folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Also on the fast path, which does not import Click."""
     monkeypatch.setenv("PORTKEY_MIGRATE_STATE", str(working_folder / "elsewhere"))
-    fast, slow = migrate("status").out, migrate("status", "--output=table").out
-    assert fast == slow
-    assert "elsewhere/" in fast
+    assert "elsewhere/" in migrate("status").out
     assert "mine/" in migrate("status", "--state", "mine").out
 
 
@@ -239,14 +236,22 @@ def test_missing_plan_exits_with_2_and_names_the_folder(migrate: Migrate, tmp_pa
     assert list((tmp_path / "empty").iterdir()) == []
 
 
-@pytest.mark.parametrize("verb", help_text.VERBS)
+@pytest.mark.parametrize("verb", verbs.VERBS)
 def test_each_verb_has_a_help_text(migrate: Migrate, working_folder: Path, verb: str) -> None:
     output = migrate(verb, "--help")
     assert (output.status, output.out.startswith(f"Usage: migrate {verb}")) == (0, True)
 
 
-def test_fast_path_prints_the_same_help_as_click(migrate: Migrate, working_folder: Path) -> None:
-    assert migrate("--help").out == migrate("-C", ".", "--help").out
+def test_help_lists_each_verb_under_its_purpose_on_one_line(migrate: Migrate) -> None:
+    page = migrate("--help").out
+    for purpose, summaries in verbs.PURPOSES.items():
+        lines = page.split(f"\n{purpose}:\n")[1].split("\n\n")[0].splitlines()
+        assert dict(line.split(maxsplit=1) for line in lines) == summaries
+    assert max(map(len, page.splitlines())) <= 80
+
+
+def test_lab_without_a_command_prints_its_help_and_exits_with_2(migrate: Migrate) -> None:
+    assert migrate("lab") == (2, "", migrate("lab", "--help").out)
 
 
 @pytest.mark.parametrize("arguments", [(), ("app/a/b",), ("app", "a", "b"), ("app/",), ("zzz", "a"), ("all",)])

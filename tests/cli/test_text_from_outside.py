@@ -101,11 +101,11 @@ def test_log_messages_of_libraries_are_escaped(capsys: pytest.CaptureFixture[str
 
 
 def test_only_one_module_prints_variable_text(repo: Path) -> None:
-    """It escapes the text. The fast path prints only the help and the version."""
+    """It escapes the text. `cli/root.py` prints only the help and the version."""
     violations = []
     for file in sorted((repo / "portkey_migrate").rglob("*.py")):
         path = file.relative_to(repo / "portkey_migrate").as_posix()
-        if path in ("cli/printing.py", "cli/fast_path.py") or path.startswith(("lab/", "rehearsal/")) or '__name__ == "__main__"' in file.read_text():
+        if path in ("cli/printing.py", "cli/root.py") or path.startswith(("lab/", "rehearsal/")) or '__name__ == "__main__"' in file.read_text():
             continue
         for node in ast.walk(ast.parse(file.read_text())):
             called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""

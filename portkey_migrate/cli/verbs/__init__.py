@@ -1,1 +1,41 @@
-"""One file for each verb, with a function `command`. It is imported only when the verb is used."""
+"""One file for each verb, with a function `command`. It is imported only when the verb is used.
+
+A new verb needs its file and a line in `PURPOSES`. The summaries are here, so that `migrate --help` imports no verb.
+"""
+
+#: Heading → verb → summary, in the order in which an operator needs them. A summary fits on one line of the help.
+PURPOSES: dict[str, dict[str, str]] = {
+    "Prepare": {
+        "init": "Reads your clusters and writes a plan for you to review.",
+        "lint": "Checks the plan in phases/ for faults and warnings.",
+        "doctor": "Checks this machine and its access to the clusters.",
+        "roles": "Prints the permissions that this plan needs.",
+        "pin": "Shows or replaces the two clusters of this migration.",
+    },
+    "Look before a move": {
+        "status": "Shows where each app is, and the next command.",
+        "plan": "Shows the steps of a move, each with its undo.",
+        "preflight": "Runs every check of the next move. Changes nothing.",
+        "graph": "Draws the states of a subject as a Mermaid diagram.",
+    },
+    "Move": {
+        "advance": "Continues the open phase, or moves one subject, until a gate.",
+        "rollback": "Rolls back an app, a task, a phase or everything.",
+    },
+    "Keep people informed": {
+        "report": "Prints the status as a page for the team.",
+        "serve": "Serves that page to browsers and phones, always up to date.",
+        "announce": "Prints what users should know before the next window.",
+        "guard": "Checks moved apps, for cron. Tells people once what is new.",
+    },
+    "Investigate and recover": {
+        "history": "Lists every move with its time, operator and result.",
+        "resolve": "Records the result of a step that `migrate` cannot check.",
+        "trust": "Accepts a journal that was not written on this machine.",
+    },
+    "Practise": {
+        "rehearse": "Runs the plan in the lab, with faults and crashes.",
+        "lab": "Starts simulated clusters on which every command works.",
+    },
+}
+VERBS = {verb: summary for verbs in PURPOSES.values() for verb, summary in verbs.items()}

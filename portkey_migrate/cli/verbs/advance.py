@@ -7,7 +7,6 @@ from typing import Any
 import click
 
 from portkey_migrate.cli import options, run_command, subjects
-from portkey_migrate.cli.verbs import plan as plan_verb
 
 
 @click.command("advance")
@@ -28,5 +27,7 @@ def command(subject: tuple[str, ...], to: str | None, dry_run: bool, **values: A
     shared = run_command.shared_options(values)
     wanted = run_command.known_subject(shared, subjects.parse(subject))
     if dry_run:
+        from portkey_migrate.cli.verbs import plan as plan_verb
+
         return plan_verb.show(shared, wanted)
     return run_command.run("advance", shared, wanted, lambda session: session.advance(wanted, to))

@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from portkey_migrate.cli import options, printing, run_command, subjects
-from portkey_migrate.cli.help_text import kind_names
+from portkey_migrate.cli.subjects import kind_names
 from portkey_migrate.report.diagram import Diagram, StateDiagram
 
 

@@ -1,0 +1,77 @@
+"""Shell completion, in a real bash with the script that click generates."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from benchmarks.journals import make
+from portkey_migrate.cli.subjects import kind_names
+from portkey_migrate.plan import subject_names
+from portkey_migrate.session import load_plan
+
+pytestmark = pytest.mark.world("subprocess")
+PRESS_TAB = """
+eval "$(_MIGRATE_COMPLETE=bash_source migrate)"
+COMP_WORDS=(migrate "$@") COMP_CWORD=$#
+_migrate_completion migrate
+echo "${COMPREPLY[@]}"
+"""
+
+
+@pytest.fixture
+def folder(tmp_path, repo):
+    return shutil.copytree(repo / "tests/plans/two-apps", tmp_path / "home")
+
+
+def offered(line, folder):
+    environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+    bash = subprocess.run(
+        ["bash", "-c", PRESS_TAB, "bash", *line.split(" ")], cwd=folder, env=environment, capture_output=True, text=True, check=True
+    )
+    assert bash.stderr == ""
+    return bash.stdout.split()
+
+
+@pytest.mark.parametrize(
+    ("line", "words"),
+    [
+        ("adv", ["advance"]),
+        ("advance ", list(kind_names())),
+        ("rollback a", ["app", "all"]),
+        ("advance app ", ["alpha", "beta"]),
+        ("status app/b", ["app/beta"]),
+        ("advance app alpha ", []),
+        ("advance --dr", ["--dry-run"]),
+        ("resolve 1.1 --as ", ["done", "undone"]),
+        ("status -o j", ["json"]),
+        ("roles s", ["source"]),
+        ("lab w", ["wait"]),
+        ("advnace app x", []),
+    ],
+)
+def test_words_are_completed_before_a_journal_exists(folder, line, words):
+    assert offered(line, folder) == words
+    assert not (folder / "state").exists()
+
+
+def test_names_come_from_the_folder_that_is_named_before_the_verb(folder):
+    assert offered("-C home plan app a", folder.parent) == ["alpha"]
+    assert offered("plan app a", folder.parent) == []
+
+
+def test_subject_that_only_the_journal_has_is_completed(folder):
+    make(folder / "state", 1)
+    assert offered("rollback app a", folder) == ["alpha", "app-00000"]
+
+
+def test_plan_with_faults_gives_the_names_that_are_safe_in_a_shell(folder):
+    (folder / "phases/apps.yaml").write_text('apps: {alpha: {method: {decide: [copy]}}, "a;b": {}, "a\\e[2J": {}}')
+    assert offered("advance app ", folder) == ["alpha"]
+
+
+def test_names_are_those_of_the_loaded_plan(repo):
+    assert set(subject_names.read(repo, kind_names())) == set(load_plan(repo).subjects())

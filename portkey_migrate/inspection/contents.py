@@ -143,7 +143,7 @@ def read(cluster: System, kinds: Sequence[str] = tuple(KINDS)) -> Contents:
     objects, unread, services, served = dict[str, Sequence[Object]](), list[str](), dict[str, set[str]](), _served(cluster)
     for kind in kinds:
         known = kind_of(kind)
-        if served and known.installed_by and known.namespaced and known.argument not in served:
+        if served and not known.versions and kind != "CiliumLoadBalancerIPPool" and known.argument not in served:
             continue
         try:
             found = cluster.list(kind)[0]

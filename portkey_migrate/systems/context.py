@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any
+from typing import Any, TypeVar
 
 from portkey_migrate.model import App, AppInventory, Change, Inventory, Node, NodeInventory, Observation, Plan, Ref, Task, value_at
 from portkey_migrate.ports import Clock, CommandResult, HttpReply, System
@@ -19,6 +19,7 @@ from portkey_migrate.tasks import CopiedObjects
 
 #: A value of a `not-yet` result: the check is repeated after this many seconds, even if the watched objects do not change.
 RETRY_AFTER = "look-again"
+Result = TypeVar("Result")
 
 
 @dataclass(frozen=True)
@@ -60,6 +61,7 @@ class Context:
     copies: CopiedObjects | None = None  # of a task that copies objects
     changing: Ref | None = None  # the object that is changed next, for a check that runs immediately before
     _lists: dict[tuple[str, str, str], tuple[Sequence[Mapping[str, Any]], str]] = field(default_factory=dict)
+    _remembered: dict[str, Any] = field(default_factory=dict)
     #: Not cleared by `refresh`, because Pods can outlive their workload.
     _selectors: dict[Ref, list[Mapping[str, str]]] = field(default_factory=dict)
 
@@ -91,7 +93,15 @@ class Context:
     def refresh(self) -> Context:
         """Clears the cached lists."""
         self._lists.clear()
+        self._remembered.clear()
         return self
+
+    def remembered(self, name: str, compute: Callable[[], Result]) -> Result:
+        """Something that is computed from many reads. Like a list, it is kept until `refresh`."""
+        if name not in self._remembered:
+            self._remembered[name] = compute()
+        result: Result = self._remembered[name]
+        return result
 
     def get(self, ref: Ref) -> Observation:
         return self.systems[ref.system].read(ref)

@@ -67,4 +67,4 @@ class SharedContext(Context):
 
 def sharing(*, all_namespaces: bool) -> Callable[..., Context]:
     """Creates contexts that share what they read."""
-    return partial(SharedContext, all_namespaces=all_namespaces, _lists={}, _answers={}, _refused=set())
+    return partial(SharedContext, all_namespaces=all_namespaces, _lists={}, _remembered={}, _answers={}, _refused=set())

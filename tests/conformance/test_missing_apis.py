@@ -26,7 +26,7 @@ INGRESS_CONTROLLER = (
     ),
 )  # fmt: skip
 #: The APIs that the apps need, and that these servers do not have.
-ARGO_CD = "applications.argoproj.io (argoproj.io/v1alpha1), which is part of Argo CD"
+ARGO_CD = "applications.argoproj.io, which is part of Argo CD"
 
 
 def app(name: str) -> tuple[Step, ...]:
@@ -109,7 +109,7 @@ def test_missing_argo_cd_is_reported_by_each_command(environment: Any) -> None:
     assert {verb: result.returncode for verb, result in results.items()} == {"preflight": 3, "plan": 0, "advance": 3}, results
     for side in ("source", "target"):
         assert f"the {side} has no API for {ARGO_CD}" in results["preflight"].stdout
-        assert f"the {side} has no API for applications.argoproj.io (argoproj.io/v1alpha1)" in results["plan"].stdout  # the rest is on another line
+        assert f"the {side} has no API for applications.argoproj.io" in results["plan"].stdout  # the rest is on another line
         assert f"install Argo CD on the {side}" in results["preflight"].stdout
     assert f"the source has no API for {ARGO_CD}" in results["advance"].stderr
     assert "The clusters were pinned; nothing else was changed." in results["advance"].stderr

@@ -28,12 +28,13 @@ from portkey_migrate.journal.rows import NewRow, Row, Transition
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import App, AppInventory, Plan, Ref
 from portkey_migrate.model import Cluster as Side
+from portkey_migrate.model.kind_names import BARE_KINDS
 from portkey_migrate.recipes import Method, stop_and_start
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.namespace import CloseNamespace
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.kube import KINDS, Kube
-from portkey_migrate.systems.kube.kinds import url
+from portkey_migrate.systems.kube import Kube
+from portkey_migrate.systems.kube.kinds import kind_of, url
 from portkey_migrate.systems.names import MADE_BY, MARK
 from portkey_migrate.systems.real import RealClock, RealIds, RealRun, RealTransport
 from portkey_migrate.systems.settings import KubeContext
@@ -167,13 +168,12 @@ class EngineRun:
         return {**{key: value for key, value in body.items() if key not in ("metadata", "status")}, "metadata": meta}
 
     def all_objects(self, side: str) -> dict[tuple[str, str, str], dict[str, Any]]:
-        """All objects of the kinds that `migrate` uses and this server has."""
+        """All objects of the stable kinds of Kubernetes, and on the source the Applications."""
         objects = {}
-        for name, kind in KINDS.items():
-            if name.startswith("SelfSubject") or (kind.installed_by and side == "target"):
-                continue
-            status, body = self.clients[side].send("GET", url(name))
-            assert status == 200 or (kind.installed_by and status == 404), body
+        paths = {name: url(name) for name in BARE_KINDS if kind_of(name).versions and not name.startswith("SelfSubject")}
+        for name, path in (paths | ({"Application": "/apis/argoproj.io/v1alpha1/applications"} if side == "source" else {})).items():
+            status, body = self.clients[side].send("GET", path)
+            assert status == 200 or (name == "Application" and status == 404), body
             for obj in body["items"] if status == 200 else ():
                 objects[name, obj["metadata"].get("namespace", ""), obj["metadata"]["name"]] = obj
         return objects
@@ -210,7 +210,7 @@ def logged_writes(cluster: Cluster) -> list[tuple[str, str, str, int]]:
 def as_logged(row: Row) -> tuple[str, str, str]:
     assert row.change is not None
     ref = row.change.ref
-    return row.change.call, KINDS[ref.kind].resource, f"{ref.namespace}/{ref.name}"
+    return row.change.call, kind_of(ref.kind).resource, f"{ref.namespace}/{ref.name}"
 
 
 def without_derived(names: Mapping[tuple[str, str, str], Any]) -> set[tuple[str, str, str]]:

@@ -16,13 +16,13 @@ import pytest
 import yaml
 
 from portkey_migrate.lab.connection.client import Lab
+from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.rehearsal import lab_session, processes
-from portkey_migrate.systems.kube.kinds import KINDS
 
 pytestmark = [pytest.mark.world("subprocess"), pytest.mark.world("fork")]
 HOME = Path(__file__).parents[2]
 SEED = 11
-RESOURCES = {kind.argument: kind for kind in KINDS.values()}
+RESOURCES = {f"{kind.resource}.{kind.group}" if "." in kind.group else kind.resource: kind for kind in KINDS.values()}
 
 
 @pytest.fixture

@@ -85,6 +85,22 @@ def reset_connection(handler: BaseHTTPRequestHandler) -> None:
     handler.connection.close()
 
 
+def discovery_entry(resource, kind, *, verbs=("create", "delete", "get", "list"), scope="Namespaced"):
+    return {"resource": resource, "responseKind": {"kind": kind}, "scope": scope, "verbs": verbs}
+
+
+def discovery_reply(*groups, freshness="Current"):
+    """Aggregated discovery. Each group is (name, {version: resources})."""
+    items = []
+    for name, versions in groups:
+        entries = [{"version": version, "resources": resources, "freshness": freshness} for version, resources in versions.items()]
+        items.append({"metadata": {"name": name} if name else {}, "versions": entries})
+    return reply(200, {"kind": "APIGroupDiscoveryList", "items": items})
+
+
+ARGO_CD = ("argoproj.io", {"v1alpha1": [discovery_entry("applications", "Application")]})
+
+
 @dataclass
 class Api:
     """An API server with a list of replies for each method and path. The last reply is repeated. Other paths return 404."""
@@ -98,6 +114,14 @@ class Api:
 
     def on(self, method: str, path: str, *replies: Reply) -> None:
         self.script[method, path] = list(replies)
+
+    def kube_with_argo_cd(self, side="source"):
+        """A client that has already asked for the kinds, so that only the requests of the test are recorded."""
+        self.script = {("GET", "/apis"): [discovery_reply(ARGO_CD)], **self.script}
+        kube = self.kube(side)
+        kube.kind("Application")
+        self.requests.clear()
+        return kube
 
     def no_reply(self, handler: BaseHTTPRequestHandler) -> None:
         """Send nothing until the test ends."""

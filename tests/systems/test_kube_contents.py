@@ -2,28 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
 from portkey_migrate.errors import Unreachable
 
-from .conftest import Api, error_reply, reply
-
-ALL_VERBS = ["create", "delete", "get", "list"]
+from .conftest import Api, discovery_entry, discovery_reply, error_reply, reply
 
 
-def serve_discovery(api: Api, path: str, *groups: tuple[str, dict[str, list[dict[str, Any]]]], freshness: str = "Current") -> None:
-    """Serve aggregated discovery. Each group is (name, {version: resources})."""
-    items = []
-    for name, versions in groups:
-        entries = [{"version": version, "resources": resources, "freshness": freshness} for version, resources in versions.items()]
-        items.append({"metadata": {"name": name} if name else {}, "versions": entries})
-    api.on("GET", path, reply(200, {"kind": "APIGroupDiscoveryList", "items": items}))
-
-
-def discovery_entry(resource: str, name: str, *, verbs: list[str] = ALL_VERBS, scope: str = "Namespaced") -> dict[str, Any]:
-    return {"resource": resource, "responseKind": {"kind": name}, "scope": scope, "verbs": verbs}
+def serve_discovery(api, path, *groups, freshness="Current"):
+    api.on("GET", path, discovery_reply(*groups, freshness=freshness))
 
 
 def serve_objects(api: Api, path: str, *names: str) -> None:
@@ -74,11 +61,4 @@ def test_unavailable_api_service_is_an_error(server: Api) -> None:
     """Discovery marks its version as stale and lists no kinds."""
     serve_discovery(server, "/apis", ("example.org", {"v1": []}), freshness="Stale")
     with pytest.raises(Unreachable, match=r"v1\.example\.org"):
-        server.kube().ask("kinds")
-
-
-def test_server_without_aggregated_discovery_is_an_error(server: Api) -> None:
-    """Before Kubernetes 1.30, the server returns a list of groups."""
-    server.on("GET", "/apis", reply(200, {"kind": "APIGroupList", "groups": []}))
-    with pytest.raises(Unreachable, match="in one document"):
         server.kube().ask("kinds")

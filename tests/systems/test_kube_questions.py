@@ -21,10 +21,10 @@ def test_permission_is_checked_with_an_access_review(api: Api) -> None:
         reply(201, {"status": {"allowed": True, "reason": "RBAC"}}),
         reply(201, {"status": {"allowed": False}}),
     )
-    kube = api.kube()
+    kube = api.kube_with_argo_cd()
     assert kube.ask("can-i", verb="patch", kind="Operation", namespace="argocd") == {"allowed": True, "reason": "RBAC"}
     assert not kube.ask("can-i", verb="create", kind="Namespace", namespace="")["allowed"]
-    expected = {"verb": "patch", "group": "argoproj.io", "version": "v1alpha1", "resource": "applications", "namespace": "argocd"}
+    expected = {"verb": "patch", "group": "argoproj.io", "resource": "applications", "namespace": "argocd"}
     assert api.requests[0].body["spec"]["resourceAttributes"] == expected
     assert "namespace" not in api.requests[1].body["spec"]["resourceAttributes"]
 

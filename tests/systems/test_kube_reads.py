@@ -9,14 +9,12 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.errors import NoKubeconfig, NotServed, UnknownName, Unreachable
+from portkey_migrate.errors import NoKubeconfig, NotServed, Unreachable
 from portkey_migrate.model import Ref
-from portkey_migrate.systems.kube import KINDS
 from portkey_migrate.systems.kube import api as adapter
 from portkey_migrate.systems.kube.http_client import HttpClient, RequestFailed
-from portkey_migrate.systems.kube.kinds import url
 
-from .conftest import Api, error_reply, reply, reset_connection
+from .conftest import Api, discovery_reply, error_reply, reply, reset_connection
 
 DEPLOYMENT: dict[str, Any] = {
     "metadata": {"name": "speedtest", "namespace": "speedtest", "resourceVersion": "41", "uid": "u-1"},
@@ -47,19 +45,18 @@ def test_missing_object_is_not_an_error(api: Api) -> None:
     "failure", [reply(404, "404 page not found"), error_reply(404, "NotFound", "the server could not find the requested resource")]
 )
 def test_kind_that_is_not_served_is_an_error(api: Api, failure: Any) -> None:
-    """The error names the product that installs the API. Each read sends one request."""
+    """The definition of Application is deleted during the command. The error names the product that installs the API."""
     api.on("GET", ".*", failure)
-    kube = api.kube("target")
+    kube = api.kube_with_argo_cd("target")
+    api.on("GET", "/apis", discovery_reply())
     for read in (lambda: kube.read(Ref("target", "Operation", "argocd", "speedtest")), lambda: kube.list("Application", "argocd")):
         with pytest.raises(NotServed) as caught:
             read()
-        assert caught.value.what == "the target has no API for applications.argoproj.io (argoproj.io/v1alpha1), which is part of Argo CD"
+        assert caught.value.what == "the target has no API for applications.argoproj.io, which is part of Argo CD"
         assert caught.value.why == "install Argo CD on the target"
-    with pytest.raises(
-        NotServed, match=r"has no API for replicationsources\.volsync\.backube \(volsync\.backube/v1alpha1\), which is part of VolSync"
-    ):
+    with pytest.raises(NotServed, match=r"has no API for replicationsources\.volsync\.backube, which is part of VolSync"):
         kube.list("ReplicationSource", "speedtest")
-    assert len(api.requests) == 3
+    assert [request.path for request in api.requests][1:] == ["/apis"] * 3
 
 
 def test_server_that_is_not_kubernetes_is_unreachable(api: Api) -> None:
@@ -183,19 +180,6 @@ def test_identity_is_the_uid_of_kube_system_and_the_ca(api: Api) -> None:
     assert (uid, len(ca)) == ("7c1e", 64)
 
 
-def test_unknown_kind_is_an_error() -> None:
-    with pytest.raises(UnknownName, match="Gadget"):
-        url("Gadget")
-
-
-@pytest.mark.parametrize("name", sorted(KINDS))
-def test_path_of_each_kind_is_built_from_the_table(name: str) -> None:
-    kind = KINDS[name]
-    prefix = f"/apis/{kind.group}/{kind.version}" if kind.group else f"/api/{kind.version}"
-    namespace = "/namespaces/ns" if kind.namespaced else ""
-    assert url(name, "ns", "one") == f"{prefix}{namespace}/{kind.resource}/one"
-
-
 def test_list_of_secrets_leaves_out_helm_releases(api: Api) -> None:
     api.on("GET", "/api/v1/secrets", reply(200, {"items": []}))
     api.kube().list("Secret")
@@ -238,7 +222,7 @@ def test_forbidden_watch_returns_after_half_a_second(api: Api) -> None:
 def test_watch_of_a_kind_that_is_not_served_returns_after_half_a_second(api: Api) -> None:
     """The next read reports the error."""
     api.on("GET", ".*", reply(404, "404 page not found"))
-    api.kube().watch("Application", "argocd", "", 30)
+    api.kube_with_argo_cd().watch("Application", "argocd", "", 30)
     assert api.clock.slept == [0.5]
 
 
@@ -293,7 +277,7 @@ def operation_with_tag(tag: str) -> dict[str, Any]:
 def test_operation_is_identified_by_its_tag(api: Api, application: dict[str, Any], tag: str | None, queued: str | None, *, running: bool) -> None:
     """The tag is in `operation` until the operation ends, and in `operationState` afterwards."""
     api.on("GET", APPLICATION, reply(200, {"metadata": {"name": "speedtest", "resourceVersion": "7", "uid": "u"}, **application}))
-    seen = api.kube("target").read(OPERATION)
+    seen = api.kube_with_argo_cd("target").read(OPERATION)
     assert seen.object is not None
     assert (seen.object["tag"], seen.object["queued"], seen.object["running"], seen.version) == (tag, queued, running, "7")
 

@@ -139,7 +139,7 @@ def test_patch_for_an_operation_clears_the_state_of_the_last_one(api: Api) -> No
     change = Change(
         Ref("target", "Operation", "argocd", "speedtest"), {"tag": None}, {"tag": "K"}, sent_only={"resources": resources, "prune": False}
     )
-    api.kube("target").send(change, Observation({"sync-options": ["ServerSideApply=true"]}, "7", "u"), "1.5#1")
+    api.kube_with_argo_cd("target").send(change, Observation({"sync-options": ["ServerSideApply=true"]}, "7", "u"), "1.5#1")
     sync = {"prune": False, "resources": resources, "syncOptions": ["ServerSideApply=true"]}
     assert api.requests[0].body == {
         "metadata": {"resourceVersion": "7"},
@@ -153,7 +153,7 @@ def test_withdrawal_of_an_operation_sets_an_annotation(api: Api) -> None:
     api.on("PATCH", "/apis/argoproj.io/v1alpha1/namespaces/argocd/applications/speedtest", reply(200, {}))
     mark = f"metadata.annotations.{escape_key('portkey-migrate.io/mark')}"
     change = Change(Ref("target", "Operation", "argocd", "speedtest"), {"queued": "K"}, {"queued": None}, sent_only={mark: "K"})
-    api.kube("target").send(change, Observation({}, "7", "u"), "2.1#1")
+    api.kube_with_argo_cd("target").send(change, Observation({}, "7", "u"), "2.1#1")
     assert api.requests[0].body == {"metadata": {"annotations": {"portkey-migrate.io/mark": "K"}, "resourceVersion": "7"}, "operation": None}
 
 

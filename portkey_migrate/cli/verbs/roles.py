@@ -42,13 +42,14 @@ def _roles(viewer: Viewer) -> Roles:
     from portkey_migrate.checks import permissions
     from portkey_migrate.session import needed_calls
     from portkey_migrate.systems.ceph import capabilities
-    from portkey_migrate.systems.kube.cluster_role import cluster_role, further_rules
+    from portkey_migrate.systems.kube.cluster_role import ALL_KINDS, cluster_role, further_rules
 
     contexts, incomplete = _contexts(viewer)
     listed = {permission._replace(namespace="") for context in contexts for permission in permissions.permissions_of(context)}
     listed |= {permission._replace(namespace="") for context in contexts for permission in permissions.optional_permissions(context)}
     calls = needed_calls.calls_of_tasks(viewer.plan)
     listed |= {permissions.Permission(verb, ref.system, ref.kind) for verb, ref in calls if ref.system in permissions.SIDES}
+    listed.add(permissions.Permission("list", "source", ALL_KINDS))  # to find the objects of each app, and for an export
     required = {permission for permission in listed if not permission.without_it}
     by_consequence: dict[str, list[Permission]] = {}
     for permission in sorted(listed - required):

@@ -114,6 +114,7 @@ _OF_PORTKEY = frozenset(
 _READ = ("get", "list", "watch")
 #: The role of `migrate`: what `migrate roles` prints for the shipped plan, for both clusters together (tests/cli/test_roles.py).
 ROLE = (
+    Rule(("list",), ("*",), ("*",)),
     Rule((*_READ, "create", "delete"), ("",), ("configmaps", "persistentvolumeclaims", "pods", "secrets", "services")),
     Rule((*_READ, "create", "patch", "delete"), ("",), ("namespaces", "persistentvolumes", "resourcequotas")),
     Rule((*_READ, "patch", "delete"), ("",), ("nodes",)),

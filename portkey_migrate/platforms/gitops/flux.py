@@ -8,11 +8,11 @@ from typing import Any
 from portkey_migrate.errors import Blocked
 from portkey_migrate.items import Check, Item
 from portkey_migrate.model import App, AppInventory, Ref, value_at
+from portkey_migrate.model.kind_names import BARE_KINDS
 from portkey_migrate.platforms import clusters_of, listing
 from portkey_migrate.platforms.gitops.none import NoGitOps
 from portkey_migrate.steps.flux import KeepClaim, ResumeFlux, SuspendFlux
 from portkey_migrate.systems.context import Context, PlannedCall
-from portkey_migrate.systems.kube.kinds import KINDS
 from portkey_migrate.systems.names import FLUX
 from portkey_migrate.systems.workloads import BUILT_IN
 
@@ -64,7 +64,7 @@ class Flux(NoGitOps):
         more = []
         for name in inventory.deployed_by:
             deployer = context.get(Ref("source", *name.split("/"))).object or {}
-            more += ["/".join(one) for one in _contents(deployer) if one[0] in KINDS and one[0] not in _NOT_COPIED]
+            more += ["/".join(one) for one in _contents(deployer) if one[0] in BARE_KINDS and one[0] not in _NOT_COPIED]
             self._require_source(name, deployer, context)
         own = super().objects(inventory, context)
         return (*own, *(one for one in dict.fromkeys(more) if one not in own and one not in known), *reversed(inventory.deployed_by))

@@ -5,6 +5,6 @@ discovery of another cluster, and urllib3 repeats a DELETE by itself (facts/libr
 """
 
 from portkey_migrate.systems.kube.api import Kube
-from portkey_migrate.systems.kube.kinds import KINDS, Kind
+from portkey_migrate.systems.kube.kinds import Kind
 
-__all__ = ["KINDS", "Kind", "Kube"]
+__all__ = ["Kind", "Kube"]

@@ -16,8 +16,9 @@ from portkey_migrate.model import Change, Observation, Ref, unflatten, value_at
 from portkey_migrate.ports import Clock, Transport
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.systems.kube import drain, kubectl_commands, operation, questions, secret
+from portkey_migrate.systems.kube.catalog import Catalog, ServedKinds, discover, not_served_text
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, HttpClient, RequestFailed
-from portkey_migrate.systems.kube.kinds import NOT_LISTED, kind_of, url
+from portkey_migrate.systems.kube.kinds import NOT_LISTED, Kind, kind_of
 from portkey_migrate.systems.settings import KubeContext
 
 READ, WRITE = 15.0, 60.0  # seconds without data; with a frozen etcd, the server replies with a 504 after 60
@@ -39,6 +40,7 @@ class Kube:
         self._peers = peers if peers is not None else {}
         self._client = HttpClient(context.kubeconfig, context.name, transport, clock, unverified=context.unverified)
         self.access, self.transport = self._client.access, transport
+        self.catalog = Catalog(side, self._discover)
         self._sent: set[str] = set()
         self._lock = threading.Lock()
         self._read_versions = threading.local()
@@ -52,6 +54,13 @@ class Kube:
         return uid, self.access.ca_sha256
 
     # ---- reads ----
+
+    def kind(self, name: str) -> Kind:
+        """A kind as this cluster serves it. Raises `NotServed` if it does not."""
+        kind = self.catalog.find(name)
+        if kind is None:
+            raise self._not_served(name)
+        return kind
 
     def read(self, ref: Ref) -> Observation:
         if ref.kind == "Drain":
@@ -67,9 +76,7 @@ class Kube:
 
     def raw(self, kind: str, namespace: str, name: str) -> Mapping[str, Any] | None:
         """One object as the server returns it, including the values of a Secret. Only for this package."""
-        reply = self.get(url(kind, namespace, name), f"{kind} {name}")
-        if not reply.ok and not reply.names_an_object:
-            raise self._not_served(kind)
+        reply = self._get_kind(kind, namespace, name, f"{kind} {name}")
         return reply.json if reply.ok else None
 
     def list(self, kind: str, namespace: str = "", fields: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
@@ -79,10 +86,7 @@ class Kube:
         selector = ",".join(part for part in (fields, NOT_LISTED.get(kind, "")) if part)
         while True:
             query = {"limit": _PAGE_SIZE, **({"fieldSelector": selector} if selector else {}), **({"continue": more} if more else {})}
-            reply = self.get(url(kind, namespace), f"{kind}s of {namespace or 'the cluster'}", query)
-            if not reply.ok:
-                raise self._not_served(kind)  # if only the namespace does not exist, the list is empty
-            page = reply.json
+            page = self._get_kind(kind, namespace, "", f"{kind}s of {namespace or 'the cluster'}", query).json
             items += [self._shown(kind, one) for one in page.get("items") or []]
             version = str(value_at(page, "metadata.resourceVersion") or "")
             more = str(value_at(page, "metadata.continue") or "")
@@ -102,11 +106,11 @@ class Kube:
         seconds = max(1, math.ceil(timeout))
         query = {"watch": "1", "resourceVersion": since, "timeoutSeconds": str(seconds)}
         try:
-            for event in self._client.lines(url(kind, namespace), query, timeout if timeout < seconds else seconds + _GRACE):
+            for event in self._client.lines(self.kind(kind).path(namespace), query, timeout if timeout < seconds else seconds + _GRACE):
                 if event.get("type") != "BOOKMARK":
                     return  # a change, or a 410 because the version is too old; in both cases the caller reads again
-        except RequestFailed as error:
-            if not error.timed_out:
+        except (RequestFailed, NotServed) as error:
+            if not (isinstance(error, RequestFailed) and error.timed_out):
                 # The next read reports the error. The delay avoids a busy loop.
                 self._clock.sleep(min(timeout, _POLL_INTERVAL))
 
@@ -170,11 +174,12 @@ class Kube:
             self._refused[pod] = self._refused.get(pod, 0) + 1  # also if it is accepted: then the Pod is not in the next observation
             self._write(ref, method, path, body, headers)
             return ""
-        kind = "Application" if ref.kind == "Operation" else ref.kind
-        path = url(kind, ref.namespace, ref.name)
+        kind = self.kind("Application" if ref.kind == "Operation" else ref.kind)
+        path = kind.path(ref.namespace, ref.name)
         match change.call:
             case "create":
-                made = self._write(ref, "POST", url(kind, ref.namespace), self._new_object(change), headers)
+                body = kubectl_commands.body(change, self._fields(change), kind)
+                made = self._write(ref, "POST", kind.path(ref.namespace, api_version=body["apiVersion"]), body, headers)
                 return str(value_at(made.json, "metadata.uid") or "")
             case "patch":
                 fields = {} if ref.kind == "Operation" else self._fields(change)
@@ -189,13 +194,28 @@ class Kube:
     def manual_commands(self, change: Change) -> kubectl_commands.Commands:
         if change.ref.kind == "Drain":
             return drain.commands(change, self.context.kubectl)
-        return kubectl_commands.commands_for(change, {side: one.context.kubectl for side, one in {**self._peers, self.side: self}.items()})
+        kubectl = {side: kube.context.kubectl for side, kube in {**self._peers, self.side: self}.items()}
+        return kubectl_commands.commands_for(change, kubectl, self.catalog.remembered(change.ref.kind))
 
     def close(self) -> None:
         """Closes the connections of this thread."""
         self._client.close()
 
     # ---- helpers ----
+
+    def _discover(self, group: str | None) -> ServedKinds:
+        return discover(self, group)
+
+    def _get_kind(self, name: str, namespace: str, object_name: str, what: str, query: Mapping[str, str] | None = None) -> ApiReply:
+        """Reads one object or a list. A 404 is returned only for a missing object: in a missing namespace, a list is empty."""
+        tried = ""
+        while (path := self.kind(name).path(namespace, object_name)) != tried:
+            reply = self.get(path, what, query)
+            if reply.ok or (object_name and reply.names_an_object):
+                return reply
+            self.catalog.forget(name)
+            tried = path
+        raise self._not_served(name)
 
     def _write(
         self, ref: Ref, method: str, path: str, body: Mapping[str, Any], headers: Mapping[str, str], content: str = "application/json"
@@ -224,16 +244,14 @@ class Kube:
             plain["data"] = secret.filled(self._key, data, original, copy_of) | secret.with_suffixes(suffixes, original, copy_of)
         return plain
 
-    def _new_object(self, change: Change) -> dict[str, Any]:
-        return kubectl_commands.body(change, self._fields(change))
-
     def _not_served(self, name: str) -> NotServed | Unreachable:
-        """`NotServed`, or `Unreachable` for a kind that is part of Kubernetes: then the server is broken, or is not Kubernetes."""
+        """`NotServed`, or `Unreachable` for a kind that every cluster has: then the server is broken, or is not Kubernetes."""
         kind = kind_of(name)
-        what = f"the {self.side} has no API for {kind.argument} ({kind.api_version})"
-        if not kind.installed_by:
+        if kind.versions:
+            what = f"the {self.side} has no API for {kind.argument} ({kind.api_version})"
             return Unreachable(what, hint=shell_line([*self.context.kubectl, "version"]))
-        return NotServed(f"{what}, which is part of {kind.installed_by}", why=f"install {kind.installed_by} on the {self.side}")
+        what, why = not_served_text(self.side, name)
+        return NotServed(what, why=why)
 
     def _shown(self, kind: str, thing: Mapping[str, Any]) -> Mapping[str, Any]:
         return secret.masked(self._key, thing) if kind == "Secret" else thing

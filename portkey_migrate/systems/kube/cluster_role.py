@@ -8,6 +8,7 @@ from typing import Any
 from portkey_migrate.systems.kube.kinds import kind_of
 
 NAME = "portkey-migrate"
+ALL_KINDS = "*"
 #: `migrate` also reads and watches each object that it lists or changes.
 _READ = frozenset({"get", "list", "watch"})
 Permission = tuple[str, str, str]  # verb, kind and subresource ("" for the object itself)
@@ -32,6 +33,9 @@ def _verbs(permissions: Iterable[Permission]) -> dict[tuple[str, str], set[str]]
     """By group and resource."""
     verbs: dict[tuple[str, str], set[str]] = {}
     for verb, name, subresource in permissions:
+        if name == ALL_KINDS:  # `get` on all would also open the proxy of each node
+            verbs.setdefault(("*", "*"), set()).add(verb)
+            continue
         kind = kind_of(name)
         resource = f"{kind.resource}/{subresource}" if subresource else kind.resource
         verbs.setdefault((kind.group, resource), set()).update({verb} if subresource or verb == "get" else {verb, *_READ})

@@ -7,44 +7,48 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import Any, NoReturn
 
-from portkey_migrate.errors import Unreachable
+from portkey_migrate.errors import SendRefused, Unreachable
 from portkey_migrate.model import Change, Observation, value_at
+from portkey_migrate.model.kind_names import BARE_KINDS
+from portkey_migrate.systems.kube.all_objects import PASSING, list_everything
 from portkey_migrate.systems.kube.api import Kube
+from portkey_migrate.systems.kube.catalog import ServedKinds
 from portkey_migrate.systems.kube.http_client import ApiReply
-from portkey_migrate.systems.kube.kinds import KINDS, url
+from portkey_migrate.systems.kube.kinds import Kind, kind_of
 
-#: They are not stored, or nobody needs them later.
-_LEFT_OUT = frozenset({"SelfSubjectAccessReview", "SelfSubjectRulesReview", "Event", "Lease", "ReplicaSet", "ControllerRevision"})
-_SHORTEST = 3  # slashes in the path of objects
-_OK, _FORBIDDEN, _NOT_FOUND = 200, 403, 404
+_KINDS = "/kinds"  # the key of the list of kinds; no API has this path
+_OK, _NOT_FOUND = 200, 404
 
 
 def export(kube: Kube) -> str:
-    """All objects of the kinds that `migrate` knows, as JSON: path → objects."""
-    out: dict[str, Any] = {"/version": kube.get("/version", "its version").json}
-    for name in KINDS:
-        if name in _LEFT_OUT:
-            continue
-        items: list[Any] = []
-        more = ""
-        while True:
-            try:
-                reply = kube.get(url(name), f"all {name}s", {"limit": "500", **({"continue": more} if more else {})})
-            except Unreachable as error:
-                if error.data.get("status") != _FORBIDDEN:
-                    raise
-                break  # what our role may not read, no step will ask for
-            if not reply.ok:
-                break  # the cluster does not have this kind
-            items += reply.json.get("items") or []
-            more = str(value_at(reply.json, "metadata.continue") or "")
-            if not more:
-                out[url(name)] = items
-                break
-    return json.dumps(out, separators=(",", ":"))
+    """The version, the kinds and all objects of a cluster, as JSON: path → content. Raises `SendRefused` if a kind cannot be listed."""
+    listing = list_everything(kube, without=PASSING, keep=lambda _, item: item)
+    if listing.unread:
+        why = "; ".join(f"{name}: {reason}" for name, reason in sorted(listing.unread.items()))
+        raise SendRefused(0, "Incomplete", f"K3s does not list all of its objects ({why}). `migrate roles` prints the role that may list them")
+    kinds = [replace(kube.catalog.remembered(name), verbs=listing.kinds[name].verbs) for name in listing.objects]
+    saved = {
+        "/version": kube.get("/version", "its version").json,
+        _KINDS: [asdict(replace(kind, versions=kind.versions[:1])) for kind in kinds],
+        **{kind.path(): listing.objects[kind.name] for kind in kinds},
+    }
+    return json.dumps(saved, separators=(",", ":"))
+
+
+def _kinds_by_path(saved: Mapping[str, Any]) -> list[Kind]:
+    """The kinds of an export by a release that saved no list of them. It knew only kinds with bare names."""
+    by_resource = {(kind.group, kind.resource): kind for kind in map(kind_of, BARE_KINDS)}
+    kinds = []
+    for path, items in saved.items():
+        if path != "/version":
+            *front, version, resource = path.strip("/").split("/")
+            kind = by_resource[front[1] if front[0] == "apis" else "", resource]
+            namespaced = "namespace" in items[0]["metadata"] if items else kind.namespaced
+            kinds.append(replace(kind, versions=(version,), namespaced=namespaced, verbs=("create", "list")))
+    return kinds
 
 
 class ExportedKube(Kube):
@@ -55,6 +59,13 @@ class ExportedKube(Kube):
     def use(self, text: str) -> ExportedKube:
         self._saved: Mapping[str, Any] = json.loads(text)
         return self
+
+    def _discover(self, group: str | None) -> ServedKinds:
+        if _KINDS in self._saved:
+            kinds = [Kind(**{**kind, "versions": tuple(kind["versions"]), "verbs": tuple(kind["verbs"])}) for kind in self._saved[_KINDS]]
+        else:
+            kinds = _kinds_by_path(self._saved)
+        return ServedKinds({kind.name: kind for kind in kinds})
 
     def read_request(
         self,
@@ -70,8 +81,6 @@ class ExportedKube(Kube):
             self._refuse(what)
         if path == "/version":
             return _reply(_OK, self._saved[path])
-        if path.count("/") < _SHORTEST:  # lists of APIs
-            return _reply(_NOT_FOUND, {"kind": "Status"})
         front, namespace, kind, name = _split(path)
         items = self._saved.get(f"{front}{kind}")
         if items is None:

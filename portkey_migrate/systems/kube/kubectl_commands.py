@@ -9,8 +9,8 @@ from typing import Any
 from portkey_migrate.model import Change, unflatten
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.systems.kube import operation
-from portkey_migrate.systems.kube.delete_command import delete_command
-from portkey_migrate.systems.kube.kinds import kind_of
+from portkey_migrate.systems.kube.delete_command import delete_command, look_up_kind
+from portkey_migrate.systems.kube.kinds import Kind, kind_of
 
 Commands = list[list[str]]
 
@@ -19,25 +19,28 @@ _COPY_OF = "copy-of"
 _NOT_COPIED = ("uid", "resourceVersion", "creationTimestamp", "managedFields", "ownerReferences", "annotations")
 
 
-def commands_for(change: Change, kubectl: Mapping[str, Sequence[str]]) -> Commands:
-    """The command that makes the change, and one that shows the result. `kubectl`: how a command begins, for each cluster."""
+def commands_for(change: Change, kubectl: Mapping[str, Sequence[str]], kind: Kind | None = None) -> Commands:
+    """The command that makes the change, and one that shows the result.
+
+    `kubectl`: how a command begins, for each cluster. `kind`: what the cluster has said about the kind, if it was asked.
+    """
     ref = change.ref
     if ref.kind == "Operation":
         patch = operation.patch(change, {})
         front = [*kubectl[ref.system], "-n", ref.namespace]
         show = [*front, "get", f"applications.argoproj.io/{ref.name}", "-o", "jsonpath={.operation}{.status.operationState.phase}"]
         return [[*front, "patch", f"applications.argoproj.io/{ref.name}", "--type=merge", "-p", _json(patch)], show]
-    kind = kind_of(ref.kind)
+    kind = kind or kind_of(ref.kind)
     front = [*kubectl[ref.system], *(["-n", ref.namespace] if ref.namespace else [])]
     one = f"{kind.argument}/{ref.name}"  # as one word, because kubectl would read a name such as --all as an option
     show = [*front, "get", one]
     match change.call:
         case "delete":
-            return [delete_command(change, kubectl[ref.system]), [*show, "--ignore-not-found"]]
+            return [delete_command(change, kubectl[ref.system], kind), [*show, "--ignore-not-found"]]
         case "create":
-            return [_create(change, front, kubectl), show]
+            return [_create(change, front, kubectl, kind), show]
         case "patch":
-            return [_patch(change, front), [*show, "-o", "jsonpath=" + " ".join(f"{{.{path}}}" for path in change.after or {})]]
+            return [_patch(change, front, kind), [*show, "-o", "jsonpath=" + " ".join(f"{{.{path}}}" for path in change.after or {})]]
 
 
 def is_scale(kind: str, wanted: Mapping[str, Any]) -> bool:
@@ -45,8 +48,8 @@ def is_scale(kind: str, wanted: Mapping[str, Any]) -> bool:
     return kind in ("Deployment", "StatefulSet") and set(wanted) == {"spec.replicas"}
 
 
-def _patch(change: Change, front: list[str]) -> list[str]:
-    kind, wanted = kind_of(change.ref.kind), {**change.sent_only, **(change.after or {})}
+def _patch(change: Change, front: list[str], kind: Kind) -> list[str]:
+    wanted = {**change.sent_only, **(change.after or {})}
     if change.uid:
         wanted["metadata.uid"] = change.uid  # with another UID, the server refuses the patch
     if is_scale(change.ref.kind, wanted):
@@ -54,21 +57,26 @@ def _patch(change: Change, front: list[str]) -> list[str]:
     return [*front, "patch", f"{kind.argument}/{change.ref.name}", "--type=merge", "-p", _json(unflatten(wanted))]
 
 
-def _create(change: Change, front: list[str], kubectl: Mapping[str, Sequence[str]]) -> list[str]:
+def _create(change: Change, front: list[str], kubectl: Mapping[str, Sequence[str]], kind: Kind) -> list[str]:
     copy_of = str(change.sent_only.get(_COPY_OF, ""))
     if copy_of:
         side, namespace, name = copy_of.split("/")
         read = [*kubectl[side], "-n", namespace, "get", f"secret/{name}", "-o", "json"]
         clean = ["jq", "del(" + ", ".join(f".metadata.{key}" for key in _NOT_COPIED) + ")"]
         return ["sh", "-c", " | ".join(shell_line(part) for part in (read, clean, [*front, "create", "-f", "-"]))]
-    return ["sh", "-c", f"printf %s {shell_line([_json(body(change, change.after or {}))])} | {shell_line([*front, 'create', '-f', '-'])}"]
+    create, manifest = shell_line([*front, "create", "-f", "-"]), body(change, change.after or {}, kind)
+    if manifest["apiVersion"]:
+        return ["sh", "-c", f"printf %s {shell_line([_json(manifest)])} | {create}"]
+    rest = _json({key: value for key, value in manifest.items() if key != "apiVersion"}).removeprefix("{")
+    look_up = "; ".join(look_up_kind(kind, kubectl[change.ref.system]))
+    return ["sh", "-c", f"""( {look_up}; printf '{{"apiVersion":"%s",%s' "$1" {shell_line([rest])} | {create} )"""]
 
 
-def body(change: Change, wanted: Mapping[str, Any]) -> dict[str, Any]:
+def body(change: Change, wanted: Mapping[str, Any], kind: Kind) -> dict[str, Any]:
     """The complete object for a POST."""
     ref, out = change.ref, unflatten({path: value for path, value in wanted.items() if value is not None})
     meta = {**out.get("metadata", {}), "name": ref.name, **({"namespace": ref.namespace} if ref.namespace else {})}
-    return {"apiVersion": kind_of(ref.kind).api_version, "kind": ref.kind, **out, "metadata": meta}
+    return {"apiVersion": kind.api_version if kind.versions else "", "kind": kind.kind, **out, "metadata": meta}
 
 
 def _json(thing: Any) -> str:

@@ -9,9 +9,10 @@ from urllib.parse import urlsplit
 from portkey_migrate.errors import UnknownName, Unreachable
 from portkey_migrate.model import value_at
 from portkey_migrate.quoting import shell_line
+from portkey_migrate.systems.kube.all_objects import all_objects
 from portkey_migrate.systems.kube.container_log import for_display, log_end, log_records
 from portkey_migrate.systems.kube.contents import contents, kinds
-from portkey_migrate.systems.kube.kinds import kind_of, url
+from portkey_migrate.systems.kube.kinds import url
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.api import Kube
@@ -49,10 +50,10 @@ def can_i(
     kube: Kube, *, verb: str, kind: str, namespace: str = "", subresource: str = "", name: str = "", rules: Sequence[Mapping[str, Any]] = ()
 ) -> Mapping[str, Any]:
     """Whether our role allows a request: {allowed, reason}. This sends no request if one of the `rules` allows it."""
-    known = kind_of("Application" if kind == "Operation" else kind)
+    known = kube.catalog.described("Application" if kind == "Operation" else kind)
     if any(_allows(rule, verb, known.group, known.resource, subresource) for rule in rules):
         return {"allowed": True, "reason": "allowed in all namespaces"}
-    wanted = {"verb": verb, "group": known.group, "version": known.version, "resource": known.resource}
+    wanted = {"verb": verb, "group": known.group, "resource": known.resource}
     extra = {"namespace": namespace if known.namespaced else "", "subresource": subresource, "name": name}
     body = {
         "apiVersion": "authorization.k8s.io/v1",
@@ -131,6 +132,7 @@ def kubectl(kube: Kube) -> Mapping[str, Any]:
 
 _QUESTIONS: Mapping[str, Callable[..., Mapping[str, Any]]] = {
     "addresses": addresses,
+    "all-objects": all_objects,
     "can-i": can_i,
     "rules": rules,
     "connection": connection,

@@ -1,0 +1,166 @@
+"""The kinds that one cluster serves, from its API discovery (facts/kubernetes#discovery).
+
+They are kept in memory for one command. A file could hold the kinds of another cluster that had the same address before.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any
+
+from portkey_migrate.errors import Unreachable
+from portkey_migrate.model.kind_names import BARE_KINDS, group_and_kind
+from portkey_migrate.systems.kube.kinds import Kind, kind_of
+
+if TYPE_CHECKING:
+    from portkey_migrate.systems.kube.api import Kube
+
+#: All kinds in one document. A server before Kubernetes 1.30 answers with the names of its groups.
+_ACCEPT = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json"
+
+
+@dataclass
+class ServedKinds:
+    """One answer of API discovery."""
+
+    kinds: dict[str, Kind] = field(default_factory=dict)  # by name
+    silent: dict[str, str] = field(default_factory=dict)  # group → the name of its API service, which does not answer
+
+    def add(self, kind: Kind) -> None:
+        """Adds one version of a kind. Servers list the preferred version first."""
+        known = self.kinds.get(kind.name)
+        self.kinds[kind.name] = replace(known, versions=known.versions + kind.versions) if known else kind
+
+
+class Catalog:
+    """Finds the kinds of a cluster by name. It asks the cluster when a kind is first needed, and again for a kind that it lacks."""
+
+    def __init__(self, side: str, discover: Callable[[str | None], ServedKinds]) -> None:
+        """`discover` returns at least the kinds of one group, or with None those of all groups."""
+        self._side, self._discover = side, discover
+        self._kinds: dict[str, Kind] = {}
+        self._asked: set[str] = set()
+        self._lock = threading.Lock()
+
+    def all(self) -> ServedKinds:
+        """All kinds, as the cluster lists them now."""
+        return self._read(None)
+
+    def find(self, name: str) -> Kind | None:
+        """A kind, or None if the cluster does not serve it. Raises `Unreachable` if the API service of its group does not answer."""
+        kind = self.remembered(name)
+        if kind.versions:
+            return kind
+        served = self._read(kind.group if kind.group or name in BARE_KINDS else None)
+        if name not in served.kinds and kind.group in served.silent:
+            raise silent_service(self._side, served.silent[kind.group])
+        return served.kinds.get(name)
+
+    def described(self, name: str) -> Kind:
+        """A kind for a question about permissions, which a cluster also answers for a kind that it lacks."""
+        return (None if name in self._asked else self.find(name)) or self._assumed(name)
+
+    def remembered(self, name: str) -> Kind:
+        """What is known about a kind without a request."""
+        return self._kinds.get(name) or kind_of(name)
+
+    def forget(self, name: str) -> None:
+        """Drops a kind whose address the cluster has refused: its definition was deleted, or has other versions."""
+        with self._lock:
+            self._kinds.pop(name, None)
+
+    def _assumed(self, name: str) -> Kind:
+        self._asked.add(name)
+        return self.remembered(name)
+
+    def _read(self, group: str | None) -> ServedKinds:
+        served = self._discover(group)
+        with self._lock:
+            # Steps are written for the stable version of a kind, whichever version a cluster prefers.
+            self._kinds.update({name: kind for name, kind in served.kinds.items() if not kind_of(name).versions})
+        return served
+
+
+def silent_service(side: str, service: str) -> Unreachable:
+    return Unreachable(f"the API service {service} of the {side} does not answer, so its objects are unknown", hint="kubectl get apiservices")
+
+
+def discover(kube: Kube, group: str | None) -> ServedKinds:
+    """Asks a cluster for the kinds of one group, or with None for all. A server with aggregated discovery returns more than one group."""
+    served = ServedKinds()
+    for root in ("/api", "/apis") if group is None else ("/apis" if group else "/api",):
+        document = kube.get(root, "its kinds", accept=_ACCEPT).json
+        match document.get("kind"):
+            case "APIGroupDiscoveryList":
+                _add_aggregated(served, document)
+            case "APIVersions" | "APIGroupList":
+                for name, version in _versions(document):
+                    if group in (None, name):
+                        _add_version(served, kube, name, version)
+            case _:
+                raise Unreachable(f"the {kube.side} does not list its kinds", why=f"{root} is not the API of Kubernetes")
+    return served
+
+
+def _add_aggregated(served: ServedKinds, document: Mapping[str, Any]) -> None:
+    for entry in document.get("items") or []:
+        group = entry["metadata"].get("name", "")
+        for version in entry.get("versions") or []:
+            resources = version.get("resources") or []
+            if not resources and version.get("freshness") == "Stale":
+                served.silent[group] = f"{version['version']}.{group}"
+            for resource in resources:
+                if kind := (resource.get("responseKind") or {}).get("kind"):  # an entry without it has only subresources
+                    verbs = tuple(resource.get("verbs") or ())
+                    served.add(Kind(group, kind, resource["resource"], (version["version"],), resource["scope"] == "Namespaced", verbs))
+
+
+def _versions(document: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Each group with each of its versions, the preferred one first."""
+    yield from (("", version) for version in document.get("versions") or [])
+    for group in document.get("groups") or []:
+        versions = [entry["version"] for entry in (group.get("preferredVersion"), *group["versions"]) if entry]
+        yield from ((group["name"], version) for version in dict.fromkeys(versions))
+
+
+def _add_version(served: ServedKinds, kube: Kube, group: str, version: str) -> None:
+    path = f"/apis/{group}/{version}" if group else f"/api/{version}"
+    what = f"the kinds of {path}"
+    reply = kube.get_once(path, what) if group else kube.get(path, what)  # repeating does not wake an API service
+    if not reply.ok and reply.status != HTTPStatus.NOT_FOUND:
+        served.silent[group] = f"{version}.{group}"
+    for resource in reply.json.get("resources") or [] if reply.ok else []:
+        if "/" not in resource["name"]:
+            served.add(Kind(group, resource["kind"], resource["name"], (version,), resource["namespaced"], tuple(resource.get("verbs") or ())))
+
+
+def not_served_text(side: str, name: str) -> tuple[str, str]:
+    """What a cluster lacks, and what the operator can do."""
+    group, _ = group_and_kind(name)
+    if product := _PRODUCTS.get(group):
+        return f"the {side} has no API for {kind_of(name).argument}, which is part of {product}", f"install {product} on the {side}"
+    if "." in name:
+        return f"the {side} has no API for {name}", f"install the program that defines this kind on the {side}"
+    return f"the {side} has no API for {name}", "its version of Kubernetes does not have this kind"
+
+
+#: For messages: the program that defines a group.
+_PRODUCTS = {
+    "actions.github.com": "the Actions Runner Controller",
+    "argoproj.io": "Argo CD",
+    "cert-manager.io": "cert-manager",
+    "cilium.io": "Cilium",
+    "external-secrets.io": "External Secrets",
+    "helm.cattle.io": "K3s",
+    "k8s.mariadb.com": "the MariaDB operator",
+    "longhorn.io": "Longhorn",
+    "metallb.io": "MetalLB",
+    "monitoring.coreos.com": "the Prometheus operator",
+    "snapshot.storage.k8s.io": "the snapshot controller",
+    "traefik.io": "Traefik",
+    "volsync.backube": "VolSync",
+    **{f"{part}.toolkit.fluxcd.io": "Flux" for part in ("helm", "kustomize", "source")},
+}

@@ -29,6 +29,7 @@ from portkey_migrate.model.plan import (
     Phase,
     PhaseItem,
     Plan,
+    Selector,
     Task,
     Window,
 )  # fmt: skip
@@ -39,6 +40,6 @@ API_VERSION = "portkey.dev/v1"
 __all__ = [
     "API_VERSION", "AT_ONCE", "EXPORTED", "NEW_NODE", "STOPPED_NODE", "AllAtOnce", "App", "AppInventory", "CalledService", "Change", "Cluster",
     "CountedLines", "Database", "Direction", "Entry", "Fields", "Host", "Inventory", "MachineSettings", "Member", "Need", "Node", "NodeInventory",
-    "Observation", "Phase", "PhaseItem", "Plan", "Ref", "Side", "Task", "Volume", "Window", "contains", "escape_key", "flatten", "matches",
-    "products", "split_path", "unflatten", "value_at",
+    "Observation", "Phase", "PhaseItem", "Plan", "Ref", "Selector", "Side", "Task", "Volume", "Window", "contains", "escape_key", "flatten",
+    "matches", "products", "split_path", "unflatten", "value_at",
 ]  # fmt: skip

@@ -64,6 +64,15 @@ class CountedLines:
 
 
 @dataclass(frozen=True)
+class Selector:
+    """Selects objects of one namespace for an app. Without labels and names: all workloads that are no part of the platform."""
+
+    namespace: str
+    labels: Mapping[str, str] = field(default_factory=dict)
+    names: tuple[str, ...] = ()  # NAME of a workload, or KIND/NAME of any object
+
+
+@dataclass(frozen=True)
 class App:
     name: str
     method: str
@@ -83,6 +92,8 @@ class App:
     usb: tuple[str, ...] = ()  # the node that gets a USB device, and its resource mapping in Proxmox
     while_stopped: Mapping[str, str] = field(default_factory=dict)  # `talos` or `k3s` → what a person does before the app starts there
     where: str = ""  # file:line of its entry, for messages
+    select: tuple[Selector, ...] = ()  # (): the namespace with its name, or the namespaces to which GitOps deploys it
+    objects_left_behind: tuple[str, ...] = ()  # each as KIND/NAMESPACE/NAME or KIND/NAME
 
     def path_of(self, host: str) -> str:
         """The path that answers with 2xx on a host while the app works; "" if there is none."""

@@ -257,11 +257,14 @@ class AllAtOnceEntry(Entry):
 
 
 ClaimName = Annotated[str, AfterValidator(_matches(r"[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/NAME"))]
+_OBJECT = r"[A-Za-z][A-Za-z0-9.-]*/([a-z0-9-]+/)?[^/\s]+"
+ObjectName = Annotated[str, AfterValidator(_matches(_OBJECT, "should be KIND/NAMESPACE/NAME, or KIND/NAME for an object without a namespace"))]
+FolderOrObject = Annotated[str, AfterValidator(_matches(rf"/\S*|{_OBJECT}", f"{_PATH_RULE}, or an object as KIND/NAMESPACE/NAME"))]
 NfsFolder = Annotated[str, AfterValidator(_matches(r"\S+:/.*", "should be SERVER:/PATH"))]
 
 
 class LeaveBehindEntry(Entry):
-    """Data on the machines of K3s that is not copied, and may be lost when they get Talos."""
+    """What does not move on purpose. Its data may be lost when the machines of K3s get Talos."""
 
     claims: list[ClaimName] = Field(default_factory=list, description="PersistentVolumeClaims, each as NAMESPACE/NAME.")
     volumes: list[Text] = Field(default_factory=list, description="PersistentVolumes that have no claim.")
@@ -270,6 +273,7 @@ class LeaveBehindEntry(Entry):
     )
     nfs: list[NfsFolder] = Field(default_factory=list, description="Folders that a machine serves with NFS, each as SERVER:/PATH.")
     ceph: list[Name] = Field(default_factory=list, description="Namespaces in which Rook runs the OSDs and monitors of Ceph.")
+    objects: list[ObjectName] = Field(default_factory=list, description="Workloads, routes and other objects, each as KIND/NAMESPACE/NAME.")
 
 
 class MigrationFile(Entry):
@@ -330,10 +334,23 @@ class CountEntry(Entry):
     text: Text = Field(description="Lines with this text are counted.")
 
 
+class SelectorEntry(Entry):
+    """Workloads of one namespace: all that are no part of the platform, or those with the labels and those with the names."""
+
+    namespace: Name
+    labels: dict[Text, Text] = Field(default_factory=dict, description="Labels that a workload or its Pods have, all of them.")
+    names: list[Annotated[str, AfterValidator(_matches(r"([A-Za-z][A-Za-z0-9.-]*/)?[^/\s]+", "should be NAME or KIND/NAME"))]] = Field(
+        default_factory=list, description="Workloads as NAME, or objects of any kind as KIND/NAME."
+    )
+
+
 class AppEntry(Entry):
     """An app. All of its workloads move together."""
 
     method: str = Field(description="How the app and its data are moved.")
+    select: Annotated[list[SelectorEntry], Field(min_length=1)] | None = Field(
+        None, description="Its workloads. Default: those of the namespace that has its name, or to which GitOps deploys it."
+    )
     members: Annotated[list[Name], Field(min_length=1)] | None = Field(
         None, description="Its workloads in start order, without the name of the app as prefix. Default: all workloads in its namespace."
     )
@@ -354,8 +371,9 @@ class AppEntry(Entry):
         default_factory=dict,
         description="What must be complete on Talos, such as the paired devices: its name, and the lines of a file that list it.",
     )
-    leave_behind: list[Path] = Field(
-        default_factory=list, description="Folders of K3s' nodes (`hostPath`) that the app does not need on Talos. They are never copied."
+    leave_behind: list[FolderOrObject] = Field(
+        default_factory=list,
+        description="What the app does not need on Talos: folders of K3s' nodes (`hostPath`), and objects as KIND/NAMESPACE/NAME.",
     )
     installed: bool = Field(default=False, description="The target has the app already, stopped. `migrate` only stops it on K3s and starts it there.")
     window: OutageWindow | None = Field(None, description="When a downtime may begin.")

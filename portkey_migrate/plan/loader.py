@@ -12,7 +12,7 @@ from typing import Any
 
 from portkey_migrate import aliases
 from portkey_migrate.errors import NoPlan, PlanInvalid
-from portkey_migrate.model import EXPORTED, AllAtOnce, App, Cluster, CountedLines, MachineSettings, Need, Node, Phase, PhaseItem, Plan, Task
+from portkey_migrate.model import EXPORTED, AllAtOnce, App, Cluster, CountedLines, MachineSettings, Need, Node, Phase, PhaseItem, Plan, Selector, Task
 from portkey_migrate.plan import commands, document, home, rules
 from portkey_migrate.plan.document import KEY, Document, Loc
 from portkey_migrate.plan.entries import (
@@ -223,7 +223,9 @@ class _Loader:
             silent_node=entry.silent_node,
             snapshot=_snapshot(entry, doc, loc, self.faults),
             count={what: CountedLines(one.member, one.file, one.text) for what, one in entry.count.items()},
-            leave_behind=tuple(one.rstrip("/") for one in entry.leave_behind),
+            leave_behind=tuple(folder.rstrip("/") for folder in entry.leave_behind if folder.startswith("/")),
+            objects_left_behind=tuple(name for name in entry.leave_behind if not name.startswith("/")),
+            select=tuple(Selector(selector.namespace, selector.labels, tuple(selector.names)) for selector in entry.select or ()),
             installed=entry.installed,
             usb=(entry.usb.node, entry.usb.mapping) if entry.usb is not None else (),
             while_stopped={str(where): text for where, text in entry.while_stopped.items()},

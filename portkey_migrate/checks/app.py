@@ -9,10 +9,10 @@ from portkey_migrate.checks import CUTOVER, NO_DATA, PREPARATION, check
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Host, Ref, matches, products, value_at
 from portkey_migrate.quoting import shell_word
-from portkey_migrate.results import CheckResult, block, not_yet, ok, skip, unknown
+from portkey_migrate.results import CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.systems.context import Context, is_ready
 from portkey_migrate.systems.names import MADE_BY_FIELD
-from portkey_migrate.systems.workloads import REPLICAS, WORKLOADS, is_on, pod_spec
+from portkey_migrate.systems.workloads import WORKLOADS, is_off, pod_spec, wanted_pods
 
 #: Reading the inventory refuses `hostPath`.
 _KEEPS = ("persistentVolumeClaim", "ephemeral", "nfs", "csi", "rbd", "cephfs", "iscsi")
@@ -68,27 +68,25 @@ def app_keeps_no_data(context: Context) -> CheckResult:
 
 @check(entry_checks=(PREPARATION, CUTOVER), scenario="source-not-serving", reads=("source",), sources="facts/kubernetes#scaling-to-zero")
 def source_is_serving(context: Context) -> CheckResult:
-    """Every member runs on the source, and all its Pods are ready."""
-    not_ready, ready_pods, all_replicas, some_are_off = [], 0, 0, False
-    for member in inventory_of(context).members:
-        workload, definition = context.get(member.ref("source")).object or {}, WORKLOADS[member.kind]
-        some_are_off = some_are_off or not is_on(workload)
-        if not definition.has_replicas:
-            if matches(workload, definition.stopped):
-                not_ready.append(f"{member.kind} {member.name} is stopped")
-            continue
-        replicas = int(value_at(workload, REPLICAS) or 0)
-        ready = sum(is_ready(pod) for pod in context.pods(member.ref("source")))
-        ready_pods, all_replicas = ready_pods + ready, all_replicas + replicas
-        if not replicas or ready < replicas:
-            not_ready.append(f"{member.name} has {ready} of {replicas} Pods ready")
-    values = {"value": ready_pods, "threshold": all_replicas, "cluster": "source"}
+    """All Pods of each member are ready on the source. A member that was switched off when the app was prepared is still off."""
+    inventory, not_ready, switched, ready_pods, all_pods = inventory_of(context), [], [], 0, 0
+    for member in inventory.members:
+        workload = context.get(member.ref("source")).object
+        if workload is None or matches(workload, WORKLOADS[member.kind].stopped) != is_off(member):
+            change = "deleted" if workload is None else "switched on" if is_off(member) else "switched off"
+            switched.append(f"{member.kind} {member.name} was {change} after the app was prepared")
+        elif member.replicas:
+            wanted, ready = wanted_pods(workload), sum(is_ready(pod) for pod in context.pods(member.ref("source")))
+            ready_pods, all_pods = ready_pods + ready, all_pods + wanted
+            not_ready += [f"{member.name} has {ready} of {wanted} Pods ready"] if ready < wanted else []
+    values: dict[str, Any] = {"value": ready_pods, "threshold": all_pods, "cluster": "source"}
+    if switched:
+        return block("; ".join(switched), f"change that back, or prepare it again: migrate rollback {context.subject} --to planned", **values)
     if not_ready:
-        fixes = [f"kubectl get pods -n {shell_word(namespace)}" for namespace in inventory_of(context).namespaces]
-        if some_are_off:
-            fixes.append("if a workload should stay off, list only the others: phases/apps.yaml: members: [NAME]")
-        return block("; ".join(not_ready), fixes, **values)
-    return ok(f"{ready_pods} of {all_replicas} Pods ready", **values)
+        return block("; ".join(not_ready), [f"kubectl get pods -n {shell_word(namespace)}" for namespace in inventory.namespaces], **values)
+    if off := [f"{member.kind} {member.name}" for member in inventory.members if is_off(member)]:
+        return warn(f"switched off on K3s, and not started on Talos: {', '.join(off)}", **values)
+    return ok(f"{ready_pods} of {all_pods} Pods ready", **values)
 
 
 @check(entry_checks=(PREPARATION, CUTOVER), scenario="host-not-answering", reads=("source",), sources="facts/ingress-nginx#which-ingress-wins")
@@ -108,7 +106,8 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
     if failing:
         fix = "phases/apps.yaml: http: {FIRST-PART-OF-THE-HOST: /path}, or null if it does not speak HTTP"
         return block("; ".join(failing), fix, **values)
-    return ok(f"{len(inventory.hosts)} of {len(inventory.hosts)} hosts answer", **values)
+    asked = sum(bool(host.path) for host in inventory.hosts)
+    return ok(f"{asked} of {asked} hosts answer", **values)
 
 
 @check(

@@ -22,13 +22,13 @@ def containers(context: Context, side: str) -> Iterator[tuple[str, Mapping[str, 
     for member in inventory_of(context).members:
         spec = pod_spec(member.kind, context.get(member.ref(side)).object)
         for container in containers_of(spec):
-            yield f"{member.name}/{container['name']}", container
+            yield f"{member.label}/{container['name']}", container
 
 
 def _running(context: Context) -> dict[str, str]:
     """MEMBER/CONTAINER → the image digest that runs on the source."""
     return {
-        f"{member.name}/{container}": found
+        f"{member.label}/{container}": found
         for member in inventory_of(context).members
         for container, found in running_digests(context, member.ref("source")).items()
     }
@@ -36,14 +36,14 @@ def _running(context: Context) -> dict[str, str]:
 
 @check(scenario="image-differs", when="moving", sources="facts/kubernetes#image-pulls")
 def images_are_equal(context: Context) -> CheckResult:
-    """The target starts the same image digests that run on the source. For a CronJob that has not run yet, both have the same reference."""
+    """The target starts the same image digests that run on the source. For a workload that has no Pod there, both have the same reference."""
     running, different, fixes, same = _running(context), [], [], []
-    scheduled = {member.name for member in inventory_of(context).members if member.kind == "CronJob"}
-    on_source = dict(containers(context, "source")) if scheduled else {}
+    idle = {member.label for member in inventory_of(context).members if not member.replicas}
+    on_source = dict(containers(context, "source")) if idle else {}
     for name, container in containers(context, "target"):
         reference, runs = str(container.get("image", "")), running.get(name, "")
         wanted = f"{shell_word(reference.partition('@')[0])}@{runs}"
-        if not runs and name.partition("/")[0] in scheduled and reference == str(on_source.get(name, {}).get("image")):
+        if not runs and name.rpartition("/")[0] in idle and reference == str(on_source.get(name, {}).get("image")):
             same.append(digest(reference) or reference)
             continue
         if not runs:

@@ -83,6 +83,9 @@ def _sent(context: Context) -> Iterator[Permission]:
             # A delayed duplicate fails only if the object was changed since. For that, `migrate` changes an annotation, which `scale` does not allow.
             yield Permission("patch", side, kind, namespace, without_it="a rollback stops where the reply to a scale request was lost")
             continue
+        if call.verb == "annotate":  # a patch that the subresource `scale` does not allow
+            yield Permission("patch", side, kind, namespace)
+            continue
         if kind == "Drain":
             yield Permission("create", side, "Pod", subresource="eviction")
             yield Permission("list", side, "PodDisruptionBudget")

@@ -15,9 +15,8 @@ from portkey_migrate.systems.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.systems.volsync import mover_of
 from portkey_migrate.systems.workloads import BUILT_IN, is_on, owner_of, pod_spec
 
-_KINDS = (*BUILT_IN, "DaemonSet")
 #: These kinds are listed in all namespaces of both clusters.
-READ = (*_KINDS, "Pod")
+READ = (*BUILT_IN, "Pod")
 
 
 @check(
@@ -61,12 +60,12 @@ def _running(context: Context, side: str) -> Iterator[tuple[str, str, str, Mappi
     inventory = inventory_of(context)
     known = {(member.kind, member.namespace, member.name) for member in inventory.members}
     known |= {("Job", *mover_of(backup)) for backup in inventory.backups}
-    for kind in _KINDS:
+    for kind in BUILT_IN:
         for workload in context.list(side, kind):
             found = kind, workload["metadata"]["namespace"], workload["metadata"]["name"]
             if found not in known and is_on(workload):
                 known.add(found)
-                yield *found, pod_spec(kind, workload) if kind in BUILT_IN else value_at(workload, "spec.template.spec") or {}
+                yield *found, pod_spec(kind, workload)
     own = [(pod["metadata"]["namespace"], pod["metadata"]["name"]) for pod in (pods_of(context, side) if side == "source" else ())]
     for pod in context.list(side, "Pod"):
         place = pod["metadata"]["namespace"], pod["metadata"]["name"]

@@ -212,10 +212,16 @@ def source_has_single_writer(context: Context) -> CheckResult:
 
 def _one_writer(context: Context, side: str) -> CheckResult:
     pods = [pod for pod in app_pods(context, side) if is_ready(pod)]
-    nodes = nodes_of(pods)
+    all_run = len(pods) >= sum(member.replicas for member in inventory_of(context).members)
+    nodes, unused = nodes_of(pods), _unused_images(context, side) if all_run else set()
     addresses: dict[str, str] = {}
     for image, clients in _watchers(context).items():
         values: dict[str, Any] = {"value": len(clients), "threshold": 1, "cluster": side}
+        if image in unused:
+            if clients:
+                return not_yet(f"no Pod mounts {image}, but it is open on {', '.join(clients)}", waits_for="the image to be unmapped", **values)
+            addresses[image] = ""
+            continue
         if len(clients) != 1:
             return not_yet(f"{image} has {len(clients)} watchers, expected 1", waits_for="the image to be opened once", **values)
         if not nodes:
@@ -226,8 +232,14 @@ def _one_writer(context: Context, side: str) -> CheckResult:
                 f"{image} is open on {clients[0]}, which is not an address of {where}", waits_for="the image to be opened by its own node", **values
             )
         addresses[image] = clients[0]
-    where = ", ".join(nodes)
-    return ok(f"only {where} has the RBD image open", value=1, threshold=1, cluster=side, nodes=nodes, addresses=addresses)
+    message = f"only {', '.join(nodes)} has the RBD image open" if nodes else "no Pod runs, and no client has the RBD image open"
+    return ok(message, value=1, threshold=1, cluster=side, nodes=nodes, addresses=addresses)
+
+
+def _unused_images(context: Context, side: str) -> set[str]:
+    """The images that no Pod of the app mounts, such as those of a workload that is switched off."""
+    mounted = {(pod["metadata"]["namespace"], claim) for pod in app_pods(context, side) for claim in claims_of(pod)}
+    return {volume.image for volume in inventory_of(context).images if (volume.namespace, volume.claim) not in mounted}
 
 
 def _addresses(context: Context, side: str, node: str) -> set[str]:

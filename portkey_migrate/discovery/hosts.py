@@ -13,11 +13,17 @@ from portkey_migrate.platforms import routes
 from portkey_migrate.platforms.routes import Route, Rule
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import PROBE
+from portkey_migrate.systems.workloads import is_off
 
 
 def read_hosts(app: App, namespaces: Sequence[str], workloads: Sequence[Workload], context: Context, ingress: platforms.Ingress) -> tuple[Host, ...]:
     """The hosts of all Ingresses that lead to a member. Others in the namespace belong to something that does not move."""
-    found = [(routes.read(kind, one), one) for kind in ingress.kinds for one in context.list("source", kind) if one["metadata"]["name"] != PROBE]
+    found = [
+        (routes.read(kind, one), one)
+        for kind in ingress.kinds or ("Ingress",)
+        for one in context.list("source", kind)
+        if one["metadata"]["name"] != PROBE
+    ]
     hosts: list[Host] = []
     for route, one in sorted((pair for pair in found if pair[0].namespace in namespaces), key=lambda pair: namespaces.index(pair[0].namespace)):
         served = _hosts_of(app, route, workloads, context, [other for other, _ in found if other != route])
@@ -36,8 +42,20 @@ def _hosts_of(app: App, route: Route, workloads: Sequence[Workload], context: Co
         service, port, found = _backend(app, route, rule, context)
         if not any(one.namespace == route.namespace and selects(found, one) for one in workloads):
             strange.append(service)
-        name = rule.host
-        hosts.append(Host(name, app.path_of(name), route.namespace, route.name, service, port, rule.tls_secret, route.kind, route.https))
+        answers = any(selects(found, one) and not is_off(one.member) for one in workloads if one.namespace == route.namespace)
+        hosts.append(
+            Host(
+                rule.host,
+                app.path_of(rule.host) if answers else "",
+                route.namespace,
+                route.name,
+                service,
+                port,
+                rule.tls_secret,
+                route.kind,
+                route.https,
+            )
+        )
     if app.members and len(strange) == len(hosts):
         return []
     if strange:

@@ -14,11 +14,12 @@ from portkey_migrate.discovery.hosts import read_hosts
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.secrets import required_secrets
 from portkey_migrate.discovery.volumes import read_data, refuse_node_folders
-from portkey_migrate.discovery.workloads import read_workloads
+from portkey_migrate.discovery.workloads import members_of, read_workloads
 from portkey_migrate.errors import Blocked
-from portkey_migrate.model import App, AppInventory
+from portkey_migrate.model import App, AppInventory, Database
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import LOCAL_PATH
+from portkey_migrate.systems.workloads import is_off
 
 
 def read_inventory(app: App, context: Context, data: str) -> AppInventory:
@@ -37,10 +38,10 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     secrets = {(one.namespace, name) for one in workloads for name in required_secrets(one, context)}
     inventory = AppInventory(
         applications=tuple(applications),
-        members=tuple(one.member for one in workloads),
+        members=members_of(workloads),
         hosts=hosts,
         secrets=tuple("/".join(name) for name in sorted(secrets - tls)),
-        source_address=source.ingress.address(context) or refuse(app, f"the source's ingress ({source.ingress.name}) has no address"),
+        source_address=source.ingress.address(context),
         target_address=target.ingress.address(context),
         installed=app.installed,
         called=called,
@@ -48,8 +49,19 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         platforms=products,
         **(read_data(app, workloads, context, (source.volumes, target.volumes), copied=data == "copied") if data != "none" else {}),
     )
+    if hosts and not inventory.source_address:
+        refuse(app, f"{hosts[0].kind} {hosts[0].ingress} cannot be moved: the source's ingress ({source.ingress.name}) has no address")
+    if hosts and not target.ingress.kinds:
+        refuse(app, f"{hosts[0].kind} {hosts[0].ingress} cannot be moved: the plan says that Talos has no ingress controller that `migrate` knows")
+    inventory = replace(inventory, databases=_running_databases(inventory))
     try:
         inventory = replace(inventory, deployed_by=source.gitops.deployed_by(inventory, context))
         return inventory if app.installed else replace(inventory, objects=target.gitops.objects(inventory, context))
     except Blocked as error:
         refuse(app, error.what, error.why)
+
+
+def _running_databases(inventory: AppInventory) -> tuple[Database, ...]:
+    """A database that is switched off cannot be asked for its rows. Its files move like any others."""
+    running = {(member.namespace, member.name): member.label for member in reversed(inventory.members) if not is_off(member)}
+    return tuple(replace(one, member=running[one.namespace, one.member]) for one in inventory.databases if (one.namespace, one.member) in running)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from portkey_migrate.discovery.refusal import refuse
@@ -17,6 +18,7 @@ from portkey_migrate.systems.workloads import (
     claims_of_pods,
     is_selected,
     pod_spec,
+    wanted_pods,
 )
 
 
@@ -40,7 +42,8 @@ class Workload(NamedTuple):
         definition = WORKLOADS[self.kind]
         if definition.has_replicas:
             return Member(self.kind, self.name, int(self.object["spec"].get("replicas", 1)), self.namespace)
-        return Member(self.kind, self.name, 0, self.namespace, {path: value_at(self.object, path) for path in definition.stopped})
+        pods = min(wanted_pods(self.object), 1) if self.kind == "DaemonSet" else 0
+        return Member(self.kind, self.name, pods, self.namespace, {path: value_at(self.object, path) for path in definition.stopped})
 
 
 def selects(service: Mapping[str, Any], workload: Workload) -> bool:
@@ -64,10 +67,13 @@ def read_workloads(app: App, namespaces: Sequence[str], context: Context) -> lis
             out.append(owner)  # the operator scales what it has created
         else:
             out += [member, owner]
-    names = [one.name for one in out if one.kind in BUILT_IN]
-    if twice := sorted({name for name in names if names.count(name) > 1}):
-        refuse(app, f"it has several workloads named {', '.join(twice)}, which is not supported")
     return out
+
+
+def members_of(workloads: Sequence[Workload]) -> tuple[Member, ...]:
+    """The members to record. An operator's object can have the name of what it has created: their steps differ all the same."""
+    names = [(workload.name, "" if workload.kind in BUILT_IN else workload.kind) for workload in workloads]
+    return tuple(replace(workload.member, qualified=names.count(name) > 1) for workload, name in zip(workloads, names, strict=True))
 
 
 def _all_workloads(app: App, namespaces: Sequence[str], context: Context) -> list[Workload]:

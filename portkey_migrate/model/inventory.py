@@ -19,9 +19,15 @@ class Member:
 
     kind: str  # one of `systems/workloads.py`
     name: str
-    replicas: int  # on the source before the move
+    replicas: int  # on the source before the move. A DaemonSet has 1 if it runs on any node, because Talos has other nodes
     namespace: str
     running: Fields = field(default_factory=dict)  # of a kind without replicas: the fields with which it runs, as on the source before the move
+    qualified: bool = False  # another member has the same name
+
+    @property
+    def label(self) -> str:
+        """What the names of steps call it."""
+        return f"{self.kind}/{self.namespace}/{self.name}" if self.qualified else self.name
 
     def ref(self, side: str) -> Ref:
         return Ref(side, self.kind, self.namespace, self.name)
@@ -70,7 +76,7 @@ class Database:
     """A database that runs in the Pods of an app."""
 
     namespace: str
-    member: str
+    member: str  # its `Member.label`
     container: str
     engine: str  # one of `systems/databases.py`
 
@@ -93,7 +99,7 @@ class AppInventory:
     members: tuple[Member, ...]  # in start order
     hosts: tuple[Host, ...]  # (): it has no Ingress
     secrets: tuple[str, ...]  # "namespace/name" of those that the members use, without TLS Secrets
-    source_address: str  # IP of the source's ingress
+    source_address: str  # IP of the source's ingress; "": it has none, and the app has no hosts
     target_address: str  # IP of the target's ingress; "": it has none yet
     volumes: tuple[Volume, ...] = ()  # of the members, in start order
     backups: tuple[str, ...] = ()  # "namespace/name" of each ReplicationSource

@@ -81,10 +81,10 @@ class Blocklist(Step):
         """The writer's address, or a placeholder that needs no call if the node responds. A call would add downtime."""
         if not node_was_silent(context):
             return NOBODY
-        address = writer_addresses(context).get(self.image, "")
-        if not address:
+        address = writer_addresses(context).get(self.image)
+        if address is None:
             raise Blocked("the writer cannot be blocked in Ceph: its address was not recorded while the app was running", check="writer-is-known")
-        return address
+        return address or NOBODY  # no Pod mounts the image
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         return ok("the node responds, so no writer has to be blocked") if change.is_noop else super().verify(change, context)

@@ -28,7 +28,7 @@ class DumpDatabase(Step):
         return f"dump:source/{self.member}/{self.container}"
 
     def ref(self, context: Context) -> Ref:
-        return Ref(SYSTEM, DUMP, "", f"{context.key}-{self.member}-{self.container}.sql")
+        return Ref(SYSTEM, DUMP, "", f"{context.key}-{self.member.replace('/', '-')}-{self.container}.sql")
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"complete": True}

@@ -7,13 +7,15 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, ClassVar
 
-from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, Side
-from portkey_migrate.results import CheckResult, not_yet, ok
+from portkey_migrate.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context, is_node_ready, is_ready
 from portkey_migrate.systems.node_liveness import allow_silent_node, record_nodes
 from portkey_migrate.systems.pod_problems import LogExcerpt, explain, log_excerpts
-from portkey_migrate.systems.workloads import REPLICAS, WORKLOADS
+from portkey_migrate.systems.workloads import REPLICAS, WORKLOADS, is_off, wanted_pods
+
+_MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"
 
 
 @dataclass(frozen=True)
@@ -30,10 +32,12 @@ class Scale(Step):
     to: int
     required_checks: tuple[str, ...] = ()
     switchover: bool = False  # see `scale`
+    qualified: bool = False  # as in `Member`
 
     @property
     def name(self) -> str:
-        return f"scale-{'up' if self.to else 'to-0'}:{self.side}/{self.member}"
+        member = f"{self.workload}/{self.namespace}/{self.member}" if self.qualified else self.member
+        return f"scale-{'up' if self.to else 'to-0'}:{self.side}/{member}"
 
     @property
     def effect(self) -> str:
@@ -74,10 +78,15 @@ class Suspend(Step):
     fields: Mapping[str, Any]  # the wanted values
     required_checks: tuple[str, ...] = ()
     switchover: bool = False  # see `scale`
+    qualified: bool = False  # as in `Member`
 
     @property
     def name(self) -> str:
-        return f"{'suspend' if self.on else 'unsuspend'}:{self.side}/{self.workload}/{self.member}"
+        return f"{'suspend' if self.on else 'unsuspend'}:{self._place}"
+
+    @property
+    def _place(self) -> str:
+        return f"{self.side}/{self.workload}/{f'{self.namespace}/' if self.qualified else ''}{self.member}"
 
     @property
     def effect(self) -> str:
@@ -94,6 +103,70 @@ class Suspend(Step):
         stopped = WORKLOADS[self.workload].stopped
         if not result.passes or change.after != stopped:
             return result
+        return _pods_match(change, context, 0)
+
+
+@dataclass(frozen=True)
+class SuspendDaemonSet(Suspend):
+    """Takes a DaemonSet off all nodes with a node selector, or lets it run again."""
+
+    kind: ClassVar[str] = "suspend-daemonset"
+    timeout: ClassVar[float] = Scale.timeout
+    starts_together: ClassVar[bool] = True
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        found = next((one for one in context.list(self.side, self.workload, self.namespace) if one["metadata"]["name"] == self.member), None)
+        watch = Ref(self.side, self.workload, self.namespace, "")
+        # Until its controller has seen the change, it can still create Pods, and its status is that of the old selector.
+        if found is not None and value_at(found, "status.observedGeneration") != value_at(found, "metadata.generation"):
+            return not_yet(f"the controller has not seen the change of DaemonSet {self.member} yet", watch=watch)
+        if change.after == WORKLOADS[self.workload].stopped:
+            return _pods_match(change, context, 0)
+        if found is None:
+            return block(f"DaemonSet {self.namespace}/{self.member} was deleted")
+        wanted, ready = wanted_pods(found), int(value_at(found, "status.numberReady") or 0)
+        if not wanted and self._had_pods(context):
+            fix = "give a node the labels that its node selector asks for, or let it tolerate the taints"
+            return block(f"no node of the {self.side} can run DaemonSet {self.namespace}/{self.member}", fix, wanted=1, ready=0)
+        if ready >= wanted:
+            return ok(f"{ready} of {wanted} Pods ready", wanted=wanted, ready=ready)
+        why, command = explain(context, change.ref, context.pods(change.ref))
+        message = f"{ready} of {wanted} Pods ready{f': {why}' if why else ''}"
+        return not_yet(message, watch=watch, waits_for="Pods to be ready", wanted=wanted, ready=ready).changed(fix=command)
+
+    def _had_pods(self, context: Context) -> bool:
+        members = context.inventory.members if context.inventory is not None else ()
+        return any(member.replicas for member in members if member.ref(self.side) == self.ref(context))
+
+    def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
+        starts = change.after != WORKLOADS[self.workload].stopped
+        return log_excerpts(context, change.ref, context.pods(change.ref)) if starts else ()
+
+
+@dataclass(frozen=True)
+class KeepOff(Suspend):
+    """Hands over a workload that was switched off, without starting it. From here on somebody may start it, so its undo stops it.
+
+    It writes an annotation, because a step that changes nothing has no undo and cannot be the switchover.
+    """
+
+    kind: ClassVar[str] = "keep-off"
+
+    @property
+    def name(self) -> str:
+        return f"keep-off:{self._place}"
+
+    @property
+    def undoes_any_value(self) -> bool:
+        return True
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [(verb, self.ref(context)) for verb in ("get", "annotate")]
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {**self.fields, _MOVED_OFF: context.key}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
         return _pods_match(change, context, 0)
 
 
@@ -133,13 +206,17 @@ def scale(side: Side, inventory: AppInventory, *, up: bool, required_checks: tup
 
     `switchover`: new data is on this side as soon as the app runs here, without a route that leads users to it.
     """
-    out: list[Scale | Suspend] = []
     databases = {(database.namespace, database.member) for database in inventory.databases}
-    members = sorted(inventory.members, key=lambda member: (member.namespace, member.name) not in databases)
-    for member in members if up else members[::-1]:
-        place = side, member.kind, member.namespace, member.name
-        if WORKLOADS[member.kind].has_replicas:
-            out.append(Scale(*place, member.replicas if up else 0, required_checks, switchover))
-        else:
-            out.append(Suspend(*place, not up, member.running if up else WORKLOADS[member.kind].stopped, required_checks, switchover))
-    return out
+    members = sorted(inventory.members, key=lambda member: (member.namespace, member.label) not in databases)
+    return [_scale(side, member, up=up, required_checks=required_checks, switchover=switchover) for member in (members if up else members[::-1])]
+
+
+def _scale(side: Side, member: Member, *, up: bool, required_checks: tuple[str, ...], switchover: bool) -> Scale | Suspend:
+    definition = WORKLOADS[member.kind]
+    place, options = (side, member.kind, member.namespace, member.name), (required_checks, switchover, member.qualified)
+    if up and is_off(member):
+        return KeepOff(*place, not up, definition.stopped, *options)
+    if definition.has_replicas:
+        return Scale(*place, member.replicas if up else 0, *options)
+    step = SuspendDaemonSet if member.kind == "DaemonSet" else Suspend
+    return step(*place, not up, member.running if up else definition.stopped, *options)

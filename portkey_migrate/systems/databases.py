@@ -83,7 +83,8 @@ def place_of(context: Context, side: str, member: str, container: str) -> dict[s
 def pod_of(context: Context, side: str, member: str) -> dict[str, str]:
     """The Pod of a member that is asked. Of several, the first one has all data."""
     members = context.inventory.members if context.inventory is not None else ()
-    workload = next((one for one in members if one.name == member or one.name.endswith(f"-{member}")), None)
+    named = [one for one in members if member in (one.label, one.name)] or [one for one in members if one.name.endswith(f"-{member}")]
+    workload = next(iter(named), None)
     if workload is None:
         raise Blocked(f"the app has no member {member}")
     pods = sorted(pod["metadata"]["name"] for pod in context.pods(workload.ref(side)) if is_ready(pod))

@@ -10,9 +10,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from portkey_migrate.model import Fields, Ref, value_at
+from portkey_migrate.model import Fields, Member, Ref, escape_key, value_at
 
 REPLICAS = "spec.replicas"
+#: A DaemonSet is stopped by asking for a label that no node has (facts/kubernetes#daemonsets).
+ON_NO_NODE = f"spec.template.spec.nodeSelector.{escape_key('portkey-migrate.io/stopped')}"
 
 
 @dataclass(frozen=True)
@@ -32,6 +34,7 @@ class WorkloadKind:
 WORKLOADS: Mapping[str, WorkloadKind] = {
     "Deployment": WorkloadKind({REPLICAS: 0}, "spec.template"),
     "StatefulSet": WorkloadKind({REPLICAS: 0}, "spec.template"),
+    "DaemonSet": WorkloadKind({ON_NO_NODE: "true"}, "spec.template"),
     "CronJob": WorkloadKind({"spec.suspend": True}, "spec.jobTemplate.spec.template"),
     "Alertmanager": WorkloadKind({REPLICAS: 0}, pod_label="app.kubernetes.io/instance", creates="StatefulSet"),
     "AutoscalingRunnerSet": WorkloadKind({"spec.minRunners": 0, "spec.maxRunners": 0}, "spec.template", "actions.github.com/scale-set-name"),
@@ -39,9 +42,15 @@ WORKLOADS: Mapping[str, WorkloadKind] = {
     "MariaDB": WorkloadKind({"spec.suspend": True}),
 }
 #: The kinds of Kubernetes itself. An app without `members` in the plan has all of them.
-BUILT_IN = ("Deployment", "StatefulSet", "CronJob")
+BUILT_IN = ("Deployment", "StatefulSet", "DaemonSet", "CronJob")
 #: The kinds whose Pods name them as their owner, whatever labels they have.
-OWNERS = ("Deployment", "StatefulSet")
+OWNERS = ("Deployment", "StatefulSet", "DaemonSet")
+#: For each of them: a label that its Pods keep after they were orphaned, and the number of suffixes in their names.
+_ORPHANS = {
+    "Deployment": ("pod-template-hash", 2),
+    "StatefulSet": ("statefulset.kubernetes.io/pod-name", 1),
+    "DaemonSet": ("pod-template-generation", 1),
+}
 OPERATED = tuple(kind for kind in WORKLOADS if kind not in BUILT_IN)
 #: Places of a node that contain devices, sockets, logs or settings of the node, and no data of an app.
 _DEVICE_FOLDERS = (
@@ -64,8 +73,19 @@ def node_folders(pods: Mapping[str, Any]) -> list[str]:
 
 
 def is_on(workload: Mapping[str, Any]) -> bool:
-    """Whether a workload creates Pods: it has replicas and is not suspended."""
-    return value_at(workload, REPLICAS) != 0 and not value_at(workload, "spec.suspend")
+    """Whether a workload creates Pods: it has replicas, and is neither suspended nor kept from all nodes."""
+    return value_at(workload, REPLICAS) != 0 and not value_at(workload, "spec.suspend") and not value_at(workload, ON_NO_NODE)
+
+
+def is_off(member: Member) -> bool:
+    """Whether a member was switched off before its move. It stays off on the target."""
+    definition = WORKLOADS[member.kind]
+    return not member.replicas if definition.has_replicas else member.running == definition.stopped
+
+
+def wanted_pods(workload: Mapping[str, Any]) -> int:
+    """The number of Pods that a workload with replicas, or a DaemonSet, should have now."""
+    return int(value_at(workload, REPLICAS) or value_at(workload, "status.desiredNumberScheduled") or 0)
 
 
 def containers_of(pods: Mapping[str, Any]) -> list[Mapping[str, Any]]:
@@ -119,9 +139,8 @@ def is_pod_of(workload: Ref, selectors: Sequence[Mapping[str, str]], pod: Mappin
         return True
     if workload.kind in OWNERS:
         # `kubectl delete --cascade=orphan` leaves Pods without an owner, which keep their names and this label.
-        suffixes = 1 if workload.kind == "StatefulSet" else 2
-        was_owned = ("statefulset.kubernetes.io/pod-name" if workload.kind == "StatefulSet" else "pod-template-hash") in labels
-        return not kind and was_owned and str(pod["metadata"]["name"]).rsplit("-", suffixes)[0] == workload.name
+        label, suffixes = _ORPHANS[workload.kind]
+        return not kind and label in labels and str(pod["metadata"]["name"]).rsplit("-", suffixes)[0] == workload.name
     has_labels = any(selector.items() <= labels.items() for selector in selectors)
     if workload.kind == "CronJob":
         return has_labels and kind in ("Job", "CronJob")  # a Job that was started by hand can have any name

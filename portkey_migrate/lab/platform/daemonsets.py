@@ -1,4 +1,4 @@
-"""DaemonSet → one Pod on each node, also on nodes that take no other Pods.
+"""DaemonSet → one Pod on each node that its node selector matches, also on nodes that take no other Pods.
 
 Reproduces facts/kubernetes#daemonsets and facts/simplifications#workloads.
 """
@@ -38,10 +38,12 @@ class DaemonSets(Controller):
         daemonset = self.get(world, "DaemonSet", *key)
         if daemonset is None or not is_active(daemonset):
             return None
-        nodes = [one["metadata"]["name"] for one in self.list(world, "Node") if is_active(one)]
+        selector = (daemonset["spec"]["template"]["spec"].get("nodeSelector") or {}).items()
+        labels = {one["metadata"]["name"]: one["metadata"].get("labels", {}) for one in self.list(world, "Node") if is_active(one)}
+        nodes = [name for name, own in labels.items() if selector <= own.items()]
         pods = {one["spec"]["nodeName"]: one for one in self.list(world, "Pod", key[0]) if owner_name(one, "DaemonSet") == key[1] and is_active(one)}
-        for node in set(pods) - set(nodes):
-            self.delete(world, pods.pop(node), grace=0)
+        for node in sorted(set(pods) - set(nodes)):
+            self.delete(world, pods.pop(node), grace=None if node in labels else 0)
         refused = pod_refusal(world.store, self.cluster, key[0], daemonset["spec"]["template"]["spec"])
         for node in nodes:
             if node not in pods and not refused and (created := self._create_pod(world, daemonset, node)) is not None:

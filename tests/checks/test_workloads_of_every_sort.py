@@ -1,0 +1,88 @@
+"""DaemonSets, workloads that are switched off, workloads of one name, and apps on a cluster without an ingress controller."""
+
+import copy
+from dataclasses import replace
+
+import pytest
+
+from portkey_migrate import checks, recipes
+from portkey_migrate.discovery.inventory import read_inventory
+from portkey_migrate.errors import Blocked
+from portkey_migrate.model import Change, Member
+from portkey_migrate.steps import Step
+from portkey_migrate.steps.workload import scale
+from portkey_migrate.systems.workloads import ON_NO_NODE
+
+from .conftest import APP, make_object
+
+DEPLOYMENT, INGRESS = ("Deployment", "speedtest", "speedtest"), ("Ingress", "speedtest", "speedtest")
+WHOLE = replace(APP, members=())
+
+
+def add_daemon_set(cluster, name="agent", **status):
+    spec = {"selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": {"containers": []}}}
+    daemon_set = make_object("DaemonSet", name, spec=spec, status={"observedGeneration": 1, "desiredNumberScheduled": 2, **status})
+    daemon_set["metadata"]["generation"] = 1
+    cluster.put(daemon_set)
+
+
+def step_names(inventory, method="singleton"):
+    return [item.name for items in recipes.methods()[method].forward(WHOLE, inventory).values() for item in items if isinstance(item, Step)]
+
+
+def test_daemon_set_is_a_member(clusters):
+    add_daemon_set(clusters.source)
+    assert Member("DaemonSet", "agent", 1, "speedtest", {ON_NO_NODE: None}) in read_inventory(WHOLE, clusters.context(), "none").members
+
+
+@pytest.mark.parametrize(
+    ("status", "verdict"),
+    [
+        ({"numberReady": 2}, "ok"),
+        ({"numberReady": 1}, "not-yet"),
+        ({"observedGeneration": 0, "desiredNumberScheduled": 0}, "not-yet"),
+        ({"desiredNumberScheduled": 0}, "block"),
+    ],
+)
+def test_daemon_set_has_started_when_it_is_ready_on_all_its_nodes_and_has_one(clusters, status, verdict):
+    add_daemon_set(clusters.source)
+    add_daemon_set(clusters.target, **status)
+    clusters.inventory = read_inventory(WHOLE, clusters.context(), "none")
+    (start,) = (step for step in scale("target", clusters.inventory, up=True) if step.workload == "DaemonSet")
+    context = clusters.context()
+    assert start.verify(Change(start.ref(context), {ON_NO_NODE: "true"}, {ON_NO_NODE: None}), context).verdict == verdict
+
+
+def test_app_that_is_switched_off_is_not_started_and_not_asked(clusters):
+    clusters.source.objects[DEPLOYMENT]["spec"]["replicas"] = 0
+    clusters.inventory = read_inventory(WHOLE, clusters.context(), "none")
+    assert [host.path for host in clusters.inventory.hosts] == [""]
+    assert "keep-off:target/Deployment/speedtest" in step_names(clusters.inventory)
+    result = checks.by_id("source-is-serving").run(clusters.context())
+    assert (result.verdict, result.message) == ("warn", "switched off on K3s, and not started on Talos: Deployment speedtest")
+
+
+def test_app_that_was_switched_on_after_its_preparation_is_blocked(clusters):
+    """The move would stop it on K3s, and not start it on Talos."""
+    clusters.inventory = replace(clusters.inventory, members=(Member("Deployment", "speedtest", 0, "speedtest"),))
+    result = checks.by_id("source-is-serving").run(clusters.context())
+    assert (result.verdict, result.message) == ("block", "Deployment speedtest was switched on after the app was prepared")
+
+
+def test_only_workloads_of_one_name_get_longer_step_names(clusters):
+    """Moves that have begun have recorded the short ones."""
+    assert "scale-up:target/speedtest" in step_names(read_inventory(WHOLE, clusters.context(), "none"))
+    clusters.source.put({**copy.deepcopy(clusters.source.objects[DEPLOYMENT]), "kind": "StatefulSet"})
+    names = step_names(read_inventory(WHOLE, clusters.context(), "none"))
+    assert {"scale-up:target/Deployment/speedtest/speedtest", "scale-up:target/StatefulSet/speedtest/speedtest"} <= set(names)
+    assert len(set(names)) == len(names)
+
+
+def test_only_an_app_with_a_route_needs_an_ingress_controller(clusters):
+    del clusters.source.objects["Service", "ingress-nginx", "ingress-nginx-controller"]
+    with pytest.raises(Blocked, match="Ingress speedtest cannot be moved"):
+        read_inventory(WHOLE, clusters.context(), "none")
+    del clusters.source.objects[INGRESS]
+    inventory = read_inventory(WHOLE, clusters.context(), "none")
+    without = replace(inventory, platforms={side: {"ingress": "none"} for side in ("source", "target")})
+    assert step_names(without) == step_names(inventory)

@@ -1,0 +1,237 @@
+"""Follows the references between objects, to find what a workload needs and what exists for it.
+
+References go both ways. A Pod names its Secret, but a Service names the Pods. Either way the second object goes with the workload.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
+
+from portkey_migrate.discovery.object_index import CLAIM, LabelIndex, Object, ObjectIndex, annotations_of, labels_of, short_kind
+from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.discovery.routes import ROUTE_KINDS, entrances
+from portkey_migrate.model import value_at
+from portkey_migrate.systems.calls import config_maps_of
+from portkey_migrate.systems.workloads import containers_of
+
+#: Kinds that select Pods of their namespace, with the path of their LabelSelector.
+POD_SELECTORS = {
+    "PodDisruptionBudget": "spec.selector",
+    "NetworkPolicy": "spec.podSelector",
+    "CiliumNetworkPolicy": "spec.endpointSelector",
+    "PodMonitor": "spec.selector",
+    "VMPodScrape": "spec.selector",
+}
+#: Kinds from which a controller makes a Secret, with the path of its name. Without that field, the Secret has the name of the object.
+_MAKES_A_SECRET = {
+    "ExternalSecret": "spec.target.name",
+    "Certificate": "spec.secretName",
+    "SealedSecret": "spec.template.metadata.name",
+    "OnePasswordItem": "metadata.name",
+}
+#: Fields of custom resources whose name does not say which kind they refer to.
+_FIELDS = {
+    "sourcepvc": CLAIM,
+    "destinationpvc": CLAIM,
+    "claim": CLAIM,
+    "repository": "Secret",
+    "certificate": "Secret",
+    "secretkey": "Secret",
+    "configmapkey": "ConfigMap",
+}
+#: Fields of custom resources that can hold anything, or that name what many apps attach to.
+_NOT_SEARCHED = frozenset({"values", "valuesObject", "parentRefs", "dependsOn", "backendRefs", "services"})
+_SUFFIX = re.compile(r"(refs?|name|s)$")
+#: A host name in a URL, a host name with a port, or a whole text that is a name.
+_HOST = re.compile(r"(?:(?<=://)(?:[^/@\s]*@)?|(?<![\w.:/@-]))([a-z0-9][a-z0-9.-]*)(:\d+)?(?![\w.-])", re.IGNORECASE)
+
+
+class References:
+    """For each object, the objects that go with it."""
+
+    def __init__(self, index: ObjectIndex) -> None:
+        self._index = index
+        self.companions: dict[ObjectKey, set[ObjectKey]] = defaultdict(set)
+        self._services = LabelIndex((key, labels_of(index.objects[key])) for key in index.of_kind("Service"))
+        self._named_in: dict[ObjectKey, set[ObjectKey]] = {}
+        self._claims_by_template: dict[tuple[str, str], list[ObjectKey]] = defaultdict(list)
+        for claim in index.of_kind(CLAIM):
+            template, _, ordinal = claim.name.rpartition("-")
+            if ordinal.isdigit():
+                self._claims_by_template[claim.namespace, template].append(claim)
+        readers: Mapping[str, Callable[[ObjectKey, Object], None]] = {
+            "Service": self._service,
+            "Endpoints": self._endpoints,
+            "EndpointSlice": self._endpoints,
+            "RoleBinding": self._binding,
+            "ClusterRoleBinding": self._binding,
+            "ServiceAccount": self._account,
+            "PersistentVolume": self._volume,
+            "StatefulSet": self._stateful_set,
+            **dict.fromkeys(ROUTE_KINDS, self._route),
+        }
+        for key in index.keys:
+            manifest = index.objects[key]
+            if key in index.owners and key not in index.workloads:
+                self._link(index.owners[key], key)
+            if reader := readers.get(key.kind):
+                reader(key, manifest)
+            elif "." in str(manifest.get("apiVersion", "")).partition("/")[0] or key.kind in ("HorizontalPodAutoscaler", "PodDisruptionBudget"):
+                self._any_kind(key, manifest)
+        for workload, templates in index.workloads.items():
+            for pods in templates:
+                for kind, name in _needs_of_pods(pods.spec):
+                    self._needs(workload, kind, name)
+
+    def calls_of(self, workload: ObjectKey) -> set[ObjectKey]:
+        """The Services that a workload names in its environment, its arguments and its ConfigMaps."""
+        called: set[ObjectKey] = set()
+        for pods in self._index.workloads.get(workload, ()):
+            for container in containers_of(pods.spec):
+                texts = [*(container.get("command") or []), *(container.get("args") or []), *(env.get("value") for env in container.get("env") or [])]
+                called.update(service for text in texts if text for service in self._services_in(str(text), workload.namespace))
+            for name in config_maps_of(pods.spec):
+                called |= self._calls_of_config_map(ObjectKey("ConfigMap", workload.namespace, name))
+        return called
+
+    def _calls_of_config_map(self, key: ObjectKey) -> set[ObjectKey]:
+        if key not in self._named_in:
+            texts = (self._index.objects.get(key, {}).get("data") or {}).values()
+            self._named_in[key] = {service for text in texts for service in self._services_in(str(text), key.namespace)}
+        return self._named_in[key]
+
+    def _services_in(self, text: str, namespace: str) -> Iterator[ObjectKey]:
+        """The Services that a text names. A name without a namespace needs a URL or a port, or must be the whole text."""
+        for match in _HOST.finditer(text):
+            name, _, rest = match[1].lower().partition(".")
+            place, _, domain = rest.partition(".")
+            is_address = domain.partition(".")[0] in ("", "svc") if rest else match[2] or match[0] == text or text.endswith("://", 0, match.start())
+            if is_address and (service := ObjectKey("Service", place or namespace, name)) in self._index.objects:
+                yield service
+
+    def _link(self, first: ObjectKey | None, second: ObjectKey | None) -> None:
+        if first in self._index.objects and second in self._index.objects and first is not None and second is not None:
+            self.companions[first].add(second)
+
+    def _needs(self, key: ObjectKey, kind: str, name: Any, namespace: str = "") -> None:
+        if name and isinstance(name, str):
+            self._link(key, self._index.find(kind, namespace or key.namespace, name))
+
+    def _service(self, key: ObjectKey, service: Object) -> None:
+        if selector := value_at(service, "spec.selector"):
+            for workload in self._index.pod_labels.select(key.namespace, {"matchLabels": selector}):
+                self._link(workload, key)
+
+    def _endpoints(self, key: ObjectKey, endpoints: Object) -> None:
+        self._link(ObjectKey("Service", key.namespace, labels_of(endpoints).get("kubernetes.io/service-name", key.name)), key)
+
+    def _binding(self, key: ObjectKey, binding: Object) -> None:
+        self._needs(key, value_at(binding, "roleRef.kind") or "", value_at(binding, "roleRef.name"))
+        for subject in binding.get("subjects") or []:
+            if subject.get("kind") == "ServiceAccount":
+                self._link(ObjectKey("ServiceAccount", subject.get("namespace") or key.namespace, subject["name"]), key)
+
+    def _account(self, key: ObjectKey, account: Object) -> None:
+        for secret in account.get("imagePullSecrets") or []:
+            self._needs(key, "Secret", secret.get("name"))
+
+    def _volume(self, key: ObjectKey, volume: Object) -> None:
+        claim = value_at(volume, "spec.claimRef") or {}
+        claim_key = ObjectKey(CLAIM, claim.get("namespace", ""), claim.get("name", ""))
+        if value_at(self._index.objects.get(claim_key), "spec.volumeName") in (key.name, None):  # a released volume still names its old claim
+            self._link(claim_key, key)
+
+    def _stateful_set(self, key: ObjectKey, stateful_set: Object) -> None:
+        """A StatefulSet keeps the claims of all Pods that it ever had, so they stay its own at 0 replicas."""
+        workload = key if key in self._index.workloads else self._index.top(key)
+        self._needs(workload, "Service", value_at(stateful_set, "spec.serviceName"))
+        for template in value_at(stateful_set, "spec.volumeClaimTemplates") or []:
+            for claim in self._claims_by_template.get((key.namespace, f"{template['metadata']['name']}-{key.name}"), ()):
+                self._link(workload, claim)
+
+    def _route(self, key: ObjectKey, route: Object) -> None:
+        for entrance in entrances(key, route):
+            for backend in entrance.backends:
+                self._link(backend.service, key)
+        for kind, name, namespace in _named_objects(route.get("spec")):
+            if kind.lower() != "service":
+                self._needs(key, kind, name, namespace)
+        for rule in value_at(route, "spec.routes") or []:
+            for service in rule.get("services") or []:
+                self._needs(key, "ServersTransport", service.get("serversTransport"))
+        annotations = annotations_of(route)
+        self._needs(key, "Issuer", annotations.get("cert-manager.io/issuer"))
+        for annotation in ("auth-secret", "auth-tls-secret", "proxy-ssl-secret"):
+            namespace, _, name = annotations.get(f"nginx.ingress.kubernetes.io/{annotation}", "").rpartition("/")
+            self._needs(key, "Secret", name, namespace)
+        for middleware in annotations.get("traefik.ingress.kubernetes.io/router.middlewares", "").split(","):
+            # Traefik joins the namespace and the name with a dash, which both can contain.
+            words = middleware.strip().partition("@")[0].split("-")
+            for cut in range(1, len(words)):
+                self._needs(key, "Middleware", "-".join(words[cut:]), "-".join(words[:cut]))
+
+    def _any_kind(self, key: ObjectKey, manifest: Object) -> None:
+        """Reads an object by the conventions for the names of fields, so that a kind needs no rule of its own."""
+        kind, index = short_kind(key), self._index
+        if kind in ("Kustomization", "Application", "ApplicationSet"):
+            return
+        selector = value_at(manifest, POD_SELECTORS.get(kind, "spec.selector"))
+        if isinstance(selector, Mapping) and any(selector.values()) and kind in (*POD_SELECTORS, "ServiceMonitor", "VMServiceScrape"):
+            labels = index.pod_labels if kind in POD_SELECTORS else self._services
+            for namespace in value_at(manifest, "spec.namespaceSelector.matchNames") or [key.namespace]:
+                for selected in labels.select(namespace, selector):
+                    self._link(selected, key)
+        if kind in _MAKES_A_SECRET:
+            self._link(ObjectKey("Secret", key.namespace, str(value_at(manifest, _MAKES_A_SECRET[kind]) or key.name)), key)
+        for named_kind, name, namespace in _named_objects(manifest.get("spec")):
+            target = index.find(named_kind, namespace or key.namespace, name)
+            if target is None or (key.kind == "HelmRelease" and target.namespace != key.namespace):
+                continue
+            # An autoscaler, a backup or a policy exists for what it names.
+            is_subject = index.top(target) in index.workloads or target.kind in (CLAIM, "Service", *ROUTE_KINDS)
+            if is_subject and key not in index.workloads:
+                self._link(target, key)
+            else:
+                self._link(key, target)
+
+
+def _needs_of_pods(pods: Object) -> Iterator[tuple[str, Any]]:
+    """The kind and the name of each object without which the Pods do not start."""
+    yield "ServiceAccount", pods.get("serviceAccountName") or "default"
+    yield "PriorityClass", pods.get("priorityClassName")
+    yield from (("ConfigMap", name) for name in config_maps_of(pods))
+    yield from (("Secret", secret.get("name")) for secret in pods.get("imagePullSecrets") or [])
+    for container in containers_of(pods):
+        yield from (("Secret", value_at(source, "secretRef.name")) for source in container.get("envFrom") or [])
+        yield from (("Secret", value_at(env, "valueFrom.secretKeyRef.name")) for env in container.get("env") or [] if "valueFrom" in env)
+    for volume in pods.get("volumes") or []:
+        yield CLAIM, value_at(volume, "persistentVolumeClaim.claimName")
+        yield "Secret", value_at(volume, "secret.secretName") or value_at(volume, "csi.nodePublishSecretRef.name")
+        yield from (("Secret", value_at(part, "secret.name")) for part in value_at(volume, "projected.sources") or [])
+
+
+def _named_objects(value: Any, field: str = "") -> Iterator[tuple[str, str, str]]:
+    """The kind, name and namespace of what a spec may refer to, as in `{kind: Issuer, name: a}`, `clusterRef: {name: a}` and `secretName: a`."""
+    if isinstance(value, list):
+        for item in value:
+            yield from _named_objects(item, field)
+    elif isinstance(value, str) and field:
+        yield _kind_in(field), value, ""
+    elif isinstance(value, Mapping):
+        if isinstance(name := value.get("name"), str) and field:
+            # A name with a key is an entry of a Secret, whatever the field is called.
+            default = "Secret" if "key" in value and _kind_in(field) != "ConfigMap" else _kind_in(field)
+            yield str(value.get("kind") or default), name, str(value.get("namespace") or "")
+        for inner, item in value.items():
+            if inner not in _NOT_SEARCHED and inner not in ("name", "namespace"):
+                yield from _named_objects(item, inner)
+
+
+def _kind_in(field: str) -> str:
+    word = field.lower()
+    if word.endswith(("secret", "secretname", "secretref", "secretkeyref", "secrets")):
+        return "Secret"
+    return _FIELDS.get(word) or _FIELDS.get(stem := _SUFFIX.sub("", word)) or stem

@@ -6,16 +6,16 @@ of Git have the commit in `commit.txt` (`hatch_build.py`, `.gitattributes`).
 
 from __future__ import annotations
 
-import os
+from pathlib import Path
 
 _LENGTHS = (40, 64)  # of SHA-1 and SHA-256
 
 
-def installed_commit(package: str = os.path.dirname(__file__)) -> str:
+def installed_commit(package: str | Path = Path(__file__).parent) -> str:
     """The commit's hash, or "" if it is unknown. `package`: the folder of this package."""
     for find in (_written_commit, _checked_out_commit):
         try:
-            commit = find(package)
+            commit = find(Path(package))
         except (OSError, ValueError):
             continue
         if len(commit) in _LENGTHS and not commit.strip("0123456789abcdef"):
@@ -23,27 +23,25 @@ def installed_commit(package: str = os.path.dirname(__file__)) -> str:
     return ""
 
 
-def _written_commit(package: str) -> str:
-    return _read(package, "commit.txt")
+def _written_commit(package: Path) -> str:
+    return _read(package / "commit.txt")
 
 
-def _checked_out_commit(package: str) -> str:
+def _checked_out_commit(package: Path) -> str:
     """Follows https://git-scm.com/docs/gitrepository-layout."""
-    checkout = os.path.dirname(package)
-    git = shared = os.path.join(checkout, ".git")
-    if os.path.isfile(git):  # a worktree or a submodule
-        git = shared = os.path.join(checkout, _read(git).removeprefix("gitdir: "))
-    if os.path.exists(os.path.join(git, "commondir")):
-        shared = os.path.join(git, _read(git, "commondir"))
-    head = _read(git, "HEAD")
+    git = shared = package.parent / ".git"
+    if git.is_file():  # a worktree or a submodule
+        git = shared = package.parent / _read(git).removeprefix("gitdir: ")
+    if (git / "commondir").exists():
+        shared = git / _read(git / "commondir")
+    head = _read(git / "HEAD")
     branch = head.removeprefix("ref: ")
     if branch == head:
         return head
-    if os.path.exists(os.path.join(shared, branch)):
-        return _read(shared, branch)
-    return next((line.partition(" ")[0] for line in _read(shared, "packed-refs").splitlines() if line.endswith(f" {branch}")), "")
+    if (shared / branch).exists():
+        return _read(shared / branch)
+    return next((line.partition(" ")[0] for line in _read(shared / "packed-refs").splitlines() if line.endswith(f" {branch}")), "")
 
 
-def _read(*path: str) -> str:
-    with open(os.path.join(*path), encoding="utf-8") as file:
-        return file.read().strip()
+def _read(path: Path) -> str:
+    return path.read_text(encoding="utf-8").strip()

@@ -10,5 +10,5 @@
 | `machines.py` | describes the machines |
 | `addresses.py` | proposes addresses for Services |
 | `home.py` | all of it together, what differs from the last time, and what its owner should know |
-| `files.py`, `phases.py`, `yaml_text.py` | write the plan |
+| `files.py`, `phases.py` | write the plan |
 """

@@ -14,10 +14,10 @@ from portkey_migrate.inspection.home import Home, left_out
 from portkey_migrate.inspection.installs import Item
 from portkey_migrate.inspection.machines import Machine, roles
 from portkey_migrate.inspection.phases import Phase, Row, phases
-from portkey_migrate.inspection.yaml_text import decide, entry, value
 from portkey_migrate.model import API_VERSION, value_at
 from portkey_migrate.systems.machine_data import leave_behind_lines
 from portkey_migrate.systems.names import ARGOCD
+from portkey_migrate.yaml_writer import decide, entry, value
 
 _TALOS, _KUBERNETES = "v1.12.3", "v1.35.0"
 _TRAEFIK_VALUES = """\

@@ -18,10 +18,10 @@ from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.phases import phases
 from portkey_migrate.inspection.products import LOCAL_PATH, NFS
 from portkey_migrate.inspection.simulated_apps import CLASSES, NotSimulated, SimulatedApp, simulate
-from portkey_migrate.inspection.yaml_text import entry, value
 from portkey_migrate.model import value_at
 from portkey_migrate.systems.names import ARGOCD, CEPH_RBD, FLUX
 from portkey_migrate.systems.placement import quantity
+from portkey_migrate.yaml_writer import entry, value
 
 _ENGINES, _INGRESSES = ("none", FLUX, ARGOCD), ("traefik", "ingress-nginx")
 _POOL = 10  # addresses for Services
@@ -60,7 +60,7 @@ def simulation(home: Home) -> tuple[str, Sequence[str]]:
     images = {str(one.facts["image"]) for one in apps.values()}
     tags = {image: f"sha256:{hashlib.sha256(image.encode()).hexdigest()}" for image in sorted(images) if "@" not in image}
     lines += ["", "images:" if tags else "images: {}", *(f"  {value(image)}: {digest}" for image, digest in tags.items())]
-    lines += ["", "apps:" if apps else "apps: {}", *(f"  {entry(value(name), one.facts)}" for name, one in apps.items())]
+    lines += ["", "apps:" if apps else "apps: {}", *(f"  {entry(name, one.facts)}" for name, one in apps.items())]
     lines += ["", "simplified:", *(f"  - {value(one)}" for one in simplified)]
     lines += ["", "not-simulated:" if left_out else "not-simulated: {}", *(f"  {entry(name, one)}" for name, one in left_out.items())]
     return "\n".join(lines) + "\n", [f"{name.removeprefix('app/')} ({why})" for name, why in left_out.items() if name.startswith("app/")]

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import json
 import textwrap
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from portkey_migrate import yaml_writer
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.report import API_VERSION
 from portkey_migrate.report.pages import Block, Command, Line, Verbatim
@@ -54,7 +54,7 @@ class Manifest(NamedTuple):
 
 def _lines(rules: Sequence[Mapping[str, Any]]) -> list[str]:
     fields = ("apiGroups", "resources", "verbs")
-    return [f"{'    ' if n else '  - '}{key}: {json.dumps(rule[key])}" for rule in rules for n, key in enumerate(fields)]
+    return [f"{'    ' if n else '  - '}{yaml_writer.entry(key, rule[key])}" for rule in rules for n, key in enumerate(fields)]
 
 
 class Roles(NamedTuple):

@@ -30,6 +30,7 @@ from typing import Any, Protocol
 
 import yaml
 
+from portkey_migrate import yaml_writer
 from portkey_migrate.errors import MigrateError, NoKubeconfig, Usage
 from portkey_migrate.ports import RunCommand
 from portkey_migrate.quoting import shell_word
@@ -135,7 +136,7 @@ class Settings:
             return False
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         text = path.read_text(encoding="utf-8") if path.exists() else ""
-        added = ("\n" if text and not text.endswith("\n") else "") + yaml.safe_dump(values, sort_keys=False)
+        added = ("\n" if text and not text.endswith("\n") else "") + yaml_writer.document(values)
         with suppress(yaml.YAMLError):
             if yaml.safe_load(text + added) == {**(yaml.safe_load(text) or {}), **values}:
                 with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "w", encoding="utf-8") as file:

@@ -33,7 +33,15 @@ PLACES: dict[str, tuple[str, ...]] = {
     "transitions": ("state_machines.py",),
     "urllib3": ("systems/kube/",),
     "uvicorn": ("web/",),
-    "yaml": ("plan/", "lab/", "rehearsal/world_plan.py", "systems/settings.py", "systems/k3s_service.py", "systems/talos/documents.py"),
+    "yaml": (
+        "yaml_writer.py",
+        "plan/",
+        "lab/",
+        "rehearsal/world_plan.py",
+        "systems/settings.py",
+        "systems/k3s_service.py",
+        "systems/talos/documents.py",
+    ),
 }
 #: Packages that are imported under another name.
 IMPORTED_AS = {"pyyaml": "yaml"}

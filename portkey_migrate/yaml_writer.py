@@ -1,0 +1,68 @@
+"""Writes all YAML that `migrate` prints or saves, with PyYAML.
+
+Its readers disagree about text without quotes: YAML 1.1 takes `no` and `12:30` for a boolean and a number, YAML 1.2 does so with `1e3` and `0o7`,
+and PyYAML quotes only the first kind. So text has quotes unless it has a shape that is text for all of them.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import yaml
+
+#: A word or a path, a version or an IPv4 address, or a duration.
+_TEXT_FOR_ALL = re.compile(r"-{0,2}[A-Za-z~/][\w./~@=+-]*|\d+(?:\.\d+){2,}(?:/\d+)?|\d+[smhd]")
+_OTHER_TYPES = frozenset({"true", "false", "null", "yes", "no", "y", "n", "on", "off", "~"})
+
+
+class _Dumper(yaml.SafeDumper):
+    """Writes in the style of the shipped plan: indented lists, `{ key: value }`, and no anchors."""
+
+    def ignore_aliases(self, data: Any) -> bool:
+        return True
+
+    def increase_indent(self, flow: bool = False, indentless: bool = False) -> None:  # noqa: FBT001, FBT002 - the signature of PyYAML
+        super().increase_indent(flow, indentless=False)
+
+    def write_indicator(self, indicator: str, need_whitespace: bool, whitespace: bool = False, indention: bool = False) -> None:  # noqa: FBT001, FBT002 - as above
+        if indicator == "{":
+            whitespace = self.check_empty_mapping()
+        super().write_indicator(indicator, need_whitespace or indicator == "}", whitespace, indention)
+
+
+def _represent_text(dumper: yaml.SafeDumper, text: str) -> yaml.Node:
+    plain = _TEXT_FOR_ALL.fullmatch(text) and text.lower() not in _OTHER_TYPES
+    return dumper.represent_scalar("tag:yaml.org,2002:str", str(text), None if plain else '"')
+
+
+_Dumper.add_representer(str, _represent_text)
+_Dumper.add_multi_representer(str, _represent_text)
+_Dumper.add_multi_representer(tuple, yaml.SafeDumper.represent_list)
+_Dumper.add_multi_representer(
+    object, lambda dumper, data: dumper.represent_dict(data) if isinstance(data, Mapping) else dumper.represent_undefined(data)
+)
+
+
+def document(data: Mapping[str, Any]) -> str:
+    """A document in block style. It is ASCII without control characters, so a terminal can show it."""
+    return yaml.dump(data, Dumper=_Dumper, sort_keys=False, width=math.inf)
+
+
+def value(data: Any) -> str:
+    """A value on one line. It is valid also inside brackets."""
+    in_brackets = yaml.dump([data], Dumper=_Dumper, sort_keys=False, width=math.inf, default_flow_style=True, allow_unicode=True)
+    return in_brackets.removeprefix("[").removesuffix("]\n")
+
+
+def entry(key: str, data: Any, comment: str = "") -> str:
+    """`key: value # comment`. A comment is one line, whatever its text contains."""
+    text = f"{value(key)}: {value(data)}" if data is not None else f"{value(key)}:"
+    return f"{text} # {' '.join(comment.split())}" if comment else text
+
+
+def decide(choices: Sequence[str] | str) -> dict[str, Any]:
+    """A value that the operator has to choose. `choices`: the possible values, or a description."""
+    return {"decide": choices if isinstance(choices, str) else list(choices)}

@@ -10,6 +10,7 @@ from portkey_migrate.model.changes import (
     Ref,
 )
 from portkey_migrate.model.hardware import Hardware
+from portkey_migrate.model.ways import COPY, EXPORT, REBIND, REMOUNT
 from portkey_migrate.tasks import CopiedObjects
 
 
@@ -69,6 +70,12 @@ class Volume:
     pool: str = ""  # of a Ceph image
     image: str = ""  # "": it is not a Ceph image
     csi_secrets: tuple[str, ...] = ()  # "namespace/name" of each Secret that the CSI driver needs
+    way: str = ""  # one of `ways.py`; "": an earlier release began the move (see `AppInventory.way_of`)
+    share: str = ""  # "server:/path" if it is on a file server
+    folder: str = ""  # the hostPath that Pods mount without a claim. The move creates the claim and the volume for it, on both clusters
+    node: str = ""  # the node that has that folder
+    target_class: str = ""  # the StorageClass of its copy; "": the same name as on the source if the target has it, else the default one
+    target_size: str = ""  # of its copy; "": as on the source
 
 
 @dataclass(frozen=True)
@@ -104,6 +111,7 @@ class AppInventory:
     volumes: tuple[Volume, ...] = ()  # of the members, in start order
     backups: tuple[str, ...] = ()  # "namespace/name" of each ReplicationSource
     shares: tuple[str, ...] = ()  # "server:/path" of each NFS folder that the members can write to
+    concurrent_shares: tuple[str, ...] = ()  # those of them to which the plan lets other workloads write meanwhile
     databases: tuple[Database, ...] = ()
     called: tuple[CalledService, ...] = ()  # its Services that other apps call
     calls: tuple[CalledService, ...] = ()  # Services of other apps that it calls
@@ -129,9 +137,30 @@ class AppInventory:
         """Its namespaces, and those of the Services that it calls: a move creates them on the target."""
         return tuple(dict.fromkeys((*self.own_namespaces, *(service.namespace for service in self.calls))))
 
+    def way_of(self, volume: Volume) -> str:
+        """The way of a volume. Earlier releases recorded one for all volumes of an app, as the storage of the source."""
+        if volume.way:
+            return volume.way
+        return COPY if self.platforms.get("source", {}).get("volumes") == "local-path" else REBIND if volume.image else REMOUNT
+
+    @property
+    def copied(self) -> tuple[Volume, ...]:
+        """The volumes whose files are copied or exported to new volumes."""
+        return tuple(volume for volume in self.volumes if self.way_of(volume) in (COPY, EXPORT))
+
+    @property
+    def reused(self) -> tuple[Volume, ...]:
+        """The volumes whose data both clusters use, one after the other."""
+        return tuple(volume for volume in self.volumes if self.way_of(volume) in (REBIND, REMOUNT))
+
+    @property
+    def folders(self) -> tuple[Volume, ...]:
+        """The volumes that are folders of a node, without a claim."""
+        return tuple(volume for volume in self.volumes if volume.folder)
+
     @property
     def images(self) -> tuple[Volume, ...]:
-        """The volumes that are Ceph images."""
+        """The Ceph images that both clusters use."""
         return tuple(volume for volume in self.volumes if volume.image)
 
     @property

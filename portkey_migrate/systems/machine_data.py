@@ -35,6 +35,7 @@ _LONGHORN = "driver.longhorn.io"
 _COPIES = re.compile(r"pm-trial-.*|volsync-.*-(src|cache)")
 #: Folders of the platform, with all below them. What Longhorn and Rook keep in theirs is found by their volumes and daemons.
 _PLATFORM_FOLDERS = (
+    "/bin",
     "/etc/ceph",
     "/etc/cni",
     "/etc/iscsi",
@@ -44,11 +45,15 @@ _PLATFORM_FOLDERS = (
     "/lib",
     "/lib64",
     "/opt/cni",
+    "/sbin",
     "/usr/bin",
     "/usr/lib",
     "/usr/libexec",
     "/usr/local/bin",
+    "/usr/local/cuda",
+    "/usr/local/nvidia",
     "/usr/sbin",
+    "/usr/share/ca-certificates",
     "/usr/src",
     "/var/lib/calico",
     "/var/lib/cni",
@@ -79,6 +84,7 @@ class Data(NamedTuple):
     what: str  # for the operator
     machines: frozenset[str]  # all machines if the objects do not say which one has it
     volume: str = ""  # its PersistentVolume on K3s
+    user: str = ""  # of a folder of a node: "KIND namespace/name" of the workload or the Pod that mounts it
 
 
 class _PodOwner(NamedTuple):
@@ -103,6 +109,11 @@ class MachineData:
         yield from self._volumes()
         for owner in self._own_owners:
             yield from self._of_pods(owner)
+
+    def node_folders(self) -> Iterator[Data]:
+        """The folders with data that Pods mount with `hostPath`, once for each workload."""
+        for owner in self._own_owners:
+            yield from self._node_folders_of(owner)
 
     def used_by_talos(self) -> Iterator[Data]:
         """NFS folders that Talos mounts from a machine of K3s."""
@@ -140,12 +151,15 @@ class MachineData:
         if driver == _LONGHORN:
             return " on Longhorn", self._replica_machines(str(volume["metadata"]["name"]))
         if driver.endswith(".csi.ceph.com"):
-            daemons = (owner.machines for owner in self._own_owners if owner.labels.get("app") == _CEPH_DAEMONS[0])
-            return " on Ceph", frozenset().union(*daemons)
+            return " on Ceph", self.ceph_machines()
         if value_at(volume, "spec.local") or value_at(volume, "spec.hostPath"):
             terms = value_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms")
             return "", frozenset(name for name, node in self._nodes.items() if not terms or any(selects_node(term, node) for term in terms))
         return "", frozenset({only_node(volume)} & self._nodes.keys())
+
+    def ceph_machines(self) -> frozenset[str]:
+        """The machines on which Rook runs the OSDs of Ceph."""
+        return frozenset().union(*(owner.machines for owner in self._own_owners if owner.labels.get("app") == _CEPH_DAEMONS[0]))
 
     def _replica_machines(self, volume: str) -> frozenset[str]:
         replicas = [replica for replica in self.cluster.list(self.side, "Replica") if value_at(replica, "spec.volumeName") == volume]
@@ -153,15 +167,16 @@ class MachineData:
 
     # ---- what Pods mount directly ----
 
+    def _node_folders_of(self, owner: _PodOwner) -> Iterator[Data]:
+        for folder in data_folders(owner.spec):
+            yield Data(HOST_PATHS, folder, f"{folder} of {owner.what}", owner.machines, user=owner.what)
+
     def _of_pods(self, owner: _PodOwner) -> Iterator[Data]:
         if owner.labels.get("app") in _CEPH_DAEMONS:
             yield Data(CEPH, owner.namespace, f"Ceph daemon in {owner.what}", owner.machines)
             return
-        volumes = [volume for volume in owner.spec.get("volumes") or () if value_at(volume, "hostPath.type") not in _NOT_FILES]
-        for folder in node_folders({"volumes": volumes}):
-            if folder not in _SYSTEM_ROOTS and not any(f"{folder}/".startswith(f"{known}/") for known in _PLATFORM_FOLDERS):
-                yield Data(HOST_PATHS, folder, f"{folder} of {owner.what}", owner.machines)
-        for share in filter(None, map(share_of, volumes)):
+        yield from self._node_folders_of(owner)
+        for share in filter(None, map(share_of, owner.spec.get("volumes") or ())):
             if machines := self.nfs_machines(share):
                 yield Data(NFS, share, f"NFS folder {self._server_text(share)} of {owner.what}", machines)
 
@@ -235,6 +250,13 @@ class MachineData:
     def _nodes(self) -> Mapping[str, Object]:
         deleted = {self.also: {"metadata": {"name": self.also}}} if self.also else {}
         return deleted | {node["metadata"]["name"]: node for node in self.cluster.list(self.side, "Node")}
+
+
+def data_folders(pod_spec: Object) -> list[str]:
+    """The folders and files with data that a Pod mounts with `hostPath`. Sockets, devices and folders of the system are none."""
+    volumes = [volume for volume in pod_spec.get("volumes") or () if value_at(volume, "hostPath.type") not in _NOT_FILES]
+    folders = (folder for folder in dict.fromkeys(node_folders({"volumes": volumes})) if folder not in _SYSTEM_ROOTS and not folder.endswith(".sock"))
+    return [folder for folder in folders if not any(f"{folder}/".startswith(f"{known}/") for known in _PLATFORM_FOLDERS)]
 
 
 def leave_behind_lines(found: Sequence[Data]) -> list[str]:

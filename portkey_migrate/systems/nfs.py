@@ -1,4 +1,4 @@
-"""NFS folders, as volumes of Pods and PersistentVolumes name them: `server:/path`."""
+"""Shares: folders of an NFS or SMB server, as volumes of Pods and PersistentVolumes name them. Each is written as `server:/path`."""
 
 from __future__ import annotations
 
@@ -8,19 +8,36 @@ from typing import Any
 from portkey_migrate.model import value_at
 from portkey_migrate.systems.workloads import containers_of
 
-_DRIVER = "nfs.csi.k8s.io"
-
 
 def share_of(volume: Mapping[str, Any]) -> str:
-    """The folder of a PersistentVolume, or of a volume of a Pod; "" if it is not on NFS."""
+    """The folder of a PersistentVolume, or of a volume of a Pod; "" if it is not on a file server."""
     nfs = value_at(volume, "spec.nfs") or volume.get("nfs")
     if nfs:
         return f"{nfs['server']}:{nfs['path']}"
-    if value_at(volume, "spec.csi.driver") != _DRIVER:
+    attributes = _attributes(volume)
+    if address := _smb_address(attributes):
+        server, _, path = address.partition("/")
+    else:
+        server, path = attributes.get("server", ""), attributes.get("share", "")
+    if not server or not path:
         return ""
-    attributes = value_at(volume, "spec.csi.volumeAttributes") or {}
-    parts = [str(attributes.get("share", "")).rstrip("/"), str(attributes.get("subdir") or "")]
-    return f"{attributes.get('server', '')}:{'/'.join(part for part in parts if part)}"
+    return f"{server}:/{'/'.join(filter(None, (path.strip('/'), attributes.get('subdir', '').strip('/'))))}"
+
+
+def is_smb(volume: Mapping[str, Any]) -> bool:
+    return bool(_smb_address(_attributes(volume)))
+
+
+def _attributes(volume: Mapping[str, Any]) -> dict[str, str]:
+    """What a driver is told about a volume. A share is recognized by these and not by the driver's name, which its installation can choose."""
+    attributes = value_at(volume.get("spec") or volume, "csi.volumeAttributes") or {}
+    return {str(key).lower(): str(value) for key, value in attributes.items()}
+
+
+def _smb_address(attributes: Mapping[str, str]) -> str:
+    """`server/share/folder`, from `//server/share/folder`."""
+    address = attributes.get("source", "").replace("\\", "/")
+    return address[2:] if address.startswith("//") else ""
 
 
 def shares_of_pod(pods: Mapping[str, Any], claims: Mapping[str, str]) -> Iterator[tuple[str, bool]]:
@@ -30,7 +47,7 @@ def shares_of_pod(pods: Mapping[str, Any], claims: Mapping[str, str]) -> Iterato
         claim = volume.get("persistentVolumeClaim") or {}
         share = share_of(volume) or claims.get(str(claim.get("claimName")), "")
         if share:
-            read_only = (volume.get("nfs") or claim).get("readOnly")
+            read_only = (volume.get("nfs") or volume.get("csi") or claim).get("readOnly")
             yield share, not read_only and any(one["name"] == volume["name"] and not one.get("readOnly") for one in mounts)
 
 

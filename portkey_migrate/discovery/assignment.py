@@ -131,7 +131,8 @@ class Assignment:
         if PLATFORM in users:
             return Place("platform", (), self._cluster.platform.get(key, "migrate" if key in self.index.made_by_migrate else ""))
         # Leaving a workload behind does not give up its data: the plan has to name the claim too.
-        if set(users) == {LEFT_BEHIND} and (is_named or key.kind != CLAIM):
+        is_data = key.kind in (CLAIM, "PersistentVolume")
+        if set(users) == {LEFT_BEHIND} and (is_named or not is_data):
             return Place("left-behind")
         return Place("unassigned")
 
@@ -215,4 +216,5 @@ def _given_up_data(cluster: _Cluster, plan: Plan, selections: Mapping[str, Selec
     volumes = (ObjectKey("PersistentVolume", "", name) for name in plan.leave_behind.get("volumes", ()))
     companions = cluster.references.companions
     mounted = {claim for selection in selections.values() for key in selection.workloads for claim in companions.get(key, ())}
-    return {key for key in (*claims, *volumes) if key in cluster.index.objects and key not in mounted}
+    unused = {key for key in (*claims, *volumes) if key in cluster.index.objects and key not in mounted}
+    return unused | {volume for claim in unused for volume in companions.get(claim, ()) if volume.kind == "PersistentVolume"}

@@ -1,0 +1,116 @@
+"""`migrate init` groups workloads as their owner has deployed them."""
+
+import pytest
+
+from portkey_migrate.discovery.platform_parts import product_of_image
+from tests.assignment.manifests import (
+    claim,
+    manifest,
+    of_kustomization,
+    of_release,
+    place_of,
+    proposed,
+    service,
+    website,
+    workload,
+    workloads_by_app,
+)
+
+
+def test_each_helm_release_of_a_namespace_is_one_app():
+    manifests = [
+        *website("default", "wiki", **of_release("default", "wiki")),
+        workload("CronJob/default/cleanup", **of_release("default", "wiki")),
+        *website("default", "shop", **of_release("default", "shop")),
+    ]
+    assert workloads_by_app(proposed(manifests)) == {"shop": ["shop"], "wiki": ["wiki", "cleanup"]}
+
+
+def test_release_that_a_helm_chart_of_k3s_installs_is_deployed_by_it():
+    chart = manifest("HelmChart.helm.cattle.io/kube-system/wiki", {"targetNamespace": "tools"})
+    revision = manifest("Secret/tools/sh.helm.release.v1.wiki.v1", labels={"owner": "helm", "name": "wiki"})
+    assignment = proposed([chart, revision, *website("tools", "web", **of_release("tools", "wiki")), *website("tools", "other")])
+    assert [str(key) for key in assignment.apps["wiki"].deployed_by] == ["HelmChart.helm.cattle.io/kube-system/wiki"]
+    assert place_of(assignment, "Secret/tools/sh.helm.release.v1.wiki.v1") == ("app", "wiki")
+
+
+@pytest.mark.parametrize(
+    ("kustomization", "expected"),
+    [("apps", {"photos": ["photos"], "todo": ["todo"], "worker": ["worker"]}), ("photos", {"photos": ["photos", "todo", "worker"]})],
+)
+def test_kustomization_is_one_app_only_if_it_is_named_after_it(kustomization, expected):
+    labels = of_kustomization(kustomization)
+    manifests = [*website("home", "photos", **labels), *website("home", "todo", **labels), workload("Deployment/home/worker", **labels)]
+    assert workloads_by_app(proposed([manifest(f"Kustomization/flux-system/{kustomization}"), *manifests])) == expected
+
+
+def test_namespace_with_several_websites_has_several_apps():
+    assert list(proposed([*website("media", "films"), *website("media", "books")]).apps) == ["books", "films"]
+
+
+def test_database_joins_its_only_user_but_not_one_of_several():
+    database = [workload("StatefulSet/default/db", image="postgres:17"), service("default", "db")]
+    wiki, shop = (website("default", name, env=["postgres://user:word@db:5432/data"]) for name in ("wiki", "shop"))
+    assert workloads_by_app(proposed([*database, *wiki, *website("default", "blog")])) == {"blog": ["blog"], "wiki": ["wiki", "db"]}
+    assert list(proposed([*database, *wiki, *shop]).apps) == ["db", "shop", "wiki"]
+
+
+def test_cache_in_a_release_of_its_own_joins_the_app_after_which_it_is_named():
+    cache = workload("StatefulSet/default/wiki-cache", image="valkey/valkey:8", **of_release("default", "wiki-cache"))
+    assignment = proposed([cache, *website("default", "wiki", **of_release("default", "wiki")), *website("default", "blog")])
+    assert workloads_by_app(assignment)["wiki"] == ["wiki", "wiki-cache"]
+
+
+def test_workloads_on_one_volume_move_together_unless_it_is_a_share():
+    users = [*website("default", "editor", claims=["files"]), *website("default", "viewer", claims=["files"])]
+    assert workloads_by_app(proposed([*users, *claim("default", "files")])) == {"editor": ["editor", "viewer"]}
+    on_a_share = proposed([*users, *claim("default", "files", nfs={"server": "nas", "path": "/files"})])
+    assert place_of(on_a_share, "PersistentVolumeClaim/default/files") == ("shared", "editor", "viewer")
+
+
+def test_app_at_zero_replicas_keeps_the_claims_of_its_pods():
+    stopped = workload("StatefulSet/old/db", spec={"replicas": 0, "volumeClaimTemplates": [{"metadata": {"name": "data"}}]})
+    assignment = proposed([stopped, *claim("old", "data-db-0"), *claim("old", "data-db-1"), *claim("old", "data-other-0")])
+    assert [key.name for key in assignment.apps["old"].claims] == ["data-db-0", "data-db-1"]
+    assert [key.name for key in assignment.unaccounted()] == ["data-other-0"]
+
+
+def test_apps_of_one_name_get_different_names():
+    manifests = [part for namespace in ("work", "home") for name in ("wiki", "blog") for part in website(namespace, name)]
+    assert list(proposed(manifests).apps) == ["blog-home", "blog-work", "wiki-home", "wiki-work"]
+
+
+@pytest.mark.parametrize(
+    ("image", "product"),
+    [
+        ("ghcr.io/someone/mdns-reflector:1", ""),
+        ("emberstack/kubernetes-reflector:9", "reflector"),
+        ("traefik/whoami:v1", ""),
+        ("rancher/mirrored-library-traefik:3.3", "traefik"),
+        ("registry.example:5000/traefik@sha256:00", "traefik"),
+        ("ghcr.io/cloudnative-pg/postgresql:17", ""),
+        ("registry.example/secsi-viewer:1", ""),
+    ],
+)
+def test_platform_is_recognized_by_whole_names(image, product):
+    assert product_of_image(image) == product
+
+
+def test_unknown_controller_is_platform_only_with_rights_in_the_whole_cluster():
+    account = {"serviceAccountName": "thing"}
+    subjects = [{"kind": "ServiceAccount", "namespace": "thing", "name": "thing"}]
+    manifests = [workload("Deployment/thing/thing-controller", pods=account), manifest("ServiceAccount/thing/thing")]
+    assert list(proposed(manifests).apps) == ["thing"]
+    assert list(proposed([*manifests, manifest("ClusterRoleBinding//thing", subjects=subjects)]).apps) == []
+
+
+def test_chart_that_brings_an_ingress_controller_stays_an_app():
+    release = of_release("forge", "forge")
+    parts = [workload(f"Deployment/forge/{name}", **release) for name in ("web", "jobs")]
+    controller = workload("Deployment/forge/proxy", image="registry.k8s.io/ingress-nginx/controller:v1", **release)
+    assert workloads_by_app(proposed([*parts, controller])) == {"forge": ["jobs", "web"]}
+
+
+def test_daemon_set_that_reads_the_logs_of_its_node_is_platform():
+    logs = {"volumes": [{"name": "logs", "hostPath": {"path": "/var/log/pods"}}]}
+    assert list(proposed([workload("DaemonSet/default/shipper", pods=logs), workload("DaemonSet/default/radio")]).apps) == ["radio"]

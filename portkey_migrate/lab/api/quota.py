@@ -8,8 +8,6 @@ Reproduces facts/kubernetes#quota-of-zero-pods, facts/kubernetes#quotas-of-other
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 from portkey_migrate.lab.api.message import forbidden
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object, Store
@@ -29,12 +27,19 @@ def quantity(text: str | float) -> float:
     return float(bare) * _SUFFIX[text[len(bare) :]]
 
 
-def count_objects(store: Store, cluster: str, kind: str, namespace: str) -> int:
+def count_objects(store: Store, cluster: str, kind: str, quota: Object) -> int:
     """The number of objects that count. Terminating Pods do, ended ones do not."""
-    objects = store.list(cluster, kind, namespace)
+    objects = store.list(cluster, kind, quota["metadata"]["namespace"])
     if kind == "Pod":
         objects = [pod for pod in objects if pod.get("status", {}).get("phase") not in _ENDED]
-    return len(objects)
+    return sum(_is_in_scope(quota, kind, obj) for obj in objects)
+
+
+def _is_in_scope(quota: Object, kind: str, obj: Object) -> bool:
+    """Of the scopes, the lab knows `NotTerminating`: Pods without a deadline."""
+    selected = [scope["scopeName"] for scope in (quota["spec"].get("scopeSelector") or {}).get("matchExpressions", ())]
+    has_scope = "NotTerminating" in (*selected, *quota["spec"].get("scopes", ()))
+    return not has_scope or (kind == "Pod" and "activeDeadlineSeconds" not in obj["spec"])
 
 
 def quota_names(kind: str) -> tuple[str, ...]:
@@ -45,21 +50,27 @@ def quota_names(kind: str) -> tuple[str, ...]:
     return (f"count/{definition.qualified}", *([definition.resource] if kind in _ALIASES else []))
 
 
-def used_amounts(store: Store, cluster: str, namespace: str, hard: Mapping[str, str]) -> dict[str, str]:
+def used_amounts(store: Store, cluster: str, quota: Object) -> dict[str, str]:
     """`status.used`: the usage of everything that the quota limits and the lab can count."""
-    return {name: str(count_objects(store, cluster, kind, namespace)) for kind in KINDS for name in quota_names(kind) if name in hard}
+    hard = quota["spec"].get("hard", {})
+    return {name: str(count_objects(store, cluster, kind, quota)) for kind in KINDS for name in quota_names(kind) if name in hard}
+
+
+def quota_refusal(store: Store, cluster: str, kind: str, obj: Object) -> str:
+    """The quota's name and the requested, used and allowed amounts; "" if no quota refuses the object."""
+    names = quota_names(kind)
+    for quota in store.list(cluster, "ResourceQuota", obj["metadata"].get("namespace", "")):
+        hard = quota.get("status", {}).get("hard") or {}
+        limited = [name for name in names if name in hard and _is_in_scope(quota, kind, obj)]
+        count = count_objects(store, cluster, kind, quota) if limited else 0
+        if over := [name for name in limited if count + 1 > quantity(hard[name])]:
+            requested, used = (",".join(f"{name}={amount}" for name in over) for amount in (1, count))
+            limits = ",".join(f"{name}={hard[name]}" for name in over)
+            return f"exceeded quota: {quota['metadata']['name']}, requested: {requested}, used: {used}, limited: {limits}"
+    return ""
 
 
 def refuse_over_quota(store: Store, cluster: str, kind: str, obj: Object) -> None:
-    """Raises the 403 with the quota's name and the requested, used and allowed amounts."""
-    names = quota_names(kind)
-    namespace = obj["metadata"].get("namespace", "")
-    for quota in store.list(cluster, "ResourceQuota", namespace):
-        hard = quota.get("status", {}).get("hard") or {}
-        over = [name for name in names if name in hard and count_objects(store, cluster, kind, namespace) + 1 > quantity(hard[name])]
-        if over:
-            count = count_objects(store, cluster, kind, namespace)
-            requested, used_counts, limits = (",".join(f"{name}={value}" for name, value in pairs) for pairs in (
-                [(name, 1) for name in over], [(name, count) for name in over], [(name, hard[name]) for name in over]))  # fmt: skip
-            message = f"exceeded quota: {quota['metadata']['name']}, requested: {requested}, used: {used_counts}, limited: {limits}"
-            raise forbidden(KINDS[kind], obj["metadata"].get("name", ""), message)
+    """Raises the 403."""
+    if refusal := quota_refusal(store, cluster, kind, obj):
+        raise forbidden(KINDS[kind], obj["metadata"].get("name", ""), refusal)

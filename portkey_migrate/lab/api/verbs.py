@@ -1,6 +1,6 @@
 """get, create, update, patch and delete for one resource, with the server's checks before a write.
 
-The checks have the server's order: decoding (400), namespace (404, 403), validation (422), quota (403), name (409).
+The checks have the server's order: decoding (400), namespace (404, 403), validation (422), admission (403), name (409).
 
 Reproduces facts/kubernetes#versions-and-preconditions, facts/kubernetes#finalizers-and-owners, facts/kubernetes#dry-runs and
 facts/kubernetes#refusals.
@@ -12,6 +12,7 @@ import json
 from dataclasses import dataclass
 from typing import Any
 
+from portkey_migrate.lab.api.admission import refuse_by_policy
 from portkey_migrate.lab.api.eviction import mark_evicted, refuse_eviction
 from portkey_migrate.lab.api.lists import checked_version, item_of
 from portkey_migrate.lab.api.managers import with_managers
@@ -176,6 +177,7 @@ def create(call: Call) -> Response:
     validate(kind, obj, None)
     if kind.kind == "Pod":
         refuse_pod(call.store, call.cluster, obj)
+        refuse_by_policy(call.store, call.cluster, obj)
     if kind.kind == "PersistentVolumeClaim":
         obj = _with_default_class(call, obj)
     refuse_over_quota(call.store, call.cluster, kind.kind, obj)

@@ -24,7 +24,7 @@ from portkey_migrate.lab.controllers import (
     owner_name,
     owner_reference,
 )
-from portkey_migrate.lab.controllers.quota import refusal
+from portkey_migrate.lab.controllers.admission import next_pod, refusal
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.platform import secret_generator
 
@@ -110,8 +110,7 @@ class Jobs(Controller):
             return None
         pod = next((one for one in self.list(world, "Pod", key[0]) if owner_name(one, "Job") == key[1] and is_active(one)), None)
         if pod is None:
-            spec = job["spec"]["template"]["spec"]
-            if refusal(world, self.cluster, key[0], spec):
+            if refusal(world, self.cluster, next_pod(job)):
                 return now + _RETRY
             self._create_pod(world, job)
             return None

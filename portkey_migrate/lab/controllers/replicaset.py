@@ -21,7 +21,7 @@ from portkey_migrate.lab.controllers import (
     owner_reference,
     updated_conditions,
 )
-from portkey_migrate.lab.controllers.quota import refusal
+from portkey_migrate.lab.controllers.admission import next_pod, refusal
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.quirks import quota_back_off
 
@@ -68,7 +68,7 @@ class ReplicaSets(Controller):
             self.delete(world, pod)
             live.remove(pod)
         while len(live) < replicas:
-            refused = refusal(world, self.cluster, key[0], rs["spec"]["template"]["spec"])
+            refused = refusal(world, self.cluster, next_pod(rs))
             created = None if refused else self._create_pod(world, rs, key)
             if created is None:
                 break

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, is_ready, key_of, new_or_old, owner_name, owner_reference
-from portkey_migrate.lab.controllers.quota import refusal
+from portkey_migrate.lab.controllers.admission import next_pod, refusal
 from portkey_migrate.lab.environment import with_server_defaults
 
 if TYPE_CHECKING:
@@ -48,8 +48,7 @@ class StatefulSets(Controller):
         for ordinal in range(replicas):
             pod = pods.get(f"{name}-{ordinal}")
             if pod is None:
-                namespace, spec = statefulset["metadata"]["namespace"], statefulset["spec"]["template"]["spec"]
-                refused = refusal(world, self.cluster, namespace, spec)
+                refused = refusal(world, self.cluster, next_pod(statefulset))
                 created = None if refused else self._create_pod(world, statefulset, ordinal)
                 if created is None:
                     return now + 10.0  # refused: its queue backs off

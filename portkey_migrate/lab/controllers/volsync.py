@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.controllers import Controller, Key, Object, cron, is_active, key_of, new_or_old, owner_reference, updated_conditions
-from portkey_migrate.lab.controllers.quota import quota_refusal
+from portkey_migrate.lab.controllers.admission import start_refusal
 from portkey_migrate.lab.controllers.volumes import image_of, volume_of
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Writer, timestamp
@@ -141,7 +141,7 @@ class VolSync(Controller):
         return self._finish(world, now, key, replication, run)
 
     def _run_mover(self, world: Simulation, now: float, key: Key, replication: Object, run: Run) -> float | None:  # noqa: PLR0911 (the reasons to wait, in their order)
-        """Starts a Job with one Pod. If a quota refuses the Pod, the Job tries again, later each time."""
+        """Starts a Job with one Pod. If the Pod is refused, the Job tries again, later each time."""
         job = self.get(world, "Job", key[1], _job_name(key))
         if job is None:
             job = self.create(world, "Job", with_server_defaults(world, self.cluster, self._job_object(key, replication)))
@@ -151,7 +151,8 @@ class VolSync(Controller):
         if pod is None or not is_active(pod):
             if now < run.until:
                 return run.until
-            if pod is None and not quota_refusal(world, self.cluster, key[1]):
+            mover = {"metadata": {"namespace": key[1], "labels": _labels(key)}, "spec": _mover_spec(key)}
+            if pod is None and not start_refusal(world, self.cluster, mover):
                 self.movers += 1
                 self.create(world, "Pod", self._pod_object(world, key, job))
                 return None

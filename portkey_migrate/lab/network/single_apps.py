@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, cast
 
 from portkey_migrate.lab.app_facts import Facts
 from portkey_migrate.lab.controllers import is_active
-from portkey_migrate.lab.controllers.quota import quota_refusal
+from portkey_migrate.lab.controllers.admission import next_pod, start_refusal
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.storage.ceph import WritePeriod
 
@@ -37,7 +37,7 @@ class SingleApps:
             if runs and not is_mover and labels <= pod["metadata"].get("labels", {}).items():
                 return True
         cronjobs = [one for one in world.store.list(cluster, "CronJob", folder) if is_active(one) and not one["spec"].get("suspend")]
-        return bool(cronjobs) and not quota_refusal(world, cluster, folder)
+        return any(not start_refusal(world, cluster, next_pod(cronjob)) for cronjob in cronjobs)
 
     def last_run(self, world: Simulation, folder: str) -> str:
         """The cluster that completed the app's newest Job; "" if it has none."""

@@ -151,12 +151,11 @@ class UserObserver(Controller):
     """Updates the intervals when a Pod or an ingress changes. It simulates no real controller and writes nothing."""
 
     name = "users"
-    kinds = frozenset({"Pod", "Service", "EndpointSlice", "CronJob", "ResourceQuota"})
+    kinds = frozenset({"Pod", "Service", "EndpointSlice", "CronJob", "ResourceQuota", "Namespace"})
     needs_api = False
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del kind
-        namespace = new_or_old(old, new)["metadata"]["namespace"]
+        namespace = new_or_old(old, new)["metadata"]["name" if kind == "Namespace" else "namespace"]  # its labels can block Pods
         yield (namespace if namespace in environment_of(world).facts["apps"] else "",), 0.0
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:

@@ -75,6 +75,8 @@ _TABLE = (
     Kind("CertificateSigningRequest", "certificates.k8s.io", "v1", "certificatesigningrequests", _S, ("csr",), counts=False, namespaced=False),
     Kind("VolumeSnapshotClass", "snapshot.storage.k8s.io", "v1", "volumesnapshotclasses", (), ("vsclass",), namespaced=False, crd=True),
     Kind("VolumeSnapshotContent", "snapshot.storage.k8s.io", "v1", "volumesnapshotcontents", _S, ("vsc",), namespaced=False, crd=True),
+    Kind("ValidatingAdmissionPolicy", "admissionregistration.k8s.io", "v1", "validatingadmissionpolicies", _S, namespaced=False),
+    Kind("ValidatingAdmissionPolicyBinding", "admissionregistration.k8s.io", "v1", "validatingadmissionpolicybindings", namespaced=False),
     # permissions
     Kind("SelfSubjectAccessReview", "authorization.k8s.io", "v1", "selfsubjectaccessreviews", stored=False, counts=False, namespaced=False),
     Kind("SelfSubjectRulesReview", "authorization.k8s.io", "v1", "selfsubjectrulesreviews", stored=False, counts=False, namespaced=False),

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.argocd.compare import contains, overlay
 from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, is_ready, key_of, new_or_old, owner_name, owner_reference
-from portkey_migrate.lab.controllers.quota import refusal
+from portkey_migrate.lab.controllers.admission import refusal
 from portkey_migrate.lab.environment import with_server_defaults
 
 if TYPE_CHECKING:
@@ -167,12 +167,12 @@ class RunnerSets(Controller):
         if role == "runner":
             pod = {**spec["template"]["spec"], "restartPolicy": "Never"}
         namespace = key[0] if role == "runner" else "actions-runner-controller"
-        if refusal(world, self.cluster, namespace, pod):
+        labels = {"actions.github.com/scale-set-namespace": key[0], self._SET: key[1], self._ROLE: role}
+        if refusal(world, self.cluster, {"metadata": {"namespace": namespace, "labels": labels}, "spec": pod}):
             return now + 10.0
         # The name of a listener depends only on its set (facts/platform-components#operators-revert-changes).
         self.runners += role == "runner"
         suffix = hashlib.sha256(f"{key}:{self.runners if role == 'runner' else ''}".encode()).hexdigest()[:8]
-        labels = {"actions.github.com/scale-set-namespace": key[0], self._SET: key[1], self._ROLE: role}
         name = f"{key[1]}-{suffix}-{role}"
         if self.get(world, "Pod", namespace, name) is not None:  # the earlier one is still ending
             return now + 1.0

@@ -9,7 +9,7 @@ from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.argocd import NAMESPACE as ARGOCD
 from portkey_migrate.lab.commands.databases import LAST_DUMPS
 from portkey_migrate.lab.controllers import is_ready
-from portkey_migrate.lab.controllers.quota import quota_refusal
+from portkey_migrate.lab.controllers.admission import next_pod, start_refusal
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.flux import kustomization_of
 from portkey_migrate.lab.machines.control_planes import control_planes
@@ -19,7 +19,7 @@ from portkey_migrate.lab.network.single_apps import single_apps
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.platform.secret_generator import changed_passwords
 from portkey_migrate.lab.storage.records import count
-from portkey_migrate.lab.verdict import backup_audit, control_plane_audit, disk_audit, other_objects, write_audit
+from portkey_migrate.lab.verdict import backup_audit, control_plane_audit, disk_audit, neighbour_audit, other_objects, write_audit
 from portkey_migrate.lab.worlds.chart import is_part_of
 
 if TYPE_CHECKING:
@@ -62,6 +62,7 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
     reasons += [
         f"unexpected difference: {one['object']} {one['field']}".rstrip() for one in request.get("differences") or () if not one["allowed_by"]
     ]
+    reasons += neighbour_audit.reasons(world)
     reasons += control_plane_audit.reasons(world)
     reasons += disk_audit.lost_data(world, request.get("leave_behind") or {})
     reasons += disk_audit.destroyed_volumes(world)
@@ -135,11 +136,17 @@ def leftovers(world: Simulation) -> list[dict[str, str]]:
             for obj in world.store.list(cluster, kind):
                 metadata = obj["metadata"]
                 if MADE_BY in metadata.get("annotations", {}) or metadata["name"].startswith("pm-"):
-                    namespace = metadata.get("namespace", "") or metadata["name"]
+                    namespace = metadata.get("namespace", "") or _namespace_of(obj)
                     if kind == "Namespace" and other_objects.has_other_objects(world, cluster, namespace):
                         continue  # others still need it
                     out.append({"object": f"{cluster}/{kind}/{namespace}/{metadata['name']}", "namespace": namespace})
     return out
+
+
+def _namespace_of(obj: Mapping[str, Any]) -> str:
+    """The namespace to which an object without one belongs. The name of a fence is `pm-fence-APP.NAMESPACE`."""
+    name: str = obj["metadata"]["name"]
+    return name.rpartition(".")[2] if name.startswith("pm-fence") else name
 
 
 def _judge_app(world: Simulation, app: Mapping[str, Any], since: float, reasons: list[str], without_outage: Collection[str]) -> dict[str, Any]:
@@ -256,7 +263,7 @@ def _desired_pods(world: Simulation, side: str, name: str) -> int:
     if name in single_apps(world).labels:
         return int(single_apps(world).runs(world, side, name))
     cronjobs = [one for one in world.store.list(side, "CronJob", name) if is_part_of(one, name) and not one["spec"].get("suspend")]
-    if cronjobs and not quota_refusal(world, side, name):
+    if any(not start_refusal(world, side, next_pod(cronjob)) for cronjob in cronjobs):
         return 1
     workloads = [*world.store.list(side, "Deployment", name), *world.store.list(side, "StatefulSet", name)]
     own = [one for one in workloads if is_part_of(one, name) or one["metadata"].get("ownerReferences")]  # an operator owns those that it has created

@@ -1,6 +1,6 @@
 """Names that an earlier release offered, each with the name that it has today. Plans, scripts and journals may use them, so none is ever removed.
 
-All of them are from release 90853d10. This module imports nothing of the package, so that every other one can use it.
+This module imports nothing of the package, so that every other one can use it.
 """
 
 from __future__ import annotations
@@ -29,6 +29,9 @@ CHECKS: Final = {
     "target-node-answered": "target-node-is-responsive",
     "way-back-is-walkable": "rollback-is-possible",
 }
+
+#: Conditions of stored undos that the engine decides for every shared step.
+CONDITIONS_OF_THE_ENGINE: Final = frozenset({"no-other-app-uses-the-calls"})
 
 #: The task keeps its name in the plan and in the journal, and does what the built-in task does.
 TASKS: Final = {

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from portkey_migrate import checks, effects, steps
+from portkey_migrate import aliases, checks, effects, steps
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.stored_values import OtherFieldsError, decode
 
@@ -127,6 +127,8 @@ def from_data(data: Mapping[str, Any]) -> Item:
         raise UnknownName(f"the journal contains an item {kind!r}, which this version does not know")
     values = {_FIELDS.get(key, key): value for key, value in data.items() if key not in ("do", "effect")}
     values |= {key: steps.from_data(values[key]) for key in ("step", "over") if values.get(key)}
+    if "only_if" in values:
+        values["only_if"] = [check for check in values["only_if"] if check not in aliases.CONDITIONS_OF_THE_ENGINE]
     try:
         item = decode(_CLASSES[kind], values)
     except OtherFieldsError as error:

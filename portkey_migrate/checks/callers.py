@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from portkey_migrate.checks import CUTOVER, PREPARATION, check
 from portkey_migrate.checks.app import inventory_of
-from portkey_migrate.model import AppInventory, Ref, value_at
+from portkey_migrate.model import Ref, value_at
 from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.results import CheckResult, ok, warn
 from portkey_migrate.systems.calls import find_calls
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import calls_name
@@ -66,21 +66,3 @@ def _leads_to_the_app(context: Context, namespace: str, service: str) -> bool:
     members = [member for member in inventory_of(context).members if member.namespace == namespace]
     found = context.get(Ref("source", "Service", namespace, service)).object if members else None
     return found is not None and any(is_selected(one.kind, context.get(one.ref("source")).object or {}, found) for one in members)
-
-
-@check(scenario="called-by-service-name", when="moving", reads=("source", "target"), sources="facts/kubernetes#more-endpoints-for-a-service")
-def no_other_app_uses_the_calls(context: Context) -> CheckResult:
-    """No other app that was moved or prepared needs the object through which calls are led to the other cluster."""
-    ref, plan = context.changing, context.plan
-    if ref is None or plan is None:
-        return unknown("the plan is not known here", cluster="both")
-    if (ref.system, ref.kind) == ("target", "Service") and ref.name.startswith(f"{calls_name('')}-"):
-        return ok("only callers on K3s used it, and they reach the app there", cluster="both")
-    users = []
-    for name in plan.apps:
-        inventory = context.recorded(f"app/{name}") if f"app/{name}" != context.subject and context.reached(f"app/{name}", "prepared") else None
-        if isinstance(inventory, AppInventory):
-            users += [name for one in inventory.calls if one.namespace == ref.namespace and ref.name in (one.name, calls_name(one.name))]
-    if users:
-        return block(f"{', '.join(users)} still calls this Service", cluster="both")
-    return ok("no other app needs it", cluster="both")

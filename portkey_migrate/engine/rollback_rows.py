@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from portkey_migrate import items, recipes
 from portkey_migrate.items import Undo
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
-from portkey_migrate.model import Change, Entry, Inventory, Ref
+from portkey_migrate.model import Entry, Inventory, Ref
 from portkey_migrate.recipes import Method
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.steps import Step
@@ -49,23 +49,38 @@ def states_to_roll_back_to(life: Lifecycle, subject: Subject, open_: Transition 
 
 
 def rollback_rows(
-    method: Method, entry: Entry, inventory: Inventory | None, to_state: str, started_rows: Sequence[tuple[Transition, Row]]
+    method: Method,
+    entry: Entry,
+    inventory: Inventory | None,
+    to_state: str,
+    started_rows: Sequence[tuple[Transition, Row]],
+    rows_of_others: Mapping[str, Sequence[Row]] | None = None,
 ) -> tuple[list[NewRow], int | None]:
-    """The rows of a rollback to `to_state`, without steps that were never begun, and the first transition that it undoes."""
-    rows = {row.name: row for _, row in started_rows}
-    # A task that was done again has one object for each time. All of them are undone, the latest first.
-    older = [row for _, row in reversed(started_rows) if row.change is not None and row is not rows[row.name]]
-    changes: dict[str, Change] = {name: row.change for name, row in rows.items() if row.change is not None}
+    """The rows of a rollback to `to_state`, without steps that were never begun, and the first transition that it undoes.
+
+    `rows_of_others`: by shared step, the rows of other moves that have made its change.
+    """
+    rows, others = {row.name: row for _, row in started_rows}, rows_of_others or {}
+    changes = {name: row.change for name, made in others.items() for row in made if row.change is not None}
+    changes |= {name: row.change for name, row in rows.items() if row.change is not None}
     out: list[NewRow] = []
     for item in recipes.applicable(method.back(entry, inventory)[to_state], changes, switchover_attempted=switchover_attempted(rows.values())):
-        out += _undos_of(item, rows[item.step.name], older) if isinstance(item, Undo) else [NewRow(item.name, items.to_data(item))]
+        if isinstance(item, Undo):
+            out += _undos_of(item, [*_rows_of(item.step.name, started_rows), *others.get(item.step.name, ())])
+        else:
+            out.append(NewRow(item.name, items.to_data(item)))
     return out, min((transition.id for transition, _ in started_rows), default=None)
 
 
-def _undos_of(item: Undo, newest: Row, older: Iterable[Row]) -> list[NewRow]:
-    """One row for each change that undoes the step: for the newest object that it changed, then for older ones."""
-    changed = [newest, *(row for row in older if row.name == newest.name and _object(row) != _object(newest))]
-    undos = [(row, change) for row in changed for change in row.undo]
+def _rows_of(step: str, started_rows: Sequence[tuple[Transition, Row]]) -> list[Row]:
+    """The newest row of a step. A task that was done again has one object for each time, so its older rows count too."""
+    rows = [row for _, row in reversed(started_rows) if row.name == step]
+    return [row for row in rows if row is rows[0] or (row.change is not None and _object(row) != _object(rows[0]))]
+
+
+def _undos_of(item: Undo, changed: Iterable[Row]) -> list[NewRow]:
+    """One row for each change that undoes the step, the latest first."""
+    undos = [(row, change) for row in sorted(changed, key=lambda row: -row.transition) for change in row.undo]
     names = [f"{item.name}#{n}" for n in range(1, len(undos) + 1)] if len(undos) > 1 else [item.name]
     return [NewRow(name, items.to_data(item), change, (row.transition, row.n)) for name, (row, change) in zip(names, undos, strict=False)]
 

@@ -12,6 +12,7 @@ from portkey_migrate.engine.copies_back import target_has_writes
 from portkey_migrate.engine.planned_calls import calls_of
 from portkey_migrate.engine.rollback_recipes import RollbackRecipe, decode
 from portkey_migrate.engine.rollback_rows import step_without_undo, switchover_attempted
+from portkey_migrate.engine.shared_steps import SharedSteps
 from portkey_migrate.errors import NotBuilt, UnknownName, Usage
 from portkey_migrate.journal.rows import Row, Subject, Transition, recorded_method
 from portkey_migrate.kinds.node import last_server
@@ -40,6 +41,9 @@ class Subjects:
     ports: Ports
     new_context: Callable[..., Context] = Context  # a command that changes nothing can use `systems/shared_context.py`
     _observations: dict[str, dict[str, Any]] = field(default_factory=dict)  # by subject: what this command has seen of its nodes
+
+    def __post_init__(self) -> None:
+        self.shared_steps = SharedSteps(self.journal, lambda subject: self.full_lifecycle(self.find(subject.id)).states)
 
     # ---- from the plan and the journal ----
 
@@ -183,6 +187,7 @@ class Subjects:
         )  # fmt: skip
         context.discover = partial(kind.discover, entry, context, self.method(subject).guarantee.data)
         context.target_has_writes = partial(target_has_writes, self.journal, subject.id, self.full_lifecycle(subject).first)
+        context.other_users = partial(self.shared_steps.other_users, subject.id)
         context.run_check = lambda id_: checks.by_id(id_).run(context.refresh())
         recorded = kind.restore(transition.found) if transition is not None else None
         if recorded is None and (subject.state != self.full_lifecycle(subject).first or transition is not None):

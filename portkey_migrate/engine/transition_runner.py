@@ -7,6 +7,7 @@ command therefore knows what may have happened. `make crash` kills the tool at e
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
@@ -33,14 +34,15 @@ from portkey_migrate.errors import (
     Usage,
 )
 from portkey_migrate.items import Check, Confirm, Item, Question, Undo, step_of
-from portkey_migrate.model import Change, Observation
+from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.names import MARK_FIELD, has_annotations
+from portkey_migrate.systems.names import MADE_BY_FIELD, MARK_FIELD, has_annotations
 from portkey_migrate.tasks import OwnCommand
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.hooks import Hooks
+    from portkey_migrate.engine.shared_steps import SharedSteps
     from portkey_migrate.journal import Journal
     from portkey_migrate.journal.rows import Row, Transition
     from portkey_migrate.ports import OperatorPrompt
@@ -73,6 +75,7 @@ class TransitionRunner:
     say: EventHandler
     hooks: Hooks
     target_has_ended: bool = False  # rows that need it count as done
+    shared_steps: SharedSteps | None = None  # None: no other subject moves
 
     def __post_init__(self) -> None:
         self._confirmed = False
@@ -106,11 +109,28 @@ class TransitionRunner:
                 self.journal.flush()
                 raise Interrupted(f"stopped before {row.name}", safe="All completed steps are recorded.")
             try:
-                self._run_row(row, item)
+                with self._turn_at(row, item):
+                    self._run_row(row, item)
             except OutcomeUnknown as error:
                 known = self._ask_outcome(row, error)
                 if known.done_at is None:
                     self._run_row(known, item)
+
+    def _turn_at(self, row: Row, item: Item) -> AbstractContextManager[None]:
+        if self.shared_steps is None or not isinstance(item, (Step, Undo)) or not step_of(item).shared:
+            return nullcontext()
+        return self.shared_steps.alone_with(row.change.ref if row.change else step_of(item).ref(self.context), self.context.clock)
+
+    def _other_users(self, step: Step, ref: Ref) -> list[str]:
+        """The other apps that have come to the same shared step."""
+        return self.shared_steps.other_users(self.transition.subject, ref, step.name) if self.shared_steps is not None and step.shared else []
+
+    def _left_to_others(self, row: Row, item: Step | Undo) -> AppliedChange | None:
+        """An undo that is not sent, because another app still needs the change."""
+        if self.shared_steps is None or not isinstance(item, Undo) or not item.step.shared or row.change is None:
+            return None
+        result = self.shared_steps.result_if_needed(self.transition.subject, item.step, row.change)
+        return None if result is None else AppliedChange(row, row.change, result)
 
     def _rows_to_run(self) -> list[Row]:
         """Records the rows that have ended with the new cluster as done, and returns the others."""
@@ -142,7 +162,7 @@ class TransitionRunner:
         elif isinstance(item, Step) and self._silent_target.skips(item, partial(self._report_silence, row)):
             result = warn("left out, because the new cluster does not answer")
         elif isinstance(item, (Step, Undo)):
-            applied = self._sent_ahead.pop(row.n, None) or self._apply_together(row, item)
+            applied = self._sent_ahead.pop(row.n, None) or self._left_to_others(row, item) or self._apply_together(row, item)
             row, change = applied.row, applied.change
             step = step_of(item)
             timeout = step.timeout if isinstance(item, Step) else step.send_timeout or step.timeout
@@ -314,7 +334,9 @@ class TransitionRunner:
 
     def _changed_externally(self, row: Row, item: Step | Undo, change: Change, seen: Observation) -> AppliedChange:
         """An object that may stay is left in place. For any other the operator decides."""
-        if isinstance(item, Undo) and item.only_if:
+        if isinstance(item, Step) and (users := self._other_users(item, change.ref)):
+            return AppliedChange(row, change, ok(f"the move of {users[0]} has made this change meanwhile"))
+        if isinstance(item, Undo) and (item.only_if or item.step.stays_if_changed):
             return AppliedChange(row, change, ownership.kept_result(change, "it was changed outside of `migrate`"))
         raise _external_change(row, change, seen)
 
@@ -394,6 +416,8 @@ class TransitionRunner:
             return Change(step.ref(self.context), None, after, step.sent_only(self.context))
         if after is None:
             return Change(step.ref(self.context), {}, None, step.sent_only(self.context))
+        if MADE_BY_FIELD in after and self._other_users(step, step.ref(self.context)):
+            after = {path: value for path, value in after.items() if path != MADE_BY_FIELD}  # the object keeps the key of the move that made it
         return Change(step.ref(self.context), seen.fields(list(after)), after, step.sent_only(self.context))
 
     def _expect_later_values(self, change: Change, over: Step) -> Change:

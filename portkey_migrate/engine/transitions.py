@@ -371,7 +371,8 @@ class Transitions:
 
     def _rollback_rows(self, subject: Subject, to_state: str) -> tuple[list[NewRow], int | None]:
         method, found = self.subjects.method(subject), self.subjects.inventory(subject)
-        return rollback_rows(method, self.subjects.entry(subject), found, to_state, self._rows_to_undo(subject, to_state))
+        others = self.subjects.shared_steps.rows_of_others(subject, to_state)
+        return rollback_rows(method, self.subjects.entry(subject), found, to_state, self._rows_to_undo(subject, to_state), others)
 
     def _begin_rollback(self, subject: Subject, to_state: str, *, by_itself: bool, why: str) -> Transition:
         return self._record_rollback(subject, to_state, *self._rollback_rows(subject, to_state), by_itself=by_itself, why=why)
@@ -484,9 +485,8 @@ class Transitions:
         say = self.say
         if method.outage_states:
             say = OutageEvents(say, self.subjects.ports.clock, journal.transitions(subject.id), self.subjects.entry(subject).outage)
-        return TransitionRunner(
-            transition, context, journal, self.subjects.ports.operator, say, hooks, self._leaves_out_target(transition, subject, context)
-        )
+        has_ended = self._leaves_out_target(transition, subject, context)
+        return TransitionRunner(transition, context, journal, self.subjects.ports.operator, say, hooks, has_ended, self.subjects.shared_steps)
 
     def _leaves_out_target(self, transition: Transition, subject: Subject, context: Context) -> bool:
         """Whether a rollback only cleans up after a cluster that has ended. One that returns an app to K3s never leaves out a row by itself."""
@@ -506,7 +506,8 @@ class Transitions:
         further = open_ is not None and open_.leaves == life.prepared
         to_state = life.prepared if further or life.is_past_prepared(subject.state) else life.first
         started_rows = self.subjects.started_rows(subject, to_state)
-        rows, _ = rollback_rows(method, self.subjects.entry(subject), self.subjects.inventory(subject), to_state, started_rows)
+        others = self.subjects.shared_steps.rows_of_others(subject, to_state)
+        rows, _ = rollback_rows(method, self.subjects.entry(subject), self.subjects.inventory(subject), to_state, started_rows, others)
         changes = {row.name: row.change for _, row in started_rows if row.change is not None}
         command = f"migrate rollback {subject.id}" + (f" --to {to_state}" if to_state == life.first else "")
         written = [ownership.row_for_runbook(self.subjects.journal, row) for row in rows]

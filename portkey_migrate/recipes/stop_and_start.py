@@ -213,8 +213,7 @@ def by_hand(app: App, where: str) -> list[Item]:
 
 def undo_called_services(inventory: AppInventory) -> list[Item]:
     """The namespaces are deleted last, with those of the app."""
-    steps = (step for step in prepare_called_services(inventory) if not isinstance(step, MakeNamespace))
-    return undo(steps, only_if=("no-other-app-uses-the-calls",))
+    return undo(step for step in prepare_called_services(inventory) if not isinstance(step, MakeNamespace))
 
 
 def delete_namespace(namespace: str) -> list[Item]:

@@ -28,8 +28,10 @@ _OTHER: Mapping[str, Side] = {"source": "target", "target": "source"}
 
 @dataclass(frozen=True)
 class _CallStep(Step):
-    """A step for one Service."""
+    """A step for one Service, which several apps can call."""
 
+    shared: ClassVar[bool] = True
+    stays_if_changed: ClassVar[bool] = True
     side: Side
     namespace: str
     service: str

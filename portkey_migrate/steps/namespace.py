@@ -11,7 +11,7 @@ from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref
 from portkey_migrate.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import FENCE, MADE_BY_FIELD, quota_key
+from portkey_migrate.systems.names import FENCE, MADE_BY_FIELD, lineage_of, quota_key
 from portkey_migrate.systems.pod_security import ENFORCE, needs_privileged
 from portkey_migrate.systems.workloads import pod_spec
 
@@ -26,6 +26,7 @@ class MakeNamespace(Step):
     """Creates the namespace on the target, with the source's Pod security labels, and the profile that the app's Pods need."""
 
     kind: ClassVar[str] = "namespace"
+    shared: ClassVar[bool] = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
     namespace: str
 
@@ -39,7 +40,7 @@ class MakeNamespace(Step):
     def desired(self, observed: Observation, context: Context) -> Fields:
         enforce = f"metadata.labels.{escape_key(ENFORCE)}"
         if observed.object is not None:
-            # The check `namespace-is-the-apps-own` has passed. Another app can have created it for its calls, without the profile of this one.
+            # Another app can have created it without the profile of this one.
             return {enforce: "privileged"} if self._needs_privileged(context) else {}
         original = context.get(Ref("source", "Namespace", "", self.namespace)).object or {}
         out: dict[str, object] = {MADE_BY_FIELD: context.key}
@@ -78,11 +79,12 @@ class CloseNamespace(Step):
         return f"namespace:target/{self.namespace}" in recorded_changes
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
-        if observed.object is None:  # `migrate` died before it created the quota
-            made = context.changes.get(f"namespace:target/{self.namespace}")
-            mark = (made.after or {}).get(MADE_BY_FIELD) if made is not None else None
-            if not mark or value_at(context.get(Ref("target", "Namespace", "", self.namespace)).object, MADE_BY_FIELD) != mark:
-                return None
+        namespace = Ref("target", "Namespace", "", self.namespace)
+        if context.other_users(namespace):
+            return None if observed.object is None else {}
+        if observed.object is None:
+            if lineage_of(value_at(context.get(namespace).object, MADE_BY_FIELD) or "") != lineage_of(context.key):
+                return None  # no move of this journal has created the namespace
             limits = self._limits(context)
             return {**limits, MADE_BY_FIELD: context.key} if limits else None
         fence = context.changes.get(f"fence-on:target/{self.namespace}")
@@ -102,7 +104,7 @@ class CloseNamespace(Step):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.is_noop:
-            return ok("the namespace could not be closed and will not be deleted")
+            return ok("the namespace is not closed, and will not be deleted")
         status = value_at(context.get(change.ref).object, "status.hard") or {}
         if any(status.get(split_path(path)[-1]) != "0" for path in change.after or {} if path != MADE_BY_FIELD):
             return not_yet("the quota is not in effect yet", watch=Ref("target", "ResourceQuota", self.namespace, ""))
@@ -144,6 +146,7 @@ class CopySecret(Step):
     """Copies one Secret to the target. Only `send` sees its values; everything else uses HMACs of them."""
 
     kind: ClassVar[str] = "secret"
+    shared: ClassVar[bool] = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     namespace: str
     secret: str

@@ -35,6 +35,7 @@ class Retain(Step):
     """Sets the reclaim policy Retain on the source's PersistentVolume, so that deleting its claim does not delete the image."""
 
     kind: ClassVar[str] = "retain"
+    shared: ClassVar[bool] = True
     claim: str
 
     @property
@@ -60,6 +61,7 @@ class MakeVolume(Step):
     """
 
     kind: ClassVar[str] = "volume"
+    shared: ClassVar[bool] = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     claim: str
 
@@ -108,6 +110,7 @@ class MakeClaim(Step):
     """
 
     kind: ClassVar[str] = "claim"
+    shared: ClassVar[bool] = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     claim: str
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -10,11 +9,10 @@ import pytest
 from portkey_migrate.checks import by_id
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Unreachable
-from portkey_migrate.model import CalledService, Ref
+from portkey_migrate.model import CalledService
 from portkey_migrate.results import CheckResult
-from portkey_migrate.systems.names import calls_name
 
-from .conftest import APP, INVENTORY, Clusters, make_object
+from .conftest import APP, Clusters, make_object
 
 NAME = "speedtest.speedtest"
 
@@ -112,19 +110,3 @@ def test_service_in_the_namespace_that_leads_to_other_pods_is_not_missed(cluster
     assert check_callers(clusters).verdict == "ok"
     clusters.source.put(make_object("Service", "exporter", spec={"selector": {"app": "speedtest"}}))
     assert check_callers(clusters).verdict == "warn"
-
-
-@pytest.mark.parametrize(
-    ("namespace", "name", "needed"), [("home", "db", True), ("home", "db-calls", True), ("other", "db", False), ("home", "web", False)]
-)
-def test_called_service_stays_while_another_app_needs_it(clusters: Clusters, namespace: str, name: str, needed: bool) -> None:  # noqa: FBT001 - pytest passes by keyword
-    """A Service of the same name in another namespace is another one."""
-    context = clusters.context()
-    unused: Any = None
-    plan: Any = type("Plan", (), {"apps": {"wiki": unused}})
-    context.plan, context.reached = plan, lambda *_: True
-    context.recorded = lambda _: replace(INVENTORY, calls=(CalledService("home", "db", {}, ()),))
-    context.changing = Ref("source" if name == "db-calls" else "target", "Service", namespace, name.replace("db-calls", calls_name("db")))
-    assert by_id("no-other-app-uses-the-calls").run(context).passes is not needed
-    context.changing = Ref("target", "Service", namespace, calls_name("db"))  # only callers on K3s use this one
-    assert by_id("no-other-app-uses-the-calls").run(context).passes

@@ -19,6 +19,13 @@ def stored_names():
     }
 
 
+def earlier_names():
+    """The checks that today's code reads under another name."""
+    from portkey_migrate import aliases
+
+    return {f"check {id_}": [] for id_ in (*aliases.CHECKS, *aliases.CONDITIONS_OF_THE_ENGINE)}
+
+
 def records():
     """The dataclasses that are built from stored JSON."""
     platforms.registry()  # the file of a product can define steps

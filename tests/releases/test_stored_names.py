@@ -9,12 +9,12 @@ from portkey_migrate import kinds, steps
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.steps.namespace import MakeNamespace
 from tests.releases.replay import HERE
-from tests.releases.stored_names import breaks, records, stored_names
+from tests.releases.stored_names import breaks, earlier_names, records, stored_names
 
 
 @pytest.mark.parametrize("path", sorted(HERE.glob("*/names.json")), ids=lambda path: path.parent.name)
 def test_names_of_a_release_are_still_known(path):
-    assert breaks(json.loads(path.read_text()), stored_names(), records()) == []
+    assert breaks(json.loads(path.read_text()), stored_names() | earlier_names(), records()) == []
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,114 @@
+"""Steps that several apps need, such as the copy of a common Secret: the first app makes the change, and the last one that leaves undoes it.
+
+Everything is decided from the journal, so it is also correct after a kill. An app holds a step from the moment at which its row has a change,
+also an empty one, until its rollback has passed the undo of that step.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from portkey_migrate import items
+from portkey_migrate.engine.waiting import POLL_INTERVAL
+from portkey_migrate.journal.queries import transitions_to_undo
+from portkey_migrate.quoting import listed
+from portkey_migrate.results import CheckResult, skip
+from portkey_migrate.steps import Step
+
+if TYPE_CHECKING:
+    from portkey_migrate.journal import Journal
+    from portkey_migrate.journal.rows import Row, Subject, Transition
+    from portkey_migrate.model import Change, Ref
+    from portkey_migrate.ports import Clock
+
+#: A value of the result of an undo that was left out: the subjects that still need the change.
+NEEDED_BY = "needed-by"
+
+
+@dataclass
+class SharedSteps:
+    """Answers who needs a change, and who has made it. `states_of`: all states of a subject, in order."""
+
+    journal: Journal
+    states_of: Callable[[Subject], tuple[str, ...]]
+    _busy: dict[Ref, object] = field(default_factory=dict)
+    _ended_rows: dict[int, list[Row]] = field(default_factory=dict)  # by transition
+
+    @contextmanager
+    def alone_with(self, ref: Ref, clock: Clock) -> Iterator[None]:
+        """Keeps parallel moves away from one object. Otherwise two apps could both create it, or each could leave its undo to the other."""
+        turn = object()
+        while self._busy.setdefault(ref, turn) is not turn:
+            clock.sleep(POLL_INTERVAL)  # not a lock of `threading`, which the simulated time of the lab would not see
+        try:
+            yield
+        finally:
+            del self._busy[ref]
+
+    def other_users(self, subject_id: str, ref: Ref, step: str = "") -> list[str]:
+        """The other subjects of the same kind that hold this step of an object, or any step of it."""
+        others = (subject for subject in self._peers(subject_id) if subject.id != subject_id)
+        return [other.id for other in others if any(_changes(row, ref) and step in ("", row.name) for row in self._held_rows(other))]
+
+    def result_if_needed(self, subject_id: str, step: Step, undo: Change) -> CheckResult | None:
+        """The result of an undo that has to be left out. A delete would take the object from every app that has any step on it."""
+        users = self.other_users(subject_id, undo.ref, "" if undo.call == "delete" else step.name)
+        return skip(f"{undo.ref} stays as it is for {listed(users)}", **{NEEDED_BY: users}) if users else None
+
+    def rows_of_others(self, subject: Subject, back_to: str) -> dict[str, list[Row]]:
+        """By step: the rows of other moves whose undo a rollback to this state takes over, because the subject has found their change in place."""
+        moves = transitions_to_undo(self.journal.transitions(subject.id), back_to, self.states_of(subject))
+        shared = {row.name: row.change.ref for move in moves for row in self._rows(move) if row.change is not None and _is_shared(row)}
+        own = {move.id for move in moves}
+        made = [row for row in self._changes_in_place(subject.id) if row.transition not in own] if shared else []
+        found = {name: [row for row in made if _is_undo_of(row, name, ref)] for name, ref in shared.items()}
+        return {name: rows for name, rows in found.items() if rows}
+
+    def _changes_in_place(self, subject_id: str) -> list[Row]:
+        """The rows that have made a shared change and were not undone: their move lasts, or every rollback has left them to another app."""
+        made, lasting, is_left = [], set[int](), dict[tuple[int, int], bool]()
+        for subject in self._peers(subject_id):
+            moves, states = self.journal.transitions(subject.id), self.states_of(subject)
+            lasting.update(move.id for move in transitions_to_undo(moves, states[0], states))
+            for row in (row for move in moves for row in self._rows(move)):
+                if row.undoes is None and row.attempt and row.undo:
+                    made.append(row)
+                elif row.undoes is not None and row.result is not None:
+                    is_left[row.undoes] = is_left.get(row.undoes, True) and NEEDED_BY in row.result.values
+        return [row for row in made if is_left.get((row.transition, row.n), row.transition in lasting) and _is_shared(row)]
+
+    def _held_rows(self, subject: Subject) -> Iterator[Row]:
+        moves, states = self.journal.transitions(subject.id), self.states_of(subject)
+        back = self._rows(moves[-1]) if moves and moves[-1].direction == "back" and moves[-1].ended is None else ()
+        passed = {row.name.removeprefix("undo-").partition("#")[0] for row in back if row.undoes is not None and row.done_at is not None}
+        for move in transitions_to_undo(moves, states[0], states):
+            is_being_undone = bool(back) and states.index(move.leaves) >= states.index(moves[-1].reaches)
+            yield from (row for row in self._rows(move) if row.change is not None and not (is_being_undone and row.name in passed))
+
+    def _peers(self, subject_id: str) -> list[Subject]:
+        kind = self.journal.subject(subject_id).kind
+        return [subject for subject in self.journal.subjects() if subject.kind == kind]
+
+    def _rows(self, transition: Transition) -> Sequence[Row]:
+        if transition.ended is None:
+            return self.journal.rows(transition.id)
+        if transition.id not in self._ended_rows:
+            self._ended_rows[transition.id] = self.journal.rows(transition.id)
+        return self._ended_rows[transition.id]
+
+
+def _is_shared(row: Row) -> bool:
+    item = items.from_data(row.item)
+    return isinstance(item, Step) and item.shared
+
+
+def _changes(row: Row, ref: Ref) -> bool:
+    return row.change is not None and row.change.ref == ref
+
+
+def _is_undo_of(row: Row, step: str, ref: Ref) -> bool:
+    """Whether a row has the undo for a step of an object: it is the same step, or it has created the object."""
+    return _changes(row, ref) and (row.name == step or any(undo.call == "delete" for undo in row.undo))

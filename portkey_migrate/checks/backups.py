@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from portkey_migrate import durations
 from portkey_migrate.checks import CUTOVER, PREPARATION, PROTECTION, WITH_DATA, check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.checks.schedules import runs
@@ -57,12 +58,12 @@ def _is_fresh(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckRes
     limit = _oldest_allowed(schedule, datetime.fromisoformat(str(ended)) if ended else context.now())
     fix = f"see the log of its mover Pod, and its status: kubectl get replicationsource -n {shell_word(ref.namespace)} -o yaml"
     if not ended:
-        return block("no backup has finished yet", fix, value="never", threshold=_format_age(limit), cluster="source")
+        return block("no backup has finished yet", fix, value="never", threshold=_in_hours(limit), cluster="source")
     age = context.now() - datetime.fromisoformat(str(ended))
-    values = {"value": _format_age(age), "threshold": _format_age(limit), "schedule": schedule, "ended": str(ended), "cluster": "source"}
+    values = {"value": _in_hours(age), "threshold": _in_hours(limit), "schedule": schedule, "ended": str(ended), "cluster": "source"}
     if age > limit:
-        return block(f"the newest backup is {_format_age(age)} old (limit {_format_age(limit)}, schedule {schedule or 'none'})", fix, **values)
-    return ok(f"{_format_age(age)} old, limit {_format_age(limit)}", **values)
+        return block(f"the newest backup is {_in_hours(age)} old (limit {_in_hours(limit)}, schedule {schedule or 'none'})", fix, **values)
+    return ok(f"{_in_hours(age)} old, limit {_in_hours(limit)}", **values)
 
 
 def _oldest_allowed(schedule: str, ended: datetime) -> timedelta:
@@ -74,9 +75,8 @@ def _oldest_allowed(schedule: str, ended: datetime) -> timedelta:
     return second - ended + min(ended - previous[0], second - first)
 
 
-def _format_age(time: timedelta) -> str:
-    minutes = int(time.total_seconds() // 60)
-    return f"{minutes // 60}h {minutes % 60:02d}m" if minutes >= 60 else f"{minutes}m"  # noqa: PLR2004 (an hour)
+def _in_hours(time: timedelta) -> str:
+    return durations.duration(time.total_seconds(), largest=durations.HOUR, smallest=durations.MINUTE)
 
 
 @check(confirms="backed-up:source",

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any
 from urllib.parse import urlsplit
 
+from portkey_migrate import durations
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of, of_all_hosts
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import EXPORTED, AppInventory, Host, Ref, value_at
-from portkey_migrate.plan.durations import format_duration
 from portkey_migrate.quoting import listed, shell_line
 from portkey_migrate.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.systems.context import Context
@@ -19,7 +19,6 @@ from portkey_migrate.systems.ingress_address import address_of, addresses
 from portkey_migrate.systems.k3s_servers import address_of as machine_address
 
 _SHOWN = 8
-_MINUTE = 60.0
 
 
 @check(scenario="export-on-k3s", reads=("source",), sources="facts/restic#repositories")
@@ -95,14 +94,14 @@ def downtime_is_within_limit(context: Context) -> CheckResult:
     total = sum(part.seconds for part in parts)
     longest = ", ".join(f"{part.what} {_about(part.seconds)}" for part in parts[:3])
     values = {"value": round(total), "threshold": round(limit), "cluster": "source"}
-    text = f"expected downtime: about {_about(total)}, limit {format_duration(limit)}. The longest parts: {longest}"
+    text = f"expected downtime: about {_about(total)}, limit {durations.as_in_a_plan(limit)}. The longest parts: {longest}"
     if total > limit:
         return block(text, "phases/migration.yaml: all-at-once: outage", **values)
     return ok(text, **values)
 
 
 def _about(seconds: float) -> str:
-    return f"{max(round(seconds / _MINUTE), 1)}m"
+    return durations.duration(max(round(seconds / durations.MINUTE), 1) * durations.MINUTE)
 
 
 @check(

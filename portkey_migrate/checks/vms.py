@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from portkey_migrate import durations
 from portkey_migrate.checks import CONVERSION, PREPARATION, WITH_DATA, check
 from portkey_migrate.errors import Usage
 from portkey_migrate.quoting import shell_line
@@ -94,8 +95,7 @@ def _named(context: Context, machine: str) -> str:
 
 
 def _hours(age: timedelta) -> str:
-    minutes = max(0, int(age.total_seconds() // 60))
-    return f"{minutes // 60} h" if minutes >= 60 else f"{minutes} min"  # noqa: PLR2004 (minutes of an hour)
+    return durations.age(age.total_seconds())
 
 
 @check(scenario="foreign-snapshot", reads=("proxmox",), sources="facts/proxmox#snapshots")

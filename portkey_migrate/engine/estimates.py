@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from portkey_migrate import durations
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.recipes import Method
 
-_MINUTE = 60
 _STEP = 5  # seconds; one measurement does not allow a more precise estimate
 #: What a rollback after the switchover does, by `Guarantee.writes`, and until when.
 _ROLLBACK_KEEPS = {
@@ -43,6 +43,4 @@ def about(measured: float | None, otherwise: float) -> str:
 
 def rounded(seconds: float) -> str:
     """A duration, rounded up to five seconds."""
-    whole = max(-(-round(seconds) // _STEP) * _STEP, _STEP)
-    minutes, rest = divmod(whole, _MINUTE)
-    return f"{minutes}m {rest:02d}s" if minutes and rest else f"{minutes}m" if minutes else f"{rest}s"
+    return durations.duration(max(-(-round(seconds) // _STEP) * _STEP, _STEP))

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import takewhile
 
-from portkey_migrate import checks, kinds
+from portkey_migrate import checks, durations, kinds
 from portkey_migrate.engine import written
 from portkey_migrate.engine.deleted_machines import data_lost_with_vm
 from portkey_migrate.engine.deleted_objects import deleted_objects
@@ -100,7 +100,7 @@ class Preconditions:
         if self.subjects.soaks(subject) and subject.soak_until is not None:
             left = (subject.soak_until - self.subjects.ports.clock.now()).total_seconds()
             raise Refused(
-                f"{subject.id} soaks until {subject.soak_until:%Y-%m-%d %H:%M} UTC ({_span(left)} left)",
+                f"{subject.id} soaks until {subject.soak_until:%Y-%m-%d %H:%M} UTC ({durations.duration(left, smallest=durations.MINUTE)} left)",
                 hint="migrate status",
                 check="soak-is-over",
                 until=subject.soak_until,
@@ -251,10 +251,3 @@ class Preconditions:
         if subject.id not in self.subjects.plan.subjects():
             first = self.subjects.full_lifecycle(subject).first
             raise Refused(f"{subject.id} is no longer in the plan and cannot advance", hint=f"migrate rollback {subject.id} --to {first}")
-
-
-def _span(seconds: float) -> str:
-    minutes = int(seconds // 60)
-    days, rest = divmod(minutes, 24 * 60)
-    hours, minutes = divmod(rest, 60)
-    return f"{days}d {hours}h" if days else f"{hours}h {minutes}m" if hours else f"{minutes}m"

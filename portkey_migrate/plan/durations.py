@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+from portkey_migrate.durations import as_in_a_plan
+
 PATTERN = r"^(?=\d)(\d+d)?(\d+h)?(\d+m)?(\d+s)?$"
 _SHAPE = re.compile(PATTERN)
 _LONGEST = 20  # characters; Python cannot convert a text with thousands of digits to a number
@@ -21,8 +23,4 @@ def seconds(text: object) -> float:
 
 def format_duration(amount: float) -> str:
     """Formats a number of seconds as in a plan: `1h30m`."""
-    left, out = round(amount), ""
-    for unit, letter in zip(_UNITS, "dhms", strict=True):
-        count, left = divmod(left, unit)
-        out += f"{count}{letter}" if count else ""
-    return out or "0s"
+    return as_in_a_plan(amount)

@@ -13,7 +13,7 @@ from typing import Any
 from portkey_migrate import aliases
 from portkey_migrate.errors import NoPlan, PlanInvalid
 from portkey_migrate.model import EXPORTED, AllAtOnce, App, Cluster, CountedLines, MachineSettings, Need, Node, Phase, PhaseItem, Plan, Selector, Task
-from portkey_migrate.plan import commands, document, home, rules
+from portkey_migrate.plan import commands, document, home, rules, subject_names
 from portkey_migrate.plan.document import KEY, Document, Loc
 from portkey_migrate.plan.entries import (
     MESSAGE_KINDS,
@@ -99,10 +99,10 @@ class _Loader:
         self._products(migration, migration_document)
         self._machines(migration, migration_document)
         self._channels(migration, migration_document)
-        known = _names_in(migration_document, apps_document, phase_documents, self.names)
+        known = subject_names.by_kind(migration_document, apps_document, phase_documents, ("task", *self.names.others))
         order = Order(self.names, known, [name for name, _ in phase_documents])
         entry = migration.all_at_once if migration is not None else None
-        if entry is not None or _mapping(migration_document.value, "all-at-once"):  # also if it has a fault, which is reported already
+        if entry is not None or subject_names.mapping(migration_document.value, "all-at-once"):  # also if it has a fault, which is reported already
             self.strategy = AllAtOnce(entry.outage, entry.exports, entry.window) if entry is not None else AllAtOnce(0.0, "")
         made_phases = [self._phase(n, name, doc, file, order) for n, (name, doc, file) in enumerate(files)]
         made_apps = self._apps(apps, apps_document, order)
@@ -366,34 +366,10 @@ class _Loader:
         return False
 
 
-def _names_in(migration: Document, apps: Document, phases: list[tuple[str, Document]], names: Names) -> dict[str, dict[str, bool]]:
-    """The names of all subjects, by kind; True for a new machine. They are read from the raw data, so that invalid entries are included."""
-    nodes, listed_apps = _mapping(migration.value, "nodes"), _mapping(apps.value, "apps")
-    inline: dict[str, dict[str, bool]] = {kind: {} for kind in ("task", *names.others)}
-    for _, doc in phases:
-        do = doc.value.get("do") if isinstance(doc.value, dict) else None
-        for row in do if isinstance(do, list) else ():
-            for entry in row if isinstance(row, list) else [row]:
-                for kind, known in inline.items():
-                    if isinstance(entry, dict) and isinstance(entry.get(kind), str):
-                        known[entry[kind]] = False
-    return {
-        "phase": dict.fromkeys((name for name, _ in phases), False),
-        "node": {name: isinstance(one, dict) and one.get("new") is not None for name, one in nodes.items()},
-        "app": dict.fromkeys(listed_apps, False),
-        **inline,
-    }
-
-
 def _why_not_here(key: str, kind: str) -> str:
     if key != "needs":
         return "only a task can have this key"
     return "set the needs of an app in apps.yaml" if kind == "app" else f"a {kind} cannot have needs"
-
-
-def _mapping(value: Any, key: str) -> dict[str, Any]:
-    inner = value.get(key) if isinstance(value, dict) else None
-    return inner if isinstance(inner, dict) else {}
 
 
 def _node(name: str, entry: NodeEntry, defaults: MachineEntry, doc: Document) -> Node:

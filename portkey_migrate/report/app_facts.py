@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from datetime import datetime, tzinfo
 from typing import Any
 
+from portkey_migrate.durations import duration
 from portkey_migrate.effects import POSTPONED
 from portkey_migrate.journal import outages
 from portkey_migrate.quoting import listed
@@ -167,7 +168,7 @@ def _command(subject: Any) -> str:
 
 
 def _expected_duration(measured: float | None) -> str:
-    return f"about {words.duration(measured)} (last time)" if measured else "about 1 minute (estimate)"
+    return f"about {duration(measured)} (last time)" if measured else "about 1 minute (estimate)"
 
 
 def _backup(facts: _RecordedFacts) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from datetime import datetime, tzinfo
 from typing import Any, NamedTuple
 
+from portkey_migrate.durations import duration
 from portkey_migrate.report import API_VERSION, words
 from portkey_migrate.report.pages import MARK_COLUMN, Block, Column, Line, Table
 
@@ -71,7 +72,7 @@ class History(NamedTuple):
         who = getattr(one, "who", "")
         why = one.error or one.why
         text = f"{way}{f' by {who}' if who else ''}, {_OUTCOMES.get(one.outcome, str(one.outcome))}" + (f": {why}" if why else "")
-        took = words.duration((one.ended - one.begun).total_seconds()) if one.ended else "-"
+        took = duration((one.ended - one.begun).total_seconds()) if one.ended else "-"
         symbol = _SYMBOLS.get(one.outcome, "◐")
         return (symbol, str(one.id), words.clock(one.begun, latest, self.tz), took, text if self.subject else f"{one.subject} {text}")
 
@@ -83,7 +84,7 @@ class History(NamedTuple):
             result = answer.get("why") or str(answer.get("verdict") or "").replace("ok", "")
         else:
             result = f"sent, result not confirmed yet, reply: {row.reply}" if row.reply else "sent, no reply"
-        took = words.duration((row.done_at - row.sent_at).total_seconds()) if row.done_at and row.sent_at else "-"
+        took = duration((row.done_at - row.sent_at).total_seconds()) if row.done_at and row.sent_at else "-"
         again = f", attempt {row.attempt}" if row.attempt > 1 else ""
         when = words.clock(at, latest, self.tz) if at else ""
         return ("", f"{row.transition}.{row.n}", when, took, f"{row.name}{again}{f': {result}' if result else ''}")

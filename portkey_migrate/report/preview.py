@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
+from portkey_migrate.durations import duration
 from portkey_migrate.report import API_VERSION, words
 from portkey_migrate.report.pages import Block, Column, Command, Line, Rule, Table
 
@@ -90,7 +91,7 @@ class PlanPreview(NamedTuple):
             for sign, word in (("+", "to add"), ("~", "to change"), ("-", "to remove"), ("?", "to check or confirm"))
             if signs.count(sign)
         ]
-        down = f" The app is down during some steps (limit {words.duration(view.outage)})." if view.outage else " No downtime expected."
+        down = f" The app is down during some steps (limit {duration(view.outage)})." if view.outage else " No downtime expected."
         typed = words.arguments(view.subject)
         return [
             Line((", ".join(counts) or "Nothing to change") + f".{down}"),

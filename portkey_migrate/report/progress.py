@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, tzinfo
 from typing import Any
 
+from portkey_migrate.durations import duration
 from portkey_migrate.report import words
 from portkey_migrate.report.escaping import complete, shown
 
@@ -80,7 +81,7 @@ class Progress:
         took = event.get("took")
         attempt = event.get("attempt") or 0
         again = f"   attempt {attempt}" if isinstance(attempt, int) and attempt > 1 else ""
-        seconds = words.duration(float(took)) if isinstance(took, int | float) else ""
+        seconds = duration(float(took)) if isinstance(took, int | float) else ""
         why = str(event.get("why") or "")
         word = "" if verdict == "ok" else f"{verdict}: "
         line = f"  {_SYMBOLS.get(verdict, '·')} {name:<42} {seconds:>7}{again}" + (f"   {word}{why}" if why or word else "")
@@ -171,7 +172,7 @@ def _passed(checks: Sequence[tuple[str, str]]) -> str:
 
 def _wait(event: Mapping[str, Any]) -> str:
     reason = f"waiting for {event['waits_for']}" if event.get("waits_for") else "waiting"
-    seconds = words.duration(int(float(event.get("for") or 0.0)))
+    seconds = duration(int(float(event.get("for") or 0.0)))
     return f"  ◐ {event.get('name', '')!s:<42} {seconds:>7}   {reason}: {event.get('why') or 'no reply yet'}{_down(event)}"
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from portkey_migrate.durations import duration
 from portkey_migrate.quoting import listed
 from portkey_migrate.report import words
 from portkey_migrate.report.pages import Block, Column, Command, Line, Table
@@ -75,7 +76,7 @@ class Rehearsal(NamedTuple):
         out += [Line(f"Fault: {_fault(fault)}") for fault in result.get("faults") or []]
         left = [one for one in result.get("differences") or [] if wide or not one.get("allowed_by")]
         out += [Line(f"Difference: {_plain(one)}") for one in left]
-        lab_time, real_time = (words.duration(float(result.get(key) or 0)) for key in ("virtual_seconds", "wall_seconds"))
+        lab_time, real_time = (duration(float(result.get(key) or 0)) for key in ("virtual_seconds", "wall_seconds"))
         if "simplified" in result:
             out += [
                 Line(),
@@ -97,16 +98,16 @@ def _app(app: Mapping[str, Any]) -> tuple[str, ...]:
     writes = app.get("acknowledged") or {}
     serves = {"source": "K3s", "target": "Talos", "none": "none"}.get(str(app.get("serves")), "unknown")
     seconds, budget = (float(app.get(key) or 0) for key in ("outage_seconds", "outage_budget_seconds"))
-    down = words.outage(seconds, budget) if seconds <= budget else f"{words.duration(seconds)} in all moves"  # the limit is that of one outage
+    down = words.outage(seconds, budget) if seconds <= budget else f"{duration(seconds)} in all moves"  # the limit is that of one outage
     return (
         str(app.get("name")),
         str(app.get("state")),
         serves,
         f"{writes.get('source', 0)} K3s, {writes.get('target', 0)} Talos",
         str(app.get("lost_writes", "unknown")),
-        words.duration(float(app.get("double_writer_seconds") or 0)),
+        duration(float(app.get("double_writer_seconds") or 0)),
         down,
-        words.duration(round(float(app.get("engine_outage_seconds") or 0), 2)),
+        duration(round(float(app.get("engine_outage_seconds") or 0), 2)),
     )
 
 
@@ -118,7 +119,7 @@ def _waits(app: Mapping[str, Any]) -> str:
             what = str(wait.get("what") or wait.get("reason") or "something")
             total[what] = total.get(what, 0.0) + float(wait.get("seconds") or 0)
     longest = sorted(total.items(), key=lambda one: -one[1])
-    return listed([f"{words.duration(seconds)} for {what}" for what, seconds in longest], 6)
+    return listed([f"{duration(seconds)} for {what}" for what, seconds in longest], 6)
 
 
 def _fault(fault: Any) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from portkey_migrate import durations
 from portkey_migrate.quoting import listed
 from portkey_migrate.report import next_commands, rollback_end, serving, words
 from portkey_migrate.report.rollback_end import RollbackEnd
@@ -186,7 +187,7 @@ def _note(subject: Any, moving: OpenTransition | None, last: Any, now: datetime,
         over = subject.soak_until <= now
         return "soak finished" if over else f"soaks until {words.clock(subject.soak_until, now, tz)}"
     if subject.gate == "expires" and subject.since is not None:
-        return f"{words.age(subject.since, now)} old"
+        return f"{durations.age((now - subject.since).total_seconds())} old"
     back = last is not None and last.direction == "back" and last.ended is not None
     if back and last.by_itself:
         return f"rolled back automatically {words.clock(last.ended, now, tz)}: {last.why}"

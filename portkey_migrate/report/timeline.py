@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta, tzinfo
 from typing import Any, NamedTuple
 
+from portkey_migrate.durations import duration
 from portkey_migrate.journal import outages
-from portkey_migrate.report import words
 from portkey_migrate.report.status import SubjectStatus
 
 _HOUR = timedelta(hours=1)
@@ -91,7 +91,7 @@ def _row(status: SubjectStatus, transitions: Sequence[Any], scale: _Scale, now: 
     down = outages.outages(transitions)
     for outage in down:
         until = outage.until or now
-        for_ = words.duration(outage.seconds(now))
+        for_ = duration(outage.seconds(now))
         bars.append(scale.bar("down", outage.since, until, f"down {scale.moment(outage.since)} for {for_}{'' if outage.until else ' so far'}"))
     total = sum(outage.seconds(now) for outage in down)
-    return Row(status.subject, tuple(bars), words.duration(total) if down else "")
+    return Row(status.subject, tuple(bars), duration(total) if down else "")

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from portkey_migrate.durations import duration
 from portkey_migrate.journal import outages
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import NEW_NODE
@@ -149,7 +150,7 @@ def _down(status: SubjectStatus, notices: _Notices, *, running: bool, now: datet
     elif planned is None:
         why = "The plan has no limit for this downtime."
     elif planned <= now:
-        why = f"It takes longer than the planned {words.duration(status.budget)}."
+        why = f"It takes longer than the planned {duration(status.budget)}."
     return DownApp(_name(status), since, None if why or planned is None else next_minute(planned), why, notices.of(_name(status)))
 
 

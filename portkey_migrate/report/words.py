@@ -1,4 +1,4 @@
-"""Durations, times and short texts for screens: `2m 14s`, `14:02:07`, `Sat 28 Nov 14:06`."""
+"""Times and short texts for screens: `2m 14s (limit 3m)`, `14:02:07`, `Sat 28 Nov 14:06`."""
 
 from __future__ import annotations
 
@@ -6,28 +6,7 @@ from collections.abc import Iterable
 from datetime import datetime, tzinfo
 from typing import Any
 
-_DAY = 86400
-_TENTHS = 10
-
-
-def duration(seconds: float) -> str:
-    """At most two units. Below ten seconds with one decimal, because short outages are measured in tenths of a second."""
-    if seconds < _TENTHS:
-        return f"{max(seconds, 0.0):.1f}s" if seconds % 1 else f"{int(max(seconds, 0))}s"
-    whole = round(seconds)
-    parts = [(whole // _DAY, "d"), (whole % _DAY // 3600, "h"), (whole % 3600 // 60, "m"), (whole % 60, "s")]
-    first = next(n for n, (count, _) in enumerate(parts) if count)
-    (count, unit), *rest = parts[first : first + 2]
-    if not rest or not rest[0][0]:
-        return f"{count}{unit}"
-    more = rest[0]
-    return f"{count}{unit} {more[0]:02d}{more[1]}" if more[1] == "s" else f"{count}{unit} {more[0]}{more[1]}"
-
-
-def age(at: datetime, now: datetime) -> str:
-    """`26 h`: one unit, so that it can be compared with a limit."""
-    minutes = max(int((now - at).total_seconds() // 60), 0)
-    return f"{minutes // 60} h" if minutes >= 60 else f"{minutes} min"  # noqa: PLR2004 (an hour)
+from portkey_migrate.durations import duration
 
 
 def outage(seconds: float, limit: float) -> str:

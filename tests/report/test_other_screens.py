@@ -11,12 +11,13 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.durations import duration
 from portkey_migrate.errors import Locked, NotVerified, PlanInvalid, RolledBack
 from portkey_migrate.journal.read import HistoryEntry, Move
 from portkey_migrate.journal.rows import CheckRecord
 from portkey_migrate.model import API_VERSION
 from portkey_migrate.report import API_VERSION as REPORTED
-from portkey_migrate.report import failures, formats, rehearsal, words
+from portkey_migrate.report import failures, formats, rehearsal
 from portkey_migrate.report.history import History
 from portkey_migrate.report.preflight import Preflight
 from portkey_migrate.report.preview import PlanPreview
@@ -267,7 +268,7 @@ def test_reports_have_the_api_version_of_the_model() -> None:
     [(0.0, "0s"), (0.04, "0.0s"), (3.04, "3.0s"), (59.6, "1m"), (134, "2m 14s"), (123, "2m 03s"), (3600, "1h"), (5400, "1h 30m"), (172900, "2d")],
 )
 def test_durations_have_at_most_two_units(seconds: float, text: str) -> None:
-    assert text == words.duration(seconds)
+    assert text == duration(seconds)
 
 
 def test_rehearsal_screen_shows_the_command_that_repeats_it() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from portkey_migrate.model import AppInventory, Host, Member, Volume
+from portkey_migrate.model.kind_names import BARE_KINDS, kind_name_of
 
 
 def make_inventory(
@@ -26,3 +27,9 @@ def make_inventory(
 def make_image(name: str, image: str, *, pool: str = "ceph-block", csi_secrets: tuple[str, ...] = ()) -> Volume:
     """A claim of this name, in a namespace of this name, with an RBD image."""
     return Volume(name, name, "pvc-1", "1Gi", "ceph-block", pool, image, csi_secrets)
+
+
+def all_objects(manifests, unread=None):
+    """What a cluster answers when it is asked for all its objects. A manifest with a bare kind needs no `apiVersion`."""
+    objects = [{"apiVersion": f"{BARE_KINDS.get(manifest['kind'], '')}/v1".lstrip("/"), **manifest} for manifest in manifests]
+    return {"kinds": {kind_name_of(found): "namespace" in found["metadata"] for found in objects}, "objects": objects, "unread": unread or {}}

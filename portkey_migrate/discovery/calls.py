@@ -2,45 +2,86 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
 
+from portkey_migrate.discovery.assignment import Assignment
+from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.workloads import Workload, selects
 from portkey_migrate.model import App, CalledService, value_at
 from portkey_migrate.quoting import shell_line
-from portkey_migrate.systems.calls import Service, find_calls
+from portkey_migrate.systems.calls import find_calls
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import MADE_BY_FIELD
 
 
-def read_calls(app: App, workloads: Sequence[Workload], context: Context) -> tuple[tuple[CalledService, ...], tuple[CalledService, ...]]:
+class _Calls(NamedTuple):
+    """All calls between the workloads of K3s, in both directions."""
+
+    services: Mapping[ObjectKey, set[ObjectKey]]  # of each caller
+    callers: Mapping[ObjectKey, set[ObjectKey]]  # of each Service
+
+
+class _Listed(NamedTuple):
+    """Gives `find_calls` the objects that were read already."""
+
+    assignment: Assignment
+
+    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Mapping[str, Any]]:
+        return [self.assignment.objects[key] for key in self.assignment.index.of_kind(kind)]
+
+
+def read_calls(
+    app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context
+) -> tuple[tuple[CalledService, ...], tuple[CalledService, ...]]:
     """The Services of the app that others call, by name or at an address of their own, and the Services of others that the app calls."""
-    own = {(one.kind, one.namespace, one.name) for one in workloads}
-    called, calls = dict[Service, list[str]](), dict[Service, list[str]]()
-    for caller in find_calls(context).callers:
-        mine = (caller.kind, caller.namespace, caller.name) in own
-        for service in caller.services:
-            (calls if mine else called).setdefault(service, []).append(str(caller))
-    # A Service that `migrate` has opened for a caller on Talos selects the app's Pods too, but it is no part of the app.
-    listed = (service for service in context.list("source", "Service") if not value_at(service, MADE_BY_FIELD))
-    services = {(service["metadata"]["namespace"], service["metadata"]["name"]): service for service in listed}
-    selected = {name for name, one in services.items() if any(name[0] == member.namespace and selects(one, member) for member in workloads)}
-    for name in selected:
-        if value_at(services[name], "spec.type") == "LoadBalancer":
-            if value_at(services[name], "spec.externalTrafficPolicy") == "Local":
-                # facts/kubernetes#connections-between-clusters
-                patch = '{"spec": {"externalTrafficPolicy": "Cluster"}}'
-                fix = shell_line(["kubectl", "--namespace", name[0], "patch", "service", name[1], "--patch", patch])
-                refuse(app, f"Service {name[1]} has externalTrafficPolicy Local, so the nodes of K3s could not forward its clients to Talos", fix)
-            called.setdefault(name, []).append("clients of its address")
+    assigned, found = assignment.apps[app.name], context.remembered("calls between apps", lambda: _find(assignment))
+    own = {*assigned.workloads, *assigned.created}
+    services = [key for key in (*assigned.owned, *assigned.shared, *assigned.created) if key.kind == "Service"]
+    selected = [key for key in services if any(one.namespace == key.namespace and selects(assignment.objects[key], one) for one in workloads)]
+    called = {key: _names(found.callers.get(key, set()) - own) for key in selected}
+    for key in selected:
+        if value_at(assignment.objects[key], "spec.type") == "LoadBalancer":
+            _refuse_local_traffic(app, key, assignment.objects[key])
+            called[key].append("clients of its address")
+    # A Service that moves with the app leads to the same place from Talos, also if it has no selector.
+    others = {service for caller in own for service in found.services.get(caller, ())}.difference(services)
     return (
-        tuple(_called_service(services[name], callers) for name, callers in sorted(called.items()) if name in selected),
-        tuple(_called_service(services[name], callers) for name, callers in sorted(calls.items()) if name in services and name not in selected),
+        tuple(_called_service(assignment.objects[key], callers) for key, callers in sorted(called.items()) if callers),
+        tuple(_called_service(assignment.objects[key], _names(found.callers[key] & own)) for key in sorted(others)),
     )
 
 
+def _find(assignment: Assignment) -> _Calls:
+    """A Service that `migrate` has opened for a caller on Talos is no part of any app."""
+    named = {
+        ObjectKey(caller.kind, caller.namespace, caller.name): {ObjectKey("Service", *service) for service in caller.services}
+        for caller in find_calls(_Listed(assignment)).callers
+    }
+    for workload in assignment.index.workloads:
+        by_short_name = (key for key in assignment.calls_of(workload) if key.namespace == workload.namespace)
+        named.setdefault(workload, set()).update(key for key in by_short_name if value_at(assignment.objects[key], "spec.selector"))
+    existing, callers = set(assignment.index.of_kind("Service")), dict[ObjectKey, set[ObjectKey]]()
+    services = {caller: keys & existing for caller, keys in named.items()}
+    for caller, keys in services.items():
+        for key in keys:
+            callers.setdefault(key, set()).add(caller)
+    return _Calls(services, callers)
+
+
+def _names(callers: Iterable[ObjectKey]) -> list[str]:
+    return [f"{caller.kind} {caller.namespace}/{caller.name}" for caller in callers]
+
+
+def _refuse_local_traffic(app: App, key: ObjectKey, service: Mapping[str, Any]) -> None:
+    """See facts/kubernetes#connections-between-clusters."""
+    if value_at(service, "spec.externalTrafficPolicy") == "Local":
+        patch = '{"spec": {"externalTrafficPolicy": "Cluster"}}'
+        fix = shell_line(["kubectl", "--namespace", key.namespace, "patch", "service", key.name, "--patch", patch])
+        refuse(app, f"Service {key.name} has externalTrafficPolicy Local, so the nodes of K3s could not forward its clients to Talos", fix)
+
+
 def _called_service(service: Mapping[str, Any], callers: Sequence[str]) -> CalledService:
-    meta = service["metadata"]
+    metadata = service["metadata"]
     ports = {str(port.get("name", "")): int(port["port"]) for port in service["spec"].get("ports") or []}
-    return CalledService(meta["namespace"], meta["name"], ports, tuple(sorted(callers)))
+    return CalledService(metadata["namespace"], metadata["name"], ports, tuple(sorted(callers)))

@@ -1,4 +1,4 @@
-"""Reads the objects of an app from the source cluster. The plan contains only its name and settings.
+"""Builds the inventory of an app from the objects that are assigned to it.
 
 This runs while the app is `planned`. The result is recorded with the first transition. An app that cannot be moved completely is refused
 here, before anything is changed.
@@ -6,19 +6,24 @@ here, before anything is changed.
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from portkey_migrate import platforms
+from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.calls import read_calls
 from portkey_migrate.discovery.hosts import read_hosts
+from portkey_migrate.discovery.objects import ObjectKey, read_cluster
+from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.secrets import required_secrets
 from portkey_migrate.discovery.volumes import read_data, refuse_node_folders
-from portkey_migrate.discovery.workloads import members_of, read_workloads
+from portkey_migrate.discovery.workloads import Workload, claims_of, members_of, read_workloads
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, AppInventory, Database
+from portkey_migrate.quoting import listed
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import LOCAL_PATH
+from portkey_migrate.systems.names import ARGOCD, LOCAL_PATH
 from portkey_migrate.systems.workloads import is_off
 
 
@@ -28,16 +33,16 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     if data == "copied":
         products = {side: {**products.get(side, {}), "volumes": LOCAL_PATH} for side in ("source", "target")}  # each cluster has volumes of its own
     source, target = platforms.clusters_of(products)
-    applications = source.gitops.applications(app, context)
-    namespaces = tuple(dict.fromkeys(applications.values()))
-    workloads = read_workloads(app, namespaces, context)
+    _refuse_unread_kinds(app, read_cluster(context, "source").unread)
+    assignment = read_assignment(context, app)
+    assigned, workloads = assignment.apps[app.name], read_workloads(app, assignment)
     refuse_node_folders(app, workloads)
-    hosts = read_hosts(app, namespaces, workloads, context, source.ingress)
-    called, calls = read_calls(app, workloads, context)
+    hosts = read_hosts(app, assignment, workloads, context, source.ingress)
+    called, calls = read_calls(app, assignment, workloads, context)
     tls = {(host.namespace, host.tls_secret) for host in hosts}
-    secrets = {(one.namespace, name) for one in workloads for name in required_secrets(one, context)}
+    secrets = {(one.namespace, name) for one in workloads for name in required_secrets(one, assignment)}
     inventory = AppInventory(
-        applications=tuple(applications),
+        applications=_applications(app, assignment),
         members=members_of(workloads),
         hosts=hosts,
         secrets=tuple("/".join(name) for name in sorted(secrets - tls)),
@@ -47,18 +52,48 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         called=called,
         calls=calls,
         platforms=products,
+        owned=tuple(map(str, assigned.owned)),
+        shared=tuple(map(str, assigned.shared)),
         **(read_data(app, workloads, context, (source.volumes, target.volumes), copied=data == "copied") if data != "none" else {}),
     )
     if hosts and not inventory.source_address:
         refuse(app, f"{hosts[0].kind} {hosts[0].ingress} cannot be moved: the source's ingress ({source.ingress.name}) has no address")
     if hosts and not target.ingress.kinds:
         refuse(app, f"{hosts[0].kind} {hosts[0].ingress} cannot be moved: the plan says that Talos has no ingress controller that `migrate` knows")
+    _refuse_unmoved_claims(app, assigned, workloads, inventory)
     inventory = replace(inventory, databases=_running_databases(inventory))
     try:
         inventory = replace(inventory, deployed_by=source.gitops.deployed_by(inventory, context))
         return inventory if app.installed else replace(inventory, objects=target.gitops.objects(inventory, context))
     except Blocked as error:
         refuse(app, error.what, error.why)
+
+
+def _refuse_unread_kinds(app: App, unread: Mapping[str, str]) -> None:
+    """An object that cannot be read could belong to any app."""
+    if forbidden := [kind for kind, why in unread.items() if why == "forbidden"]:
+        refuse(app, f"its objects are not known: `migrate` may not list {listed(forbidden)} on K3s", "apply the roles that `migrate roles` prints")
+    for kind, why in unread.items():
+        refuse(app, f"its objects are not known: K3s does not list {kind} ({why})", "repair or delete that API: kubectl get apiservices,crds")
+
+
+def _applications(app: App, assignment: Assignment) -> tuple[str, ...]:
+    """The Applications that deploy its workloads or have its name, or else those of its members. The entry checks refuse a missing one."""
+    deploying = [key.name for key in assignment.apps[app.name].deployed_by if key.kind == "Application"]
+    if ObjectKey("Application", ARGOCD, app.name) in assignment.objects:
+        return tuple(dict.fromkeys([app.name, *deploying]))
+    named = [name for name in app.members if ObjectKey("Application", ARGOCD, name) in assignment.objects]
+    return tuple(dict.fromkeys([*named, *deploying])) or (app.name,)
+
+
+def _refuse_unmoved_claims(app: App, assigned: AssignedApp, workloads: Sequence[Workload], inventory: AppInventory) -> None:
+    """A claim that a workload without data mounts is left to the check `app-keeps-no-data`."""
+    known = {(volume.namespace, volume.claim) for volume in inventory.volumes}
+    known |= {(workload.namespace, claim) for workload in workloads for claim in claims_of(workload)}
+    for claim in assigned.claims:
+        if (claim.namespace, claim.name) not in known:
+            fix = f"use a method that moves data, or give the claim up in phases/apps.yaml: leave-behind: [{claim}]"
+            refuse(app, f"its claim {claim.namespace}/{claim.name} would not move", fix)
 
 
 def _running_databases(inventory: AppInventory) -> tuple[Database, ...]:

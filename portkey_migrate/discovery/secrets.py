@@ -5,20 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from portkey_migrate.discovery.assignment import Assignment
+from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.workloads import Workload
-from portkey_migrate.model import Ref, value_at
-from portkey_migrate.systems.context import Context
+from portkey_migrate.model import value_at
 from portkey_migrate.systems.workloads import (
     containers_of,
 )
 
 
-def required_secrets(workload: Workload, context: Context) -> set[str]:
+def required_secrets(workload: Workload, assignment: Assignment) -> set[str]:
     """The Secrets that the Pods use. Optional ones are included only if they exist."""
     return {
         name
         for name, optional in _secret_references(workload.pods)
-        if not optional or context.get(Ref("source", "Secret", workload.namespace, name)).object is not None
+        if not optional or ObjectKey("Secret", workload.namespace, name) in assignment.objects
     }
 
 

@@ -17,7 +17,7 @@ from portkey_migrate.model import App, AppInventory, Change, Observation, Ref
 from portkey_migrate.ports import HttpReply
 from portkey_migrate.systems.context import Context, PlannedCall
 from portkey_migrate.systems.names import key_path, key_url
-from tests.inventories import make_inventory
+from tests.inventories import all_objects, make_inventory
 
 APP = App("speedtest", "stateless", ("speedtest",), 300.0, 0.0)
 INVENTORY = make_inventory(
@@ -114,6 +114,12 @@ class Cluster:
         raise AssertionError("a check changes nothing")
 
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
+        if question == "all-objects":
+            served = [obj for obj in self.objects.values() if obj["kind"] not in self.unserved]
+            return all_objects(served, dict.fromkeys(self.hidden, "forbidden"))
+        return self._answer(question, values)
+
+    def _answer(self, question: str, values: Mapping[str, Any]) -> Mapping[str, Any]:
         match question:
             case "version":
                 return {"gitVersion": self.version}

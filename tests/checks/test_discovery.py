@@ -19,7 +19,9 @@ DEPLOYMENT, INGRESS, SERVICE = ("Deployment", "speedtest", "speedtest"), ("Ingre
 
 def test_inventory_is_read_from_the_source(clusters: Clusters) -> None:
     """It contains members, host, Service, Secrets and both addresses."""
-    assert read_inventory(APP, clusters.context(), "none") == INVENTORY
+    found = read_inventory(APP, clusters.context(), "none")
+    assert replace(found, owned=()) == INVENTORY
+    assert {"Deployment/speedtest/speedtest", "Ingress/speedtest/speedtest", "Secret/speedtest/keys"} <= set(found.owned)
 
 
 def test_namespace_comes_from_the_argo_cd_application(clusters: Clusters) -> None:
@@ -34,7 +36,7 @@ def test_namespace_comes_from_the_argo_cd_application(clusters: Clusters) -> Non
 def test_source_without_argo_cd_can_be_planned(clusters: Clusters) -> None:
     """The namespace is then the name of the app. The checks report the missing API."""
     clusters.source.unserved = {"Application"}
-    assert read_inventory(APP, clusters.context(), "none") == INVENTORY
+    assert replace(read_inventory(APP, clusters.context(), "none"), owned=()) == INVENTORY
 
 
 def test_app_with_data_is_rejected_if_the_volsync_api_is_missing(clusters: Clusters) -> None:
@@ -152,11 +154,13 @@ def test_app_without_an_ingress_is_accepted(clusters: Clusters) -> None:
 
 
 def test_ingress_of_another_workload_is_left_out(clusters: Clusters) -> None:
-    """Only if the plan names the members. Else all workloads in the namespace belong to the app."""
+    """One that leads to no workload is not ignored."""
     clusters.source.objects[SERVICE]["spec"]["selector"] = {"app": "x"}
-    assert read_inventory(APP, clusters.context(), "none").hosts == ()
     with pytest.raises(Blocked, match=r"selects no Pod of the app.s members"):
-        read_inventory(replace(APP, members=()), clusters.context(), "none")
+        read_inventory(APP, clusters.context(), "none")
+    template = {"metadata": {"labels": {"app": "x"}}, "spec": {"containers": [{"name": "c"}]}}
+    clusters.source.put(make_object("Deployment", "x", spec={"template": template}))
+    assert read_inventory(APP, clusters.context(), "none").hosts == ()
 
 
 def test_app_can_have_several_namespaces(clusters: Clusters) -> None:

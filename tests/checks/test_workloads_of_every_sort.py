@@ -8,7 +8,7 @@ import pytest
 from portkey_migrate import checks, recipes
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Blocked
-from portkey_migrate.model import Change, Member
+from portkey_migrate.model import Change, Member, Selector
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.workload import scale
 from portkey_migrate.systems.workloads import ON_NO_NODE
@@ -16,7 +16,7 @@ from portkey_migrate.systems.workloads import ON_NO_NODE
 from .conftest import APP, make_object
 
 DEPLOYMENT, INGRESS = ("Deployment", "speedtest", "speedtest"), ("Ingress", "speedtest", "speedtest")
-WHOLE = replace(APP, members=())
+WHOLE = replace(APP, members=(), select=(Selector("speedtest"),))
 
 
 def add_daemon_set(cluster, name="agent", **status):

@@ -14,7 +14,7 @@ from portkey_migrate import platforms
 from portkey_migrate.model import App, AppInventory, Change, Observation, Ref
 from portkey_migrate.ports import HttpReply
 from portkey_migrate.systems.context import Context
-from tests.inventories import make_image, make_inventory
+from tests.inventories import all_objects, make_image, make_inventory
 
 DIGEST = "sha256:84fd8a47f58d79a1ad824c27be0a9492750c0fa5216b35c749863093bfa3c3d7"
 IMAGE = f"ghcr.io/dani-garcia/vaultwarden:1.34.3@{DIGEST}"
@@ -84,7 +84,8 @@ class Cluster:
         raise AssertionError("a check changes nothing")
 
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        raise AssertionError(f"no check here asks {question} {values}")
+        assert question == "all-objects", f"no check here asks {question} {values}"
+        return all_objects(self.objects.values())
 
 
 @dataclass

@@ -13,6 +13,7 @@ from portkey_migrate import platforms
 from portkey_migrate.checks import PREPARATION, by_id, entry_checks_of
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Blocked
+from portkey_migrate.model import Cluster
 from portkey_migrate.platforms.volumes.ceph_rbd import CephRbd
 
 from .conftest import APP, Clusters, add_routing
@@ -51,7 +52,7 @@ def test_checks_of_ceph_run_for_its_variants_only() -> None:
 def test_target_with_other_storage_is_refused(clusters: Clusters, target: str, refused: bool) -> None:  # noqa: FBT001 (a parameter of the test)
     add_routing(clusters)
     context = clusters.context()
-    context.plan = SimpleNamespace(platforms={"target": {"volumes": target}})  # type: ignore[assignment] # only the products are read
+    context.plan = SimpleNamespace(apps={APP.name: APP}, source=Cluster("k3s"), leave_behind={}, platforms={"target": {"volumes": target}})  # type: ignore[assignment] # only the products are read
     if refused:
         with pytest.raises(Blocked, match=r"the target \(other\) cannot use the volumes of the source \(ceph-rbd\)"):
             read_inventory(APP, context, "same-volume")

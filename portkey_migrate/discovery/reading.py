@@ -1,0 +1,49 @@
+"""The assignment of K3s' objects as a context sees it: read once, and kept until the context is refreshed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from portkey_migrate.discovery.assignment import Assignment, assign
+from portkey_migrate.discovery.object_index import CLAIM
+from portkey_migrate.discovery.objects import ObjectKey, read_cluster
+from portkey_migrate.model import App, AppInventory, Cluster, Plan
+from portkey_migrate.systems.context import Context
+
+
+def read_assignment(context: Context, app: App | None = None) -> Assignment:
+    """Where each object of K3s belongs. `app`: one that has to be among the apps, even if the plan does not have it."""
+    plan = context.plan or Plan("", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, frozenset(), "", "")
+    name = "assignment"
+    if app is not None and app.name not in plan.apps:
+        plan, name = replace(plan, apps={**plan.apps, app.name: app}), f"assignment with {app}"
+    return context.remembered(name, lambda: assign(read_cluster(context, "source"), plan, _recorded_objects(context)))
+
+
+def unassigned_objects(context: Context) -> list[str]:
+    """The workloads, claims and routes that would end with K3s, as the plan can name them. An app has only those with which its move began."""
+    assignment, recorded = read_assignment(context), _recorded_objects(context)
+    added = {
+        key
+        for name, keys in recorded.items()
+        for app in [assignment.apps[name]]
+        for key in (*app.workloads, *app.routes, *app.claims)
+        if key not in keys and assignment.is_essential(key)
+    }
+    return [str(key) for key in sorted({*assignment.unaccounted(), *added})]
+
+
+def _recorded_objects(context: Context) -> Mapping[str, frozenset[ObjectKey]]:
+    """The objects of each app whose move has begun. A move changes references, for example from a route to its Service."""
+    begun = (name for name in (context.plan.apps if context.plan is not None else ()) if context.reached(f"app/{name}", "prepared"))
+    inventories = {name: context.recorded(f"app/{name}") for name in begun}
+    return {name: frozenset(_objects_of(inventory)) for name, inventory in inventories.items() if isinstance(inventory, AppInventory)}
+
+
+def _objects_of(inventory: AppInventory) -> Iterator[ObjectKey]:
+    """An earlier release has not recorded `owned`."""
+    yield from map(ObjectKey.parse, (*inventory.owned, *inventory.shared))
+    yield from (ObjectKey(member.kind, member.namespace, member.name) for member in inventory.members)
+    yield from (ObjectKey(route.kind, route.namespace, route.name) for route in inventory.routes)
+    yield from (ObjectKey(CLAIM, volume.namespace, volume.claim) for volume in inventory.volumes)

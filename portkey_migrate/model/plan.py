@@ -225,6 +225,7 @@ class Plan:
     notify: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # channel → the kinds of messages that it gets
     all_at_once: AllAtOnce | None = None  # None: apps and machines move one after the other
     leave_behind: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # data that may be lost with K3s: `claims` and so on → names
+    copy_kinds: tuple[str, ...] = ()  # unknown custom resources that moves may create and delete, as `Kind.group`
 
     def subjects(self) -> list[str]:
         """All subjects in the order of the plan: each phase before its items, then those that are in no phase."""

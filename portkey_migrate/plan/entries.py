@@ -260,6 +260,9 @@ ClaimName = Annotated[str, AfterValidator(_matches(r"[a-z0-9-]+/[a-z0-9.-]+", "s
 _OBJECT = r"[A-Za-z][A-Za-z0-9.-]*/([a-z0-9-]+/)?[^/\s]+"
 ObjectName = Annotated[str, AfterValidator(_matches(_OBJECT, "should be KIND/NAMESPACE/NAME, or KIND/NAME for an object without a namespace"))]
 FolderOrObject = Annotated[str, AfterValidator(_matches(rf"/\S*|{_OBJECT}", f"{_PATH_RULE}, or an object as KIND/NAMESPACE/NAME"))]
+KindName = Annotated[
+    str, AfterValidator(_matches(r"[A-Z][A-Za-z0-9]*\.[a-z0-9.-]+", "should be KIND.GROUP, such as PodMonitor.monitoring.coreos.com"))
+]
 NfsFolder = Annotated[str, AfterValidator(_matches(r"\S+:/.*", "should be SERVER:/PATH"))]
 
 
@@ -293,6 +296,12 @@ class MigrationFile(Entry):
     )
     nodes: dict[Name, NodeEntry] = Field(default_factory=dict)
     leave_behind: LeaveBehindEntry = Field(LeaveBehindEntry(), description="Data that may be lost when the machines get Talos.")
+    copy_kinds: list[KindName] = Field(
+        default_factory=list,
+        description="Custom resources that a move may create on Talos and that a rollback may delete there. An app with any other is refused, "
+        "because its controller may act outside the cluster.",
+        examples=[["PodMonitor.monitoring.coreos.com"]],
+    )
     notify: dict[Name, Annotated[list[Annotated[Name, Field(json_schema_extra={"enum": list(MESSAGE_KINDS)})]], Field(min_length=1)]] = Field(
         default_factory=dict, description="Channels, each with the messages that it gets. Their addresses are in your own settings, not in the plan."
     )

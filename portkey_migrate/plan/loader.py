@@ -139,6 +139,7 @@ class _Loader:
             database_dumps=migration.database_dumps or "",
             notify={channel: tuple(kinds) for channel, kinds in migration.notify.items()},
             all_at_once=self.strategy,
+            copy_kinds=tuple(migration.copy_kinds),
             leave_behind={key: tuple(names) for key, names in migration.leave_behind.model_dump(by_alias=True).items() if names},
         )
 

@@ -111,10 +111,11 @@ CONTROLLERS = (
 _OF_PORTKEY = frozenset(
     {ExternalSecrets, VolSync, Applications, ApplicationSets, ServiceAddresses, MariaDBs, PrometheusOperator, RunnerSets, ExternalDns}
 )
+_LISTS_EVERYTHING = Rule(("list",), ("*",), ("*",))  # only on K3s
 _READ = ("get", "list", "watch")
 #: The role of `migrate`: what `migrate roles` prints for the shipped plan, for both clusters together (tests/cli/test_roles.py).
 ROLE = (
-    Rule(("list",), ("*",), ("*",)),
+    _LISTS_EVERYTHING,
     Rule((*_READ, "create", "delete"), ("",), ("configmaps", "persistentvolumeclaims", "pods", "secrets", "services")),
     Rule((*_READ, "create", "patch", "delete"), ("",), ("namespaces", "persistentvolumes", "resourcequotas")),
     Rule((*_READ, "patch", "delete"), ("",), ("nodes",)),
@@ -186,7 +187,8 @@ def build_world(facts: Facts, seed: int) -> Simulation:
             homes.create_cluster(world, cluster, cluster_facts, [kind(cluster) for kind in kinds if kind not in _OF_PORTKEY])
             continue
         world.store.missing_groups[cluster] = products.OF_HOMES
-        world.tokens[cluster] = {token(world, cluster): User("system:serviceaccount:portkey-migrate:migrate", ("system:authenticated",), _RULES)}
+        rules = tuple(rule for rule in _RULES if cluster == "source" or rule != _LISTS_EVERYTHING)
+        world.tokens[cluster] = {token(world, cluster): User("system:serviceaccount:portkey-migrate:migrate", ("system:authenticated",), rules)}
         _create_base_objects(world, cluster, cluster_facts)
         create_storage(world, cluster, cluster_facts)
         _install_argocd(world, cluster, cluster_facts)

@@ -1,0 +1,13 @@
+"""Proposes the list `copy-kinds` of a plan."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.steps.object_rules import is_unknown
+
+
+def proposed_kinds(keys: Iterable[ObjectKey]) -> tuple[str, ...]:
+    """The kinds among the own and shared objects of apps that a move copies only if the plan lists them."""
+    return tuple(sorted({key.kind for key in keys if is_unknown(key.kind)}))

@@ -7,7 +7,8 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Protocol
 
-from portkey_migrate.tasks import STOPPED_NODE, Commands, Words
+from portkey_migrate.model.ways import VolumeSettings
+from portkey_migrate.tasks import AT_ONCE, STOPPED_NODE, Commands, Words
 
 #: The method of a node that does not exist yet.
 NEW_NODE = "create"
@@ -94,6 +95,13 @@ class App:
     where: str = ""  # file:line of its entry, for messages
     select: tuple[Selector, ...] = ()  # (): the namespace with its name, or the namespaces to which GitOps deploys it
     objects_left_behind: tuple[str, ...] = ()  # each as KIND/NAMESPACE/NAME or KIND/NAME
+    volumes: Mapping[str, VolumeSettings] = field(default_factory=dict)  # by "namespace/claim", or by the folder of a node
+    concurrent_shares: tuple[str, ...] = ()  # "server:/path" of each share to which other workloads may write while the app moves
+
+    @property
+    def copies(self) -> bool:
+        """Whether its method copies volumes."""
+        return self.method.removesuffix(AT_ONCE) == "copy"
 
     def path_of(self, host: str) -> str:
         """The path that answers with 2xx on a host while the app works; "" if there is none."""

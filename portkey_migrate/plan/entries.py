@@ -353,6 +353,24 @@ class SelectorEntry(Entry):
     )
 
 
+VolumeName = Annotated[str, AfterValidator(_matches(r"/.+|[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/CLAIM, or the /FOLDER of a node"))]
+Way = Literal["rebind", "remount", "copy"]
+
+
+class VolumeEntry(Entry):
+    """How one volume of an app moves. A single word is its way."""
+
+    way: Way | None = Field(None, description="`rebind` for Ceph, `remount` for a share, or `copy`. Default: as the method does it.")
+    storage_class: Text | None = Field(None, description="The StorageClass of its copy on Talos. Default: the same name, else the default class.")
+    size: Annotated[str, AfterValidator(_matches(r"[1-9]\d*(Mi|Gi|Ti|M|G|T)", "should be a size such as 20Gi"))] | None = Field(
+        None, description="The size of its copy on Talos. Default: that of the claim, and 10Gi for the folder of a node."
+    )
+
+
+def _as_volume(value: Any) -> Any:
+    return {"way": value} if isinstance(value, str) else value
+
+
 class AppEntry(Entry):
     """An app. All of its workloads move together."""
 
@@ -383,6 +401,12 @@ class AppEntry(Entry):
     leave_behind: list[FolderOrObject] = Field(
         default_factory=list,
         description="What the app does not need on Talos: folders of K3s' nodes (`hostPath`), and objects as KIND/NAMESPACE/NAME.",
+    )
+    volumes: dict[VolumeName, Annotated[VolumeEntry, BeforeValidator(_as_volume, json_schema_input_type=Way | VolumeEntry)]] = Field(
+        default_factory=dict, description="Settings for single volumes, by NAMESPACE/CLAIM or by the folder that a Pod mounts with `hostPath`."
+    )
+    concurrent_shares: list[NfsFolder] = Field(
+        default_factory=list, description="Shares to which other workloads write too, each as SERVER:/PATH. They go on writing while the app moves."
     )
     installed: bool = Field(default=False, description="The target has the app already, stopped. `migrate` only stops it on K3s and starts it there.")
     window: OutageWindow | None = Field(None, description="When a downtime may begin.")

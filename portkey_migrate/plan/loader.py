@@ -13,6 +13,7 @@ from typing import Any
 from portkey_migrate import aliases
 from portkey_migrate.errors import NoPlan, PlanInvalid
 from portkey_migrate.model import EXPORTED, AllAtOnce, App, Cluster, CountedLines, MachineSettings, Need, Node, Phase, PhaseItem, Plan, Selector, Task
+from portkey_migrate.model.ways import VolumeSettings
 from portkey_migrate.plan import commands, document, home, rules, subject_names
 from portkey_migrate.plan.document import KEY, Document, Loc
 from portkey_migrate.plan.entries import (
@@ -227,6 +228,11 @@ class _Loader:
             leave_behind=tuple(folder.rstrip("/") for folder in entry.leave_behind if folder.startswith("/")),
             objects_left_behind=tuple(name for name in entry.leave_behind if not name.startswith("/")),
             select=tuple(Selector(selector.namespace, selector.labels, tuple(selector.names)) for selector in entry.select or ()),
+            volumes={
+                name.rstrip("/"): VolumeSettings(volume.way or "", volume.storage_class or "", volume.size or "")
+                for name, volume in entry.volumes.items()
+            },
+            concurrent_shares=tuple(entry.concurrent_shares),
             installed=entry.installed,
             usb=(entry.usb.node, entry.usb.mapping) if entry.usb is not None else (),
             while_stopped={str(where): text for where, text in entry.while_stopped.items()},

@@ -63,12 +63,16 @@ ENGINES: Mapping[str, Engine] = {
         "-- Dump completed on ",
     ),
 }
+#: Parts of the names of images that are named after a database but run no server.
+_TOOLS = ("exporter", "backup", "dump", "operator", "client", "proxy", "router", "admin", "workbench", "init", "postgrest")
 
 
 def engine_of(image: str) -> str:
     """The engine that runs in a container; "" if it is no database."""
-    name = image.partition("@")[0].lower()
-    return next((engine for engine, one in ENGINES.items() if any(part in name for part in one.images)), "")
+    name = image.partition("@")[0].rpartition("/")[2].partition(":")[0].lower()
+    if any(word in name for word in _TOOLS):
+        return ""
+    return next((engine for engine, definition in ENGINES.items() if any(part in name for part in definition.images)), "")
 
 
 def place_of(context: Context, side: str, member: str, container: str) -> dict[str, str]:

@@ -259,6 +259,12 @@ def data_folders(pod_spec: Object) -> list[str]:
     return [folder for folder in folders if not any(f"{folder}/".startswith(f"{known}/") for known in _PLATFORM_FOLDERS)]
 
 
+def single_files(pod_spec: Object) -> list[str]:
+    """Those of `data_folders` that the Pod declares to be files."""
+    volumes = [volume for volume in pod_spec.get("volumes") or () if value_at(volume, "hostPath.type") in ("File", "FileOrCreate")]
+    return data_folders({"volumes": volumes})
+
+
 def leave_behind_lines(found: Sequence[Data]) -> list[str]:
     """The lines of phases/migration.yaml that give up this data."""
     lines = ["leave-behind:"]

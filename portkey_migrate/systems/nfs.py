@@ -8,6 +8,9 @@ from typing import Any
 from portkey_migrate.model import value_at
 from portkey_migrate.systems.workloads import containers_of
 
+#: The provisioner of NFS subfolders has this variable. It mounts the folder above all claims, but only creates and removes their folders.
+_OF_PROVISIONER = "PROVISIONER_NAME"
+
 
 def share_of(volume: Mapping[str, Any]) -> str:
     """The folder of a PersistentVolume, or of a volume of a Pod; "" if it is not on a file server."""
@@ -42,6 +45,8 @@ def _smb_address(attributes: Mapping[str, str]) -> str:
 
 def shares_of_pod(pods: Mapping[str, Any], claims: Mapping[str, str]) -> Iterator[tuple[str, bool]]:
     """Each folder that a Pod mounts, and whether it can write to it. `claims`: the folders of the claims in its namespace."""
+    if any(variable["name"] == _OF_PROVISIONER for container in containers_of(pods) for variable in container.get("env") or ()):
+        return
     mounts = [mount for one in containers_of(pods) for mount in one.get("volumeMounts") or []]
     for volume in pods.get("volumes") or []:
         claim = volume.get("persistentVolumeClaim") or {}

@@ -1,0 +1,104 @@
+"""Lists where the Pods of K3s keep data, each place with its way: claims, and folders that Pods mount without a claim."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from portkey_migrate.discovery.assignment import AssignedApp, Assignment
+from portkey_migrate.discovery.object_index import CLAIM, Object
+from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.discovery.ways import HOST_PATH, NFS, SMB, Ways, storage_of
+from portkey_migrate.model import App, Plan, value_at
+from portkey_migrate.model.ways import COPY, EXPORT, LEFT_BEHIND, OPERATOR, REMOUNT, VolumeSettings
+from portkey_migrate.systems.machine_data import HOST_PATHS, data_folders, only_node
+from portkey_migrate.systems.nfs import is_smb, share_of
+from portkey_migrate.systems.workloads import WORKLOADS
+
+
+class Mount(NamedTuple):
+    """One place with data."""
+
+    key: str  # claim | hostPath | nfs | smb: what `name` is
+    name: str  # namespace/claim, /folder or server:/folder
+    way: str
+    apps: tuple[str, ...]  # (): it moves only if an app of the plan gets it
+    storage: str  # see `ways.storage_of`; "": a claim without a volume
+    size: str = ""
+    node: str = ""  # the only node that has the data
+
+    def data(self) -> dict[str, Any]:
+        return {self.key: self.name, "apps": list(self.apps), "way": self.way, "storage": self.storage}
+
+
+@dataclass(frozen=True)
+class AssignedObjects:
+    """Lists the objects of an assignment by kind, as `Ways` needs them."""
+
+    assignment: Assignment
+
+    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Object]:
+        keys = self.assignment.index.of_kind(kind) if system == "source" else ()
+        return [self.assignment.objects[key] for key in keys if namespace in ("", key.namespace)]
+
+
+def volume_of(assignment: Assignment, claim: ObjectKey) -> Object:
+    """The PersistentVolume of a claim; empty if it has none."""
+    name = str(value_at(assignment.objects.get(claim), "spec.volumeName") or "")
+    return assignment.objects.get(ObjectKey("PersistentVolume", "", name)) or {}
+
+
+def pod_specs(assignment: Assignment, app: AssignedApp) -> list[Mapping[str, Any]]:
+    return [pods.spec for workload in app.workloads for pods in assignment.pods_of(workload)]
+
+
+def list_mounts(assignment: Assignment, plan: Plan | None) -> list[Mount]:
+    """Every claim of K3s, then the folders of the apps. Without a plan, the ways are those that `migrate init` proposes."""
+    mounts = [*_claims(assignment, plan), *_folders(assignment, plan)]
+    exports = plan is not None and plan.all_at_once is not None
+    return [mount._replace(way=EXPORT) if exports and mount.way == COPY else mount for mount in mounts]
+
+
+def _claims(assignment: Assignment, plan: Plan | None) -> Iterator[Mount]:
+    ways = Ways(AssignedObjects(assignment))
+    of_operators = {
+        claim
+        for app in assignment.apps.values()
+        for workload in app.workloads
+        if workload.kind not in WORKLOADS and "." in workload.kind
+        for claim in (*assignment.companions_of(workload), *assignment.index.children.get(workload, ()))
+    }
+    for claim in assignment.index.of_kind(CLAIM):
+        place, volume, name = assignment.places[claim], volume_of(assignment, claim), f"{claim.namespace}/{claim.name}"
+        app = plan.apps.get(place.apps[0]) if plan is not None and place.apps else None
+        if place.assignment == "left-behind":
+            way = LEFT_BEHIND
+        elif claim in of_operators:
+            way = OPERATOR
+        elif app is None:
+            way = ways.best(volume)
+        else:
+            way = ways.planned(volume, copies=app.copies, stated=app.volumes.get(name, VolumeSettings()).way)
+        size = str(value_at(volume, "spec.capacity.storage") or "")
+        yield Mount("claim", name, way, place.apps, storage_of(volume) if volume else "", size, only_node(volume))
+
+
+def _folders(assignment: Assignment, plan: Plan | None) -> Iterator[Mount]:
+    users: dict[tuple[str, str, str, str], dict[str, None]] = {}
+    for name, app in assignment.apps.items():
+        left_behind = folders_left_behind(plan.apps[name], plan) if plan is not None else set()
+        for spec in pod_specs(assignment, app):
+            found = [("hostPath", folder, LEFT_BEHIND if folder in left_behind else COPY, HOST_PATH) for folder in data_folders(spec)]
+            for volume in filter(share_of, spec.get("volumes") or ()):
+                storage = SMB if is_smb(volume) else NFS
+                found.append((storage, share_of(volume), REMOUNT, storage))
+            for place in found:
+                users.setdefault(place, {})[name] = None
+    for (key, folder, way, storage), apps in sorted(users.items()):
+        yield Mount(key, folder, way, tuple(apps), storage)
+
+
+def folders_left_behind(app: App, plan: Plan | None) -> set[str]:
+    """The folders of nodes that the plan gives up: for this app, or for all."""
+    return {folder.rstrip("/") for folder in (*app.leave_behind, *(plan.leave_behind.get(HOST_PATHS, ()) if plan is not None else ()))}

@@ -1,0 +1,125 @@
+"""Each volume has a way of its own, and `migrate init` proposes the method of the weakest one."""
+
+import pytest
+
+from portkey_migrate.discovery.assignment import propose
+from portkey_migrate.discovery.methods import propose_methods
+from portkey_migrate.discovery.mounts import list_mounts
+from portkey_migrate.discovery.objects import ClusterObjects
+from portkey_migrate.systems.databases import engine_of
+
+NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "attic"}, "status": {"addresses": [{"address": "192.168.1.10"}]}}
+LONGHORN = {"csi": {"driver": "driver.longhorn.io", "volumeAttributes": {"share": "true"}}}
+RBD = {"csi": {"driver": "rook-ceph.rbd.csi.ceph.com", "volumeAttributes": {"pool": "pool", "imageName": "csi-vol-1"}}}
+CEPHFS = {"csi": {"driver": "rook-ceph.cephfs.csi.ceph.com", "volumeAttributes": {"fsName": "files"}}}
+NFS = {"nfs": {"server": "192.168.1.5", "path": "/films"}}
+SMB = {"csi": {"driver": "smb.csi.k8s.io", "volumeAttributes": {"source": "//nas.home.example/shows"}}}
+
+
+def workload(name, *volumes, kind="Deployment", image="registry.example/app:1", labels=None, env=()):
+    volumes = [{"name": f"v{n}", **volume} for n, volume in enumerate(volumes)]
+    mounts = [{"name": volume["name"], "mountPath": f"/{volume['name']}"} for volume in volumes]
+    pods = {"containers": [{"name": "main", "image": image, "volumeMounts": mounts, "env": list(env)}], "volumes": volumes}
+    labels = labels or {"app": name}
+    spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pods}}
+    return {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": name, "namespace": name}, "spec": spec}
+
+
+def app_with_claims(name, **sources):
+    objects = [workload(name, *({"persistentVolumeClaim": {"claimName": claim}} for claim in sources))]
+    for claim, source in sources.items():
+        place, volume = {"namespace": name, "name": claim}, f"{name}-{claim}"
+        objects += [
+            {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": place, "spec": {"volumeName": volume}},
+            {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": volume}, "spec": {"claimRef": place, **source}},
+        ]
+    return objects
+
+
+def assigned(*objects):
+    return propose(ClusterObjects.from_manifests([NODE, *objects]))
+
+
+def ways(assignment):
+    return {mount.name: mount.way for mount in list_mounts(assignment, None)}
+
+
+@pytest.mark.parametrize(
+    ("source", "way", "method"),
+    [
+        (RBD, "rebind", "handover"),
+        (CEPHFS, "rebind", "handover"),
+        (NFS, "remount", "shared"),
+        (SMB, "remount", "shared"),
+        ({"csi": {"driver": "any.name", "volumeAttributes": {"server": "nas", "share": "/tank", "subDir": "a"}}}, "remount", "shared"),
+        ({"nfs": {"server": "192.168.1.10", "path": "/srv"}}, "copy", "copy"),
+        (LONGHORN, "copy", "copy"),
+        ({"csi": {"driver": "org.democratic-csi.local-hostpath"}}, "copy", "copy"),
+        ({"hostPath": {"path": "/var/lib/data"}}, "copy", "copy"),
+    ],
+)
+def test_storage_of_a_claim_decides_its_way(source, way, method):
+    assignment = assigned(*app_with_claims("feeds", data=source))
+    assert ways(assignment) == {"feeds/data": way}
+    assert propose_methods(assignment)["feeds"].method == method
+
+
+def test_ceph_that_runs_in_k3s_is_copied():
+    osd = workload("rook-ceph", image="quay.io/ceph/ceph:v19", labels={"app": "rook-ceph-osd"})
+    assignment = assigned(osd, *app_with_claims("papers", data=RBD, files=CEPHFS))
+    assert ways(assignment) == {"papers/data": "copy", "papers/files": "copy"}
+    assert propose_methods(assignment)["papers"][:2] == ("copy", "its Ceph ends with K3s")
+
+
+def test_only_the_local_volume_of_a_mixed_app_is_copied():
+    assignment = assigned(*app_with_claims("video", config=LONGHORN, films=NFS, shows=SMB, index=RBD))
+    assert ways(assignment) == {"video/config": "copy", "video/films": "remount", "video/shows": "remount", "video/index": "rebind"}
+    proposal = propose_methods(assignment)["video"]
+    assert (proposal.method, proposal.settings) == ("copy", {"volumes": {"video/index": "rebind"}})
+
+
+def test_talos_without_the_driver_gets_a_copy_of_an_image_but_not_of_a_share():
+    proposals = propose_methods(assigned(*app_with_claims("papers", data=RBD), *app_with_claims("shows", data=SMB)), ["rancher.io/local-path"])
+    assert (proposals["papers"].method, proposals["shows"].method) == ("copy", "shared")
+
+
+def test_apps_that_write_to_one_share_move_one_at_a_time():
+    music, tank, films = ({"nfs": {"server": "192.168.1.5", "path": path}} for path in ("/tank/music", "/tank", "/films"))
+    provisioner = workload("nfs", {"nfs": {"server": "192.168.1.5", "path": "/"}}, env=[{"name": "PROVISIONER_NAME", "value": "nfs"}])
+    proposals = propose_methods(assigned(workload("music", music), workload("tagger", tank), workload("films", films), provisioner))
+    assert proposals["music"].settings == {"concurrent-shares": ["192.168.1.5:/tank/music"]}
+    assert proposals["tagger"].settings == {"concurrent-shares": ["192.168.1.5:/tank"]}
+    assert (proposals["films"].method, proposals["films"].settings) == ("shared", {})
+
+
+def test_folder_of_a_node_is_copied_but_no_socket_device_or_folder_of_the_system():
+    others = [{"path": "/dev/ttyUSB0"}, {"path": "/opt/tool", "type": "Socket"}, {"path": "/"}, {"path": "/var/lib/kubelet/pods"}]
+    assignment = assigned(workload("game", *({"hostPath": place} for place in ({"path": "/srv/world/"}, *others))))
+    assert [mount.data() for mount in list_mounts(assignment, None)] == [
+        {"hostPath": "/srv/world", "apps": ["game"], "way": "copy", "storage": "host-path"}
+    ]
+    assert propose_methods(assignment)["game"].method == "copy"
+
+
+def test_operator_decides_about_folders_that_cannot_be_copied():
+    agent = workload("agent", {"hostPath": {"path": "/srv/state"}}, kind="DaemonSet")
+    proposals = propose_methods(assigned(agent, workload("tool", {"hostPath": {"path": "/srv/tool.ini", "type": "File"}})))
+    assert {name: (proposal.method, proposal.uncopied_folders) for name, proposal in proposals.items()} == {
+        "agent": ("stateless", ("/srv/state",)),
+        "tool": ("stateless", ("/srv/tool.ini",)),
+    }
+
+
+@pytest.mark.parametrize(
+    ("image", "engine"),
+    [
+        ("postgres:17", "postgres"),
+        ("registry.example:5000/bitnami/postgresql:16@sha256:00", "postgres"),
+        ("lscr.io/linuxserver/mariadb", "mariadb"),
+        ("quay.io/prometheuscommunity/postgres-exporter:v0.17.1", ""),
+        ("prom/mysqld-exporter", ""),
+        ("registry.example/statistics:postgresql-latest", ""),
+    ],
+)
+def test_only_a_server_counts_as_a_database(image, engine):
+    assert engine_of(image) == engine

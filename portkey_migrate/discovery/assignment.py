@@ -68,6 +68,7 @@ class _Cluster:
     """What is known about the objects of a cluster without a plan."""
 
     def __init__(self, objects: ClusterObjects) -> None:
+        self.unread = objects.unread
         self.index = ObjectIndex(objects)
         self.references = References(self.index)
         self.deployers = Deployers(self.index)
@@ -82,6 +83,7 @@ class Assignment:
     ) -> None:
         self._cluster, index = cluster, cluster.index
         self.index = index
+        self.unread: Mapping[str, str] = cluster.unread  # a kind → why its objects are unknown
         self.objects: Mapping[ObjectKey, Object] = index.objects
         self.platform: Mapping[ObjectKey, str] = cluster.platform  # the workloads that look like platform, with their products
         workloads: dict[ObjectKey, list[str]] = defaultdict(list)
@@ -205,8 +207,9 @@ def assign(objects: ClusterObjects, plan: Plan, recorded: Mapping[str, Iterable[
 def _left_behind(index: ObjectIndex, plan: Plan) -> Iterator[ObjectKey]:
     """The objects that the plan names. A name without an object is no error: it may have been deleted since."""
     for text in (*plan.leave_behind.get("objects", ()), *(text for app in plan.apps.values() for text in app.objects_left_behind)):
-        kind, *namespace, name = text.split("/")
-        if key := index.find(kind, "".join(namespace), name):
+        kind, _, rest = text.partition("/")
+        namespace, _, name = rest.rpartition("/")
+        if key := index.find(kind, namespace, name):
             yield key
 
 

@@ -8,7 +8,7 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, S
 from typing import TypeVar
 
 from portkey_migrate.discovery.deployers import INSTANCE, Deployers
-from portkey_migrate.discovery.object_index import CLAIM, ObjectIndex, has_prefix, labels_of, prefixes
+from portkey_migrate.discovery.object_index import CLAIM, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.platform_parts import image_name
 from portkey_migrate.discovery.references import References
@@ -24,11 +24,6 @@ _STORES = re.compile(
 _SHARE_DRIVERS = ("nfs.csi.k8s.io", "smb.csi.k8s.io")
 _NAME_LENGTH = 63
 _Place = TypeVar("_Place", bound=Hashable)
-
-
-def is_common_namespace(namespace: str) -> bool:
-    """Whether a namespace exists in every cluster, so that being in it says nothing about an object."""
-    return namespace == "default" or namespace.startswith("kube-")
 
 
 class Grouping:

@@ -47,6 +47,11 @@ def annotations_of(manifest: Object) -> Mapping[str, str]:
     return manifest["metadata"].get("annotations") or {}
 
 
+def is_common_namespace(namespace: str) -> bool:
+    """Whether a namespace exists in every cluster, so that being in it says nothing about an object."""
+    return namespace == "default" or namespace.startswith("kube-")
+
+
 def has_prefix(name: str, prefix: str) -> bool:
     """Whether a name begins with the whole words of another: `shop-db` with `shop`, but not `shopping`."""
     return name == prefix or name.startswith(f"{prefix}-")

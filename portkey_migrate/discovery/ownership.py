@@ -9,8 +9,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 
 from portkey_migrate.discovery.deployers import DEPLOYER_KINDS, INSTANCE, Deployers
-from portkey_migrate.discovery.grouping import is_common_namespace
-from portkey_migrate.discovery.object_index import CLAIM, ObjectIndex, labels_of, prefixes, short_kind
+from portkey_migrate.discovery.object_index import CLAIM, ObjectIndex, is_common_namespace, labels_of, prefixes, short_kind
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.platform_parts import PROMETHEUS, is_platform_object
 from portkey_migrate.discovery.references import POD_SELECTORS, References
@@ -48,9 +47,11 @@ class Ownership:
         self._by_place: dict[object, set[str]] = defaultdict(set)  # a namespace, release, deployer, name or label → the users of its workloads
         for key, users in workloads.items():
             self._note_workload(key, users)
-        for key in (*workloads, *fixed, *of_platform):
+        for key in (*workloads, *fixed):
             for user in tuple(self.users[key]):
                 self._spread(user, self._companions(key))
+        for key in of_platform:  # it can also name the volumes of apps, which does not make it their user
+            self._spread(PLATFORM, (other for other in self._companions(key) if other.kind == "Secret" or index.top(other) == key))
         for key, user in recorded.items():
             if key in index.objects and key not in self.users:
                 self._spread(user, [key])
@@ -109,7 +110,7 @@ class Ownership:
         backends = [backend.service for rule in entrances(key, manifest) for backend in rule.backends] if key.kind in ROUTE_KINDS else []
         is_forwarded = any(service in self._index.made_by_migrate for service in backends)
         if backends and not is_forwarded and any(service in self._index.objects for service in backends):
-            return ()  # it leads to a Service that belongs to nobody
+            return ()  # its Service leads to no workload
         labels = labels_of(manifest)
         names = (*(labels[label] for label in _NAMING_LABELS if label in labels), *prefixes(key.name))
         places = (*((key.namespace, name) for name in names), source, None if is_common_namespace(key.namespace) else key.namespace)

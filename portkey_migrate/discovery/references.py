@@ -155,14 +155,18 @@ class References:
     def _route(self, key: ObjectKey, route: Object) -> None:
         for entrance in entrances(key, route):
             for backend in entrance.backends:
-                self._link(backend.service, key)
+                # A route to another computer is no part of the apps beside it, although they can call its Service.
+                if value_at(self._index.objects.get(backend.service), "spec.selector") or backend.service in self._index.owners:
+                    self._link(backend.service, key)
         for kind, name, namespace in _named_objects(route.get("spec")):
             if kind.lower() != "service":
                 self._needs(key, kind, name, namespace)
         for rule in value_at(route, "spec.routes") or []:
             for service in rule.get("services") or []:
                 self._needs(key, "ServersTransport", service.get("serversTransport"))
-        annotations = annotations_of(route)
+        self._annotations_of_route(key, annotations_of(route))
+
+    def _annotations_of_route(self, key: ObjectKey, annotations: Mapping[str, str]) -> None:
         self._needs(key, "Issuer", annotations.get("cert-manager.io/issuer"))
         for annotation in ("auth-secret", "auth-tls-secret", "proxy-ssl-secret"):
             namespace, _, name = annotations.get(f"nginx.ingress.kubernetes.io/{annotation}", "").rpartition("/")

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from portkey_migrate.discovery.deployers import kustomization_contents
-from portkey_migrate.discovery.object_index import CONTROLLERS, LabelIndex, ObjectIndex, labels_of, short_kind
+from portkey_migrate.discovery.object_index import CONTROLLERS, LabelIndex, ObjectIndex, is_common_namespace, labels_of, short_kind
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.model import App, Selector, value_at
 from portkey_migrate.systems.names import ARGOCD, FLUX
@@ -59,6 +59,19 @@ class Selecting:
         others = sorted(selection.workloads, key=lambda key: (key.kind == "CronJob", key.name != app.name, key.name))
         selection.workloads = list(dict.fromkeys([*members, *others]))
         return selection
+
+    def selectors_for(self, name: str, workloads: Collection[ObjectKey]) -> tuple[Selector, ...]:
+        """The shortest `select` with which an app of this name has exactly these workloads."""
+        if set(self.select(App(name, "", (), 0, 0)).workloads) == set(workloads):
+            return ()
+        selectors = []
+        for namespace in sorted({key.namespace for key in workloads}):
+            own = [key for key in workloads if key.namespace == namespace]
+            is_alone = all(key in own or key in self._platform for key in self._index.workloads_in[namespace])
+            names = tuple(key.name if self._named(Selector(namespace), key.name, []) == [key] else f"{key.kind}/{key.name}" for key in own)
+            # Other apps will come to a namespace that every cluster has.
+            selectors.append(Selector(namespace, names=() if is_alone and not is_common_namespace(namespace) else names))
+        return tuple(selectors)
 
     def namespaces_of(self, app: App) -> list[str]:
         """The namespaces of an app without `select`: those to which GitOps deploys what has its name, or else the one with its name."""

@@ -4,7 +4,7 @@ import pytest
 
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.routes import entrances
-from tests.assignment.manifests import claim, manifest, place_of, proposed, service, website, workload
+from tests.assignment.manifests import claim, ingress, manifest, place_of, proposed, service, website, workload
 
 ACCOUNT = [{"kind": "ServiceAccount", "namespace": "default", "name": "robot"}]
 POLICY = {"podSelector": {"matchExpressions": [{"key": "app", "operator": "In", "values": ["wiki", "other"]}]}}
@@ -62,6 +62,17 @@ def test_object_goes_with_the_workload_that_it_refers_to(key):
 def test_object_for_a_whole_namespace_is_shared_by_its_apps(shared):
     assignment = cluster(shared)
     assert all(ObjectKey.of(shared) in assignment.apps[name].shared for name in ("blog", "wiki"))
+
+
+def test_route_to_another_computer_belongs_to_no_app():
+    assignment = cluster(manifest("Service/default/nas", {"type": "ExternalName"}), ingress("default", "wiki-files", "nas"))
+    assert [key.name for key in assignment.unaccounted()] == ["wiki-files"]
+
+
+def test_platform_uses_the_certificate_of_its_gateway_but_not_the_volumes_that_it_attaches():
+    gateway = manifest("Gateway.gateway.networking.k8s.io/default/home", {"listeners": [{"tls": {"certificateRefs": [{"name": "tls"}]}}]})
+    assignment = cluster(gateway, manifest("VolumeAttachment//a", {"source": {"persistentVolumeName": "default-pages"}}))
+    assert [place_of(assignment, key) for key in ("Secret/default/tls", "PersistentVolume//default-pages")] == [("shared", "wiki"), ("app", "wiki")]
 
 
 def test_role_of_kubernetes_stays_with_the_platform():

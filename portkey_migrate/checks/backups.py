@@ -15,7 +15,7 @@ from portkey_migrate.model import Ref, value_at
 from portkey_migrate.quoting import shell_word
 from portkey_migrate.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.volsync import is_idle, last_sync_start, replication_sources, saved_snapshot
+from portkey_migrate.systems.volsync import is_idle, last_sync_start, replication_sources, saved_snapshot, secret_on_target
 
 KEEPS = 3
 _KEPT = ("hourly", "daily", "weekly", "monthly", "yearly", "last")
@@ -231,9 +231,12 @@ def _pairs(context: Context) -> Iterator[tuple[str, str, str]]:
     namespaces = context.inventory.namespaces if context.inventory is not None else ("",)
     for replication_source in (one for namespace in namespaces for one in replication_sources(context, "source", namespace)):
         meta, secret = replication_source["metadata"], str(value_at(replication_source, "spec.restic.repository") or "")
+        if context.inventory is not None and context.inventory.owned and f"{meta['namespace']}/{meta['name']}" not in context.inventory.backups:
+            continue  # it belongs to another app of the namespace
         source = _of_secret(context, "source", meta["namespace"], secret)
         on_target = context.get(Ref("target", "ReplicationSource", meta["namespace"], meta["name"])).object or {}
-        target = _of_secret(context, "target", meta["namespace"], str(value_at(on_target, "spec.restic.repository") or secret))
+        named = value_at(on_target, "spec.restic.repository") or secret_on_target(context, meta["namespace"], secret)
+        target = _of_secret(context, "target", meta["namespace"], str(named))
         if source and target:
             yield f"{meta['namespace']}/{meta['name']}", source, target
 

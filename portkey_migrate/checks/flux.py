@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
+
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
-from portkey_migrate.model import Ref, contains, value_at
-from portkey_migrate.results import CheckResult, block, ok
+from portkey_migrate.model import Fields, Ref, contains, value_at
+from portkey_migrate.quoting import listed
+from portkey_migrate.results import CheckResult, block, ok, warn
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import FLUX, MADE_BY_FIELD
-from portkey_migrate.systems.workloads import REPLICAS
+from portkey_migrate.systems.shared_deployers import waiting_for
+from portkey_migrate.systems.workloads import ON_NO_NODE, REPLICAS
 
 _SUSPEND = "spec.suspend"
+_CONTAINERS = (".template.spec.containers", ".template.spec.initContainers")
+#: What the move itself has changed since the copy, and what stands for content that was not recorded.
+_NOT_COMPARED = (REPLICAS, ON_NO_NODE, _SUSPEND, "apiVersion", "copy-of", "copy-content")
 
 
 @check(scenario="flux-resumes-itself", when="moving", sources="facts/flux#suspending")
@@ -18,8 +25,9 @@ def flux_stays_paused(context: Context) -> CheckResult:
     """The app's Kustomization and HelmReleases are suspended, and Git does not resume them."""
     inventory = inventory_of(context)
     names = inventory.deployed_by
-    for side in ("source",) if inventory.installed else ("source", "target"):  # the target's own platform deploys an installed app
-        for name in names if context.uses(side, FLUX) and side in context.sides else ():
+    copied = [name for name in names if name in inventory.objects]  # none for an app that the target's own platform deploys
+    for side, paused in (("source", names), ("target", copied)):
+        for name in paused if context.uses(side, FLUX) and side in context.sides else ():
             kind, namespace, short = name.split("/")
             step = context.changes.get(f"suspend-flux:{side}/{kind}/{short}")
             if side == "source" and (step is None or context.rolling_back):
@@ -39,7 +47,9 @@ def flux_stays_paused(context: Context) -> CheckResult:
 @check(scenario="drift-on-release", when="between", reads=("target",), sources="facts/flux#drift, facts/flux#suspending")
 def flux_can_resume(context: Context) -> CheckResult:
     """Git does not suspend the app on the target, and Flux would revert no change that somebody has made there."""
-    for name in inventory_of(context).deployed_by:
+    inventory = inventory_of(context)
+    copied = [name for name in inventory.deployed_by if name in inventory.objects]
+    for name in copied:
         kind, namespace, short = name.split("/")
         found = context.get(Ref("target", kind, namespace, short)).object
         if value_at(found, _SUSPEND) and not value_at(found, MADE_BY_FIELD):
@@ -47,10 +57,38 @@ def flux_can_resume(context: Context) -> CheckResult:
     changed = []
     for step, change in context.changes.items():
         if step.startswith("object:target/") and change.before is None:
-            content = {path: value for path, value in change.sent_only.items() if path not in (REPLICAS, _SUSPEND)}
-            if not contains(context.get(change.ref).object, content):
+            content = {path: value for path, value in change.sent_only.items() if path not in _NOT_COMPARED}
+            found = context.get(change.ref).object
+            if not contains(found, content) and not contains(found, _without_digests(content)):
                 changed.append(f"{change.ref.kind} {change.ref.name}")
     values = {"value": len(changed), "threshold": 0, "cluster": "target"}
     if changed:
         return block(f"Flux would change {', '.join(changed)}", "commit the wanted values, or undo the change on the target", **values)
+    if notes := list(_left_to_the_operator(context, copied)):
+        return warn("; ".join(what for what, _ in notes), [fix for _, fix in notes], **values)
     return ok("no object differs from the one that was copied", **values)
+
+
+def _without_digests(content: Fields) -> Fields:
+    """A workload as it is after Flux has applied it once, before a rollback."""
+    return {
+        path: [{**container, "image": container["image"].partition("@")[0]} for container in value] if path.endswith(_CONTAINERS) else value
+        for path, value in content.items()
+    }
+
+
+def _left_to_the_operator(context: Context, copied: Sequence[str]) -> Iterator[tuple[str, str]]:
+    """What Flux does not deploy on the target after this commit, each with what the operator can do."""
+    inventory = inventory_of(context)
+    for name in inventory.deployed_by:
+        kind, namespace, short = name.split("/")
+        if name not in copied:
+            yield f"{kind} {short} deploys other Kustomizations, so Talos did not get it", "commit: add the app to the target's folder in Git"
+        elif waiting := waiting_for(context, Ref("target", kind, namespace, short), f"resume-flux:target/{kind}/{short}"):
+            fix = (
+                f"commit the other apps. If these objects do not move, take them out of Git, then: flux resume {kind.lower()} -n {namespace} {short}"
+            )
+            yield f"{kind} {short} stays suspended on Talos, because it also deploys {listed(waiting)}", fix
+    for backup in inventory.backups:
+        fix = "after K3s has ended, remove the annotation kustomize.toolkit.fluxcd.io/reconcile from it"
+        yield f"Flux does not update ReplicationSource {backup}, because Git names the repository of K3s", fix

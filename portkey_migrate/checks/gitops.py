@@ -8,10 +8,11 @@ from typing import Any
 from portkey_migrate.checks import CUTOVER, PREPARATION, PROTECTION, check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.model import Ref, value_at
-from portkey_migrate.quoting import shell_word
-from portkey_migrate.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown
+from portkey_migrate.quoting import listed, shell_word
+from portkey_migrate.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import ARGOCD, AUTOMATED
+from portkey_migrate.systems.names import ARGOCD, AUTOMATED, MADE_BY_FIELD
+from portkey_migrate.systems.shared_deployers import resource_name, waiting_for
 
 _PAUSE_CONFIRMED_AFTER = 2.0  # seconds; an ApplicationSet reverts a pause within 20 to 40 ms (facts/argo-cd#changes-to-generated-applications)
 TOLERATED = frozenset({"/spec/syncPolicy", "/spec/syncPolicy/automated"})
@@ -74,6 +75,8 @@ def target_gitops_is_paused(context: Context) -> CheckResult:
     """The app's Applications exist on the target, and their automated sync is off."""
     if inventory_of(context).installed:
         return skip("the target has the app from its platform, not from an Application", cluster="target")
+    if not inventory_of(context).applications:
+        return skip("no Application deploys the app", cluster="target")
     for name, application in _applications(context, "target").items():
         if application is None:
             return block(
@@ -140,14 +143,33 @@ def _drift(context: Context, name: str, application: Mapping[str, Any] | None) -
         return not_yet("a sync operation is running", watch=watch, waits_for="Argo CD to finish its operation", cluster="target")
     if status not in ("Synced", "OutOfSync"):
         return unknown(f"Argo CD reports {status or 'no status'} for Application {name}", value=status, threshold="Synced", cluster="target")
+    return _differences(context, name, application)
+
+
+def _differences(context: Context, name: str, application: Mapping[str, Any]) -> CheckResult:
     made = {(change.ref.kind, change.ref.name) for change in context.changes.values() if change.ref.system == "target" and change.before is None}
     drift = [
         resource
         for resource in value_at(application, "status.resources") or []
         if resource.get("status") not in (None, "Synced") or resource.get("requiresPruning")
     ]
-    foreign = sorted(f"{resource['kind']} {resource['name']}" for resource in drift if (resource["kind"], resource["name"]) not in made)
+    inventory, waiting = inventory_of(context), waiting_for(context, Ref("target", "Application", ARGOCD, name), f"resume-sync:target/{name}")
+    if waiting:  # sync stays off, and the last app compares all objects
+        drift = [resource for resource in drift if resource_name(resource) in inventory.owned]
+    refs = [ref for resource in drift if ((ref := Ref("target", *resource_name(resource).split("/", 2))).kind, ref.name) not in made]
+    created = []
+    if inventory.shared_deployer("Application", ARGOCD, name) is not None:
+        on_target = {ref: context.get(ref).object for ref in refs}
+        # Objects that the moves of the other apps have created, and objects of no app, which no move has synced.
+        created = [f"{ref.kind} {ref.name}" for ref in refs if on_target[ref] is None]
+        refs = [ref for ref in refs if on_target[ref] is not None and not value_at(on_target[ref], MADE_BY_FIELD)]
+    foreign = sorted(f"{ref.kind} {ref.name}" for ref in refs)
     values = {"value": len(foreign), "threshold": 0, "cluster": "target"}
     if foreign:
         return block(f"Argo CD would change {', '.join(foreign)}", f"argocd app diff {shell_word(name)}, then commit the wanted values", **values)
-    return ok(f"Application {name} is {status}; no other object differs", **values)
+    if waiting:
+        fix = "commit the other apps. If these objects do not move, take them out of Git and turn on automatic sync"
+        return warn(f"automatic sync of Application {name} stays off on Talos, because it also deploys {listed(waiting)}", fix, **values)
+    if created:
+        return warn(f"Argo CD will also create {listed(created)}", f"argocd app diff {shell_word(name)}", **values)
+    return ok(f"Application {name} is {value_at(application, 'status.sync.status')}; no other object differs", **values)

@@ -52,6 +52,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         called=called,
         calls=calls,
         platforms=products,
+        deployed_by=tuple(str(key) for key in assigned.deployed_by if key.kind in source.gitops.deployer_kinds),
         owned=tuple(map(str, assigned.owned)),
         shared=tuple(map(str, assigned.shared)),
         **(read_data(app, workloads, context, (source.volumes, target.volumes), copied=data == "copied") if data != "none" else {}),
@@ -63,8 +64,8 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     _refuse_unmoved_claims(app, assigned, workloads, inventory)
     inventory = replace(inventory, databases=_running_databases(inventory))
     try:
-        inventory = replace(inventory, deployed_by=source.gitops.deployed_by(inventory, context))
-        return inventory if app.installed else replace(inventory, objects=target.gitops.objects(inventory, context))
+        inventory = inventory if app.installed else replace(inventory, objects=target.gitops.objects(inventory, context))
+        return replace(inventory, shared_deployers=source.gitops.shared_deployers(inventory, context))
     except Blocked as error:
         refuse(app, error.what, error.why)
 
@@ -83,7 +84,8 @@ def _applications(app: App, assignment: Assignment) -> tuple[str, ...]:
     if ObjectKey("Application", ARGOCD, app.name) in assignment.objects:
         return tuple(dict.fromkeys([app.name, *deploying]))
     named = [name for name in app.members if ObjectKey("Application", ARGOCD, name) in assignment.objects]
-    return tuple(dict.fromkeys([*named, *deploying])) or (app.name,)
+    is_beside_argo_cd = bool(assignment.index.of_kind("Application"))  # somebody has deployed it without Argo CD, and it is copied
+    return tuple(dict.fromkeys([*named, *deploying])) or (() if is_beside_argo_cd else (app.name,))
 
 
 def _refuse_unmoved_claims(app: App, assigned: AssignedApp, workloads: Sequence[Workload], inventory: AppInventory) -> None:

@@ -61,10 +61,10 @@ class SharedSteps:
     def rows_of_others(self, subject: Subject, back_to: str) -> dict[str, list[Row]]:
         """By step: the rows of other moves whose undo a rollback to this state takes over, because the subject has found their change in place."""
         moves = transitions_to_undo(self.journal.transitions(subject.id), back_to, self.states_of(subject))
-        shared = {row.name: row.change.ref for move in moves for row in self._rows(move) if row.change is not None and _is_shared(row)}
+        shared = {row.name: row for move in moves for row in self._rows(move) if row.change is not None and _is_shared(row)}
         own = {move.id for move in moves}
         made = [row for row in self._changes_in_place(subject.id) if row.transition not in own] if shared else []
-        found = {name: [row for row in made if _is_undo_of(row, name, ref)] for name, ref in shared.items()}
+        found = {name: [row for row in made if _is_undo_of(row, held)] for name, held in shared.items()}
         return {name: rows for name, rows in found.items() if rows}
 
     def _changes_in_place(self, subject_id: str) -> list[Row]:
@@ -109,6 +109,10 @@ def _changes(row: Row, ref: Ref) -> bool:
     return row.change is not None and row.change.ref == ref
 
 
-def _is_undo_of(row: Row, step: str, ref: Ref) -> bool:
-    """Whether a row has the undo for a step of an object: it is the same step, or it has created the object."""
-    return _changes(row, ref) and (row.name == step or any(undo.call == "delete" for undo in row.undo))
+def _is_undo_of(row: Row, held: Row) -> bool:
+    """Whether a row has the undo for a held step: it is the same step, or it has created an object that the held step could have created."""
+    if held.change is None or not _changes(row, held.change.ref):
+        return False
+    step = items.from_data(held.item)
+    may_delete = isinstance(step, Step) and "delete" in step.verbs
+    return row.name == held.name or (may_delete and any(undo.call == "delete" for undo in row.undo))

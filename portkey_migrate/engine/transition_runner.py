@@ -117,7 +117,7 @@ class TransitionRunner:
                     self._run_row(known, item)
 
     def _turn_at(self, row: Row, item: Item) -> AbstractContextManager[None]:
-        if self.shared_steps is None or not isinstance(item, (Step, Undo)) or not step_of(item).shared:
+        if self.shared_steps is None or not isinstance(item, (Step, Undo)) or not (step_of(item).shared or step_of(item).exclusive):
             return nullcontext()
         return self.shared_steps.alone_with(row.change.ref if row.change else step_of(item).ref(self.context), self.context.clock)
 

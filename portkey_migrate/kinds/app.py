@@ -9,8 +9,8 @@ from typing import Any, ClassVar
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.kinds import Kind
 from portkey_migrate.model import AT_ONCE, EXPORTED, App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume
-from portkey_migrate.platforms.gitops.none import COPIED
 from portkey_migrate.state_machines import Lifecycle
+from portkey_migrate.steps.object_rules import USUAL_KINDS
 from portkey_migrate.systems.context import Context
 
 
@@ -53,7 +53,7 @@ class Apps(Kind[AppInventory]):
         members = tuple(Member(kind, name, 1, name) for kind in ("Deployment", "StatefulSet"))
         service = CalledService(name, name, {"http": 80}, (f"Deployment {name}",))
         host, secret = Host(name, "/", name, name, name, 80, name), f"{name}/{name}"
-        objects = tuple(f"{kind}/{name}/{name}" for kind in (*COPIED, *(member.kind for member in members), host.kind))
+        objects = tuple(f"{kind}/{name}/{name}" for kind in (*USUAL_KINDS, *(member.kind for member in members), host.kind))
         app = AppInventory((name,), members, (host,), (secret,), "", "", called=(service,), calls=(service,), objects=objects)
         if data == "none":
             return app

@@ -99,6 +99,15 @@ class CalledService:
 
 
 @dataclass(frozen=True)
+class SharedDeployer:
+    """A Kustomization, a HelmRelease or an Application that deploys more than one app."""
+
+    name: str  # "KIND/namespace/name"
+    others: tuple[str, ...]  # "KIND/namespace/name" of what it deploys besides the app, and what would run or act on the target
+    automated: Fields | None = None  # of an Application: its policy for automatic sync before the first app paused it
+
+
+@dataclass(frozen=True)
 class AppInventory:
     """The objects of an app, as read from the source cluster. They can be in several namespaces."""
 
@@ -121,6 +130,10 @@ class AppInventory:
     objects: tuple[str, ...] = ()  # "KIND/namespace/name" of everything that a move copies because no GitOps engine creates it, in this order
     owned: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects of this app alone; (): an earlier release began its move
     shared: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects that it needs and that other apps use too
+    shared_deployers: tuple[SharedDeployer, ...] = ()  # those of `deployed_by` and `applications` that deploy more than this app
+
+    def shared_deployer(self, kind: str, namespace: str, name: str) -> SharedDeployer | None:
+        return next((deployer for deployer in self.shared_deployers if deployer.name == f"{kind}/{namespace}/{name}"), None)
 
     @property
     def own_namespaces(self) -> tuple[str, ...]:

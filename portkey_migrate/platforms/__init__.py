@@ -15,7 +15,8 @@ from typing import Any, ClassVar
 
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.items import Item
-from portkey_migrate.model import App, AppInventory, Ref, Side, Volume, value_at
+from portkey_migrate.model import AppInventory, Ref, Side, Volume, value_at
+from portkey_migrate.model.inventory import SharedDeployer
 from portkey_migrate.systems.context import Context, PlannedCall
 from portkey_migrate.systems.names import ARGOCD, CEPH_RBD
 
@@ -35,16 +36,14 @@ class Product:
 class GitOps(Product):
     """A GitOps engine."""
 
-    def applications(self, app: App, context: Context) -> Mapping[str, str]:
-        """The name of each object with which it deploys the app, and the namespace to which it deploys."""
-        raise NotImplementedError
-
-    def deployed_by(self, inventory: AppInventory, context: Context) -> tuple[str, ...]:
-        """`AppInventory.deployed_by`. Raises `Blocked` if sync cannot be paused for this app alone."""
-        return ()
+    deployer_kinds: ClassVar[tuple[str, ...]] = ()  # the kinds of `AppInventory.deployed_by`
 
     def objects(self, inventory: AppInventory, context: Context) -> tuple[str, ...]:
         """`AppInventory.objects`: what `create_app` has to copy. Raises `Blocked` if something cannot be copied."""
+        return ()
+
+    def shared_deployers(self, inventory: AppInventory, context: Context) -> tuple[SharedDeployer, ...]:
+        """`AppInventory.shared_deployers`, for an inventory that has its `objects`."""
         return ()
 
     def create_app(self, inventory: AppInventory) -> list[Item]:

@@ -24,7 +24,8 @@ def typical_context(entry: App | Node, plan: Plan) -> Context:
     context.app, context.node = (None, entry) if isinstance(entry, Node) else (entry, None)
     context.subject_inventory = kinds.by_name(method.kind).typical(entry.name, method.guarantee.data)
     if context.inventory is not None:
-        context.inventory = replace(context.inventory, platforms=plan.platforms)
+        custom = tuple(f"{kind}/{entry.name}/{entry.name}" for kind in plan.copy_kinds)
+        context.inventory = replace(context.inventory, platforms=plan.platforms, objects=(*context.inventory.objects, *custom))
     context.products = platforms.names(plan.platforms)
     context.planned_calls = partial(calls_of, method, entry, context)
     return context

@@ -35,6 +35,7 @@ class Step:
     one_way: ClassVar[bool] = False  # it has no undo, for example a removed etcd member: after its first attempt the subject can only continue
     starts_together: ClassVar[bool] = False  # it starts Pods without waiting for those of the steps directly before it
     stays: ClassVar[bool] = False  # a rollback leaves its result in place, and says so. A repeated move finds it done
+    exclusive: ClassVar[bool] = False  # parallel moves run it one after the other on one object, as they do a shared step
     shared: ClassVar[bool] = False  # several apps can need it: the first one makes the change, the last one undoes it (`engine/shared_steps.py`)
     stays_if_changed: ClassVar[bool] = False  # a rollback leaves its object in place if somebody else has changed it, and does not stop
 

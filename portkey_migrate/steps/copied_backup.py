@@ -12,9 +12,15 @@ from portkey_migrate.steps.copied_object import CopyObject
 from portkey_migrate.steps.volsync import MANUAL
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import MADE_BY_FIELD
+from portkey_migrate.systems.volsync import TARGET_SUFFIX, is_deployed_by_flux, secret_on_target
 
 _REPOSITORY = "RESTIC_REPOSITORY"
-_SUFFIX = "-talos"
+_SECRET = "spec.restic.repository"  # noqa: S105 (a field path)
+#: With these, Flux leaves an object as it is (facts/flux#drift).
+_NOT_RECONCILED = {
+    f"metadata.annotations.{escape_key(key)}": "disabled"
+    for key in ("kustomize.toolkit.fluxcd.io/reconcile", "helm.toolkit.fluxcd.io/driftDetection")
+}
 
 
 @dataclass(frozen=True)
@@ -27,6 +33,7 @@ class CopyBackupRepository(Step):
 
     kind: ClassVar[str] = "backup-repository"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    shared: ClassVar[bool] = True
     namespace: str
     replication_source: str
 
@@ -35,10 +42,13 @@ class CopyBackupRepository(Step):
         return f"backup-repository:target/{self.namespace}/{self.replication_source}"
 
     def ref(self, context: Context) -> Ref:
+        return Ref("target", "Secret", self.namespace, secret_on_target(context, self.namespace, self._original(context)))
+
+    def _original(self, context: Context) -> str:
         backup = context.get(Ref("source", "ReplicationSource", self.namespace, self.replication_source)).object
-        if not (secret := value_at(backup, "spec.restic.repository")):
+        if not (secret := value_at(backup, _SECRET)):
             raise Blocked(f"ReplicationSource {self.namespace}/{self.replication_source} on K3s names no restic repository")
-        return Ref("target", "Secret", self.namespace, str(secret))
+        return str(secret)
 
     def possible_calls(self, context: Context) -> list[tuple[str, Ref]]:
         return [(verb, Ref("target", "Secret", self.namespace, "")) for verb in self.verbs]
@@ -46,14 +56,14 @@ class CopyBackupRepository(Step):
     def desired(self, observed: Observation, context: Context) -> Fields:
         if observed.object is not None:
             return {}
-        name = self.ref(context).name
+        name = self._original(context)
         values = value_at(context.get(Ref("source", "Secret", self.namespace, name)).object, "data") or {}
         if _REPOSITORY not in values:
             raise Blocked(f"Secret {self.namespace}/{name} on K3s does not exist, or has no key {_REPOSITORY}")
         return {**{f"data.{escape_key(key)}": value for key, value in values.items() if key != _REPOSITORY}, MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        return {"copy-of": f"source/{self.namespace}/{self.ref(context).name}", "copy-with-suffix": {_REPOSITORY: _SUFFIX}}
+        return {"copy-of": f"source/{self.namespace}/{self._original(context)}", "copy-with-suffix": {_REPOSITORY: TARGET_SUFFIX}}
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """Deletes a created Secret, also if the operator has put another repository into it since."""
@@ -72,4 +82,7 @@ class CopyBackupSchedule(CopyObject):
 
     def _content(self, context: Context) -> Fields:
         """Leaves out the trigger of the safety backup, which would switch the schedule off (facts/volsync#manual-trigger)."""
-        return {path: value for path, value in super()._content(context).items() if not (path == MANUAL and str(value).startswith("pm-"))}
+        content = {path: value for path, value in super()._content(context).items() if not (path == MANUAL and str(value).startswith("pm-"))}
+        if content.get(_SECRET):
+            content[_SECRET] = secret_on_target(context, self.namespace, content[_SECRET])
+        return content | (_NOT_RECONCILED if is_deployed_by_flux(context) else {})

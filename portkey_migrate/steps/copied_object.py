@@ -7,37 +7,17 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.errors import Blocked
-from portkey_migrate.model import Change, Fields, Observation, Ref, contains, escape_key, flatten, value_at
+from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, contains, escape_key, matches, split_path, value_at
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.namespace import CopySecret
+from portkey_migrate.steps.object_rules import carried_metadata, cleaned, rule_of
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.images import running_digests
-from portkey_migrate.systems.names import MADE_BY_FIELD
+from portkey_migrate.systems.names import ARGOCD, MADE_BY_FIELD
 from portkey_migrate.systems.workloads import WORKLOADS
 
-#: Fields that a cluster sets, or that ask for an address of its network.
-_OF_THE_CLUSTER: Mapping[str, tuple[str, ...]] = {
-    "Service": (
-        "clusterIP",
-        "clusterIPs",
-        "healthCheckNodePort",
-        "ipFamilies",
-        "ipFamilyPolicy",
-        "externalIPs",
-        "loadBalancerIP",
-        "loadBalancerClass",
-    ),
-    "ServiceAccount": ("secrets",),
-}
-#: Labels and annotations of the program that has created or changed the object on the source, or that gives it an address there.
-_NOT_COPIED = (
-    "argocd.argoproj.io/", "deployment.kubernetes.io/", "kubectl.kubernetes.io/last-applied-configuration", "kustomize.toolkit.fluxcd.io/",
-    "objectset.rio.cattle.io/", "portkey-migrate.io/",
-    "metallb.io/", "metallb.universe.tf/", "io.cilium/lb-ipam", "lbipam.cilium.io/", "kube-vip.io/",
-)  # fmt: skip
-SUSPENDED: Fields = {"spec.suspend": True}
-#: Kinds of Flux, which would deploy the app at once.
-_CREATED_SUSPENDED = frozenset({"Kustomization", "HelmRelease"})
+_ANNOTATIONS = "metadata.annotations."
+_ACCOUNT_TOKEN = "kubernetes.io/service-account-token"  # noqa: S105 (the type of a Secret)
 
 
 @dataclass(frozen=True)
@@ -46,6 +26,7 @@ class CopyObject(Step):
 
     kind: ClassVar[str] = "object"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
+    shared: ClassVar[bool] = True
     object_kind: str
     namespace: str
     object: str
@@ -58,54 +39,71 @@ class CopyObject(Step):
     def ref(self, context: Context) -> Ref:
         return Ref("target", self.object_kind, self.namespace, self.object)
 
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [*super().possible_calls(context), *([("get", self._original)] if "." in self.object_kind else [])]
+
     def desired(self, observed: Observation, context: Context) -> Fields:
         """The content is sent and not compared, because the API server of another version can add fields to it."""
         if observed.object is None:
             return {MADE_BY_FIELD: context.key, **self._stopped}
-        selector = {path: value for path, value in self._content(context).items() if path.startswith("spec.selector.")}
-        if self.object_kind == "Service" and value_at(observed.object, MADE_BY_FIELD) and not value_at(observed.object, "spec.selector"):
-            return selector  # it was created for callers that have moved before (`MakeCalledService`)
-        if all(value_at(observed.object, path) == value for path, value in self._stopped.items()) and (
-            self._stopped or contains(observed.object, self._content(context))
-        ):
+        is_ours = bool(value_at(observed.object, MADE_BY_FIELD))
+        if rule_of(self.object_kind).target_may_differ or (is_ours and context.uses("target", ARGOCD) and context.other_users(self.ref(context))):
+            return {}  # in the second case, Argo CD has given it the values in Git
+        content = self._content(context)
+        if self.object_kind == "Service" and is_ours and not value_at(observed.object, "spec.selector"):
+            # It was created for callers that have moved before (`MakeCalledService`).
+            return {path: value for path, value in content.items() if path.startswith("spec.selector.")}
+        if (self.object_kind, self.object) == ("ServiceAccount", "default") and not observed.object.get("imagePullSecrets"):
+            return {"imagePullSecrets": content.get("imagePullSecrets")}  # Kubernetes has created it with the namespace
+        if matches(observed.object, self._stopped) and (self._stopped or contains(observed.object, content)):
             return {}
         raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} is on the target already, with other values", why="delete it there")
 
     def sent_only(self, context: Context) -> Fields:
-        return self._content(context)
+        """Of a custom resource, the journal gets only the labels and a digest. The copy has the version in which the original was read."""
+        content = self._content(context)
+        if "." not in self.object_kind:
+            return content
+        annotations = [split_path(path)[-1] for path in content if path.startswith(_ANNOTATIONS)]
+        place = {"kind": self.object_kind, "namespace": self.namespace, "name": self.object}
+        return {
+            "apiVersion": context.ask("source", "api-versions", kind=self.object_kind)["versions"][0],
+            **{path: value for path, value in content.items() if path.startswith("metadata.labels.")},
+            "copy-of": f"source/{self.namespace}/{self.object}",
+            "copy-content": dict(context.ask("source", "digest", annotations=annotations, **place)),
+        }
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """Deletes a created object, also if it was changed since, for example scaled. Of Flux only while it is suspended: else it deletes the app."""
         if change.before is not None:
             return (change.inverse,)
-        suspended = SUSPENDED if self.object_kind in _CREATED_SUSPENDED else {}
-        return (Change(change.ref, before={MADE_BY_FIELD: context.key, **suspended}, after=None),)
+        stopped = self._stopped if rule_of(self.object_kind).deletes_others else {}
+        return (Change(change.ref, before={MADE_BY_FIELD: context.key, **stopped}, after=None),)
 
     @property
     def _stopped(self) -> Fields:
-        if self.object_kind in _CREATED_SUSPENDED:
-            return SUSPENDED
-        return WORKLOADS[self.object_kind].stopped if self.object_kind in WORKLOADS else {}
+        return rule_of(self.object_kind).stopped
+
+    @property
+    def _original(self) -> Ref:
+        return Ref("source", self.object_kind, self.namespace, self.object)
 
     def _content(self, context: Context) -> Fields:
-        original = context.get(Ref("source", self.object_kind, self.namespace, self.object)).object
+        original = context.get(self._original).object
         if original is None:
             raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} is not on the source any more")
-        out = _cleaned(self.object_kind, original)
-        if self.object_kind == "Service":
-            ports = value_at(original, "spec.ports") or []
-            out["spec.ports"] = [{key: value for key, value in port.items() if key != "nodePort"} for port in ports]
+        out = cleaned(self.object_kind, original)
         if self.ingress_class:
             out["spec.ingressClassName"] = self.ingress_class
         if self.object_kind in WORKLOADS and context.app is not None and context.app.leave_behind:
             out = _without_folders(out, f"{WORKLOADS[self.object_kind].template}.spec.volumes", context.app.leave_behind)
-        if self.object_kind in WORKLOADS and context.inventory is not None and (context.inventory.volumes or context.inventory.shares):
+        if self.object_kind in WORKLOADS and context.inventory is not None and pins_images(context.inventory):
             out |= self._pinned_images(out, context)
         return {**out, **self._stopped}
 
     def _pinned_images(self, content: Fields, context: Context) -> Fields:
         """With data, both clusters must run the same version, and a tag can lead to another image now."""
-        digests = running_digests(context, Ref("source", self.object_kind, self.namespace, self.object))
+        digests = running_digests(context, self._original)
         out = {}
         for part in ("initContainers", "containers"):
             path = f"{WORKLOADS[self.object_kind].template}.spec.{part}"
@@ -121,22 +119,22 @@ class CopyLabelledSecret(CopySecret):
     kind: ClassVar[str] = "labelled-secret"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        fields = super().desired(observed, context)
-        original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object or {}
-        labels = original.get("metadata", {}).get("labels") or {}
-        return {**fields, **{f"metadata.labels.{escape_key(key)}": value for key, value in labels.items()}} if fields else {}
+        original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object
+        if original is not None and original.get("type") == _ACCOUNT_TOKEN:  # the target fills it with a token of its own
+            return {} if observed.object is not None else {"type": _ACCOUNT_TOKEN, MADE_BY_FIELD: context.key}
+        return super().desired(observed, context)
+
+    def sent_only(self, context: Context) -> Fields:
+        """Only the annotations of Helm and Kubernetes: other tools keep a copy of the values in theirs."""
+        original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object
+        carried = carried_metadata(original) if original is not None else {}
+        known = ("metadata.labels.", *(f"{_ANNOTATIONS}{escape_key(prefix)}" for prefix in ("meta.helm.sh/", "helm.sh/", "kubernetes.io/")))
+        return {**{path: value for path, value in carried.items() if path.startswith(known)}, **super().sent_only(context)}
 
 
-def _cleaned(kind: str, original: Mapping[str, Any]) -> dict[str, Any]:
-    """Field paths and values, without those of the source cluster."""
-    meta, removed = original["metadata"], _OF_THE_CLUSTER.get(kind, ())
-    content = {key: value for key, value in original.items() if key not in ("apiVersion", "kind", "metadata", "status", *removed)}
-    if isinstance(content.get("spec"), Mapping):
-        content["spec"] = {key: value for key, value in content["spec"].items() if key not in removed}
-    for part in ("labels", "annotations"):
-        kept = {key: value for key, value in (meta.get(part) or {}).items() if not key.startswith(_NOT_COPIED)}
-        content |= {"metadata": {**content.get("metadata", {}), part: kept}} if kept else {}
-    return flatten(content)
+def pins_images(inventory: AppInventory) -> bool:
+    """Whether the copies of the app's workloads name their images by digest."""
+    return bool(inventory.volumes or inventory.shares)
 
 
 def _without_folders(content: Fields, path: str, folders: Sequence[str]) -> dict[str, Any]:

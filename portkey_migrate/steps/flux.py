@@ -10,10 +10,12 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.quoting import listed
 from portkey_migrate.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
-from portkey_migrate.steps.copied_object import SUSPENDED
+from portkey_migrate.steps.object_rules import SUSPENDED
 from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.shared_deployers import waiting_for
 
 _SUSPEND = "spec.suspend"
 
@@ -23,6 +25,7 @@ class KeepClaim(Step):
     """Lets Flux keep a claim of the source if it disappears from Git, since its data would be deleted with it (facts/flux#pruning)."""
 
     kind: ClassVar[str] = "flux-keep-claim"
+    shared: ClassVar[bool] = True
     namespace: str
     claim: str
 
@@ -41,6 +44,7 @@ class KeepClaim(Step):
 class _FluxStep(Step):
     """Changes a Kustomization or a HelmRelease."""
 
+    shared: ClassVar[bool] = True
     side: Side
     object_kind: str
     namespace: str
@@ -66,17 +70,19 @@ class SuspendFlux(_FluxStep):
 
 @dataclass(frozen=True)
 class ResumeFlux(_FluxStep):
-    """Lets Flux deploy the app on the target, and waits until it has applied it."""
+    """Lets Flux deploy the app on the target, and waits until it has applied it. Of several apps, only the last one does."""
 
     kind: ClassVar[str] = "resume-flux"
     timeout: ClassVar[float] = 180.0
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        return {_SUSPEND: None}
+        return {} if waiting_for(context, self.ref(context), self.name) else {_SUSPEND: None}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
+        if not change.after:
+            return ok(f"{self.object_kind} {self.object} stays suspended for {listed(waiting_for(context, change.ref, self.name))}")
         result = super().verify(change, context)
-        if not result.passes or (change.after or {}).get(_SUSPEND):
+        if not result.passes or change.after.get(_SUSPEND):
             return result
         found = context.get(change.ref).object or {}
         ready: Mapping[str, Any] = next((one for one in value_at(found, "status.conditions") or [] if one["type"] == "Ready"), {})

@@ -12,10 +12,13 @@ from typing import Any, ClassVar
 
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.quoting import listed
 from portkey_migrate.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.object_rules import is_unknown
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import ARGOCD, AUTOMATED, MARK_FIELD
+from portkey_migrate.systems.shared_deployers import objects_of, resource_name, waiting_for
 
 REFRESH: Fields = {f"metadata.annotations.{escape_key('argocd.argoproj.io/refresh')}": "normal"}
 #: Argo CD sets it on every object that it creates, unless it tracks by label only (argo-cd.readthedocs.io, "Resource Tracking").
@@ -32,6 +35,7 @@ class PauseSync(Step):
     """Pauses the automatic sync of the app on one side."""
 
     kind: ClassVar[str] = "pause-sync"
+    shared: ClassVar[bool] = True
     side: Side
     application: str
 
@@ -63,9 +67,10 @@ class PauseSync(Step):
 
 @dataclass(frozen=True)
 class ResumeSync(Step):
-    """Turns on automatic sync on the target, with the policy that the source had before it was paused."""
+    """Turns on automatic sync on the target, with the policy that the source had before it was paused. Of several apps, only the last one does."""
 
     kind: ClassVar[str] = "resume-sync"
+    shared: ClassVar[bool] = True
     timeout: ClassVar[float] = 180.0
     application: str
 
@@ -77,6 +82,9 @@ class ResumeSync(Step):
         return Ref("target", "Application", ARGOCD, self.application)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
+        shared = context.inventory.shared_deployer("Application", ARGOCD, self.application) if context.inventory is not None else None
+        if shared is not None:
+            return {} if waiting_for(context, self.ref(context), self.name) else {AUTOMATED: shared.automated}
         paused = context.changes.get(f"pause-sync:source/{self.application}")
         if paused is not None and paused.before is not None:
             return {AUTOMATED: paused.before[AUTOMATED]}
@@ -89,10 +97,12 @@ class ResumeSync(Step):
         return REFRESH
 
     def verify(self, change: Change, context: Context) -> CheckResult:
+        if not change.after:
+            return ok(f"automatic sync stays off for {listed(waiting_for(context, change.ref, self.name))}")
         observed, watch = context.get(change.ref), Ref("target", "Application", ARGOCD, "")
         if change.compare(observed) != "after":
             return not_yet("the sync policy is not updated yet", watch=watch)
-        if change.after is None or change.after[AUTOMATED] is None:
+        if change.after[AUTOMATED] is None:
             return ok("automatic sync is off")
         status = value_at(observed.object, "status.sync.status")
         refreshing = value_at(observed.object, next(iter(REFRESH)))
@@ -112,6 +122,7 @@ class StagedSync(Step):
     """
 
     kind: ClassVar[str] = "staged-sync"
+    exclusive: ClassVar[bool] = True  # a second operation would replace this one
     timeout: ClassVar[float] = 180.0
     application: str
 
@@ -131,6 +142,8 @@ class StagedSync(Step):
     def desired(self, observed: Observation, context: Context) -> Fields:
         if observed.object is None:
             raise Blocked(f"Application {self.application} is not on the target", check="target-gitops-is-paused")
+        if not self._staged(context) and len(self._resources(context)) < len(self._listed(context)):
+            raise Blocked(f"Application {self.application} on the target has no object of the app", why="an empty selection would sync all of them")
         return {"tag": context.key}
 
     def sent_only(self, context: Context) -> Fields:
@@ -178,6 +191,16 @@ class StagedSync(Step):
         return [resource for resource in self._resources(context) if resource["kind"] not in NOT_STAGED]
 
     def _resources(self, context: Context) -> list[dict[str, Any]]:
+        """Those that this app needs. An unknown custom resource that the plan does not list waits for the automatic sync."""
+        allowed = context.plan.copy_kinds if context.plan is not None else ()
+        resources = [resource for resource in self._listed(context) if not is_unknown(kind := _ref(resource).kind) or kind in allowed]
+        inventory = context.inventory
+        if inventory is None or inventory.shared_deployer("Application", ARGOCD, self.application) is None:
+            return resources
+        own = objects_of(inventory) | {f"Namespace//{namespace}" for namespace in inventory.namespaces}
+        return [resource for resource in resources if resource_name(resource) in own]
+
+    def _listed(self, context: Context) -> list[dict[str, Any]]:
         found = context.get(Ref("target", "Application", ARGOCD, self.application)).object
         return value_at(found, "status.resources") or []
 
@@ -212,7 +235,7 @@ def _selector(resource: dict[str, Any]) -> dict[str, Any]:
 
 
 def _ref(resource: dict[str, Any]) -> Ref:
-    return Ref("target", resource["kind"], resource.get("namespace", ""), resource["name"])
+    return Ref("target", *resource_name(resource).split("/", 2))
 
 
 def _exists(ref: Ref, context: Context) -> bool:

@@ -58,7 +58,8 @@ class Context:
     expected: Callable[[str], Inventory | None] = lambda _: None  # the same, but read from K3s for a subject that was not begun; can raise `Blocked`
     reached: Callable[[str, str], bool] = lambda *_: False  # whether any subject has reached a state
     target_has_writes: Callable[[], bool] = lambda: False  # whether a rollback has left writes on the volumes of Talos that K3s lacks
-    other_users: Callable[[Ref], Sequence[str]] = lambda _: ()  # the other apps whose moves need an object (`engine/shared_steps.py`)
+    #: The other apps whose moves need an object, or with a second argument the step of that name on it (`engine/shared_steps.py`).
+    other_users: Callable[..., Sequence[str]] = lambda *_: ()
     copies: CopiedObjects | None = None  # of a task that copies objects
     changing: Ref | None = None  # the object that is changed next, for a check that runs immediately before
     _lists: dict[tuple[str, str, str], tuple[Sequence[Mapping[str, Any]], str]] = field(default_factory=dict)

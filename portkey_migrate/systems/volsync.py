@@ -15,8 +15,11 @@ from portkey_migrate.errors import NotServed, Unreachable
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.results import CheckResult, block, ok, unknown
 from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.names import ARGOCD, FLUX
 
 _DEFINITION = "replicationsources.volsync.backube"
+#: Added to the path of a repository for the target, and to the name of its Secret where that cannot stay.
+TARGET_SUFFIX = "-talos"
 _SAVED = re.compile(r"^snapshot ([0-9a-f]{8,}) saved$", re.MULTILINE)
 _NOTHING = re.compile(r"Directory is empty|^No eligible|No data will be restored|^Fatal|^ERROR", re.MULTILINE)
 _NEW = re.compile(r"^created restic repository", re.MULTILINE)  # an error if the app had backups: the path of the repository has changed
@@ -82,3 +85,22 @@ def replication_sources(context: Context, side: str, namespace: str) -> Sequence
         if definition is not None:
             raise
         return ()
+
+
+def secret_on_target(context: Context, namespace: str, secret: str) -> str:
+    """The name of the Secret with the target's repository.
+
+    Flux, or the controller that owns the Secret, would write the repository of K3s into a Secret of the same name.
+    """
+    inventory = context.inventory
+    if is_deployed_by_flux(context):
+        return f"{secret}{TARGET_SUFFIX}"
+    if inventory is None or not inventory.owned or context.uses("target", ARGOCD):
+        return secret  # Git has a Secret for each cluster, or an earlier release has copied this one
+    is_owned = value_at(context.get(Ref("source", "Secret", namespace, secret)).object, "metadata.ownerReferences")
+    return f"{secret}{TARGET_SUFFIX}" if is_owned else secret
+
+
+def is_deployed_by_flux(context: Context) -> bool:
+    """Whether Flux deploys the app on the target after its move."""
+    return context.inventory is not None and bool(context.inventory.deployed_by) and context.uses("target", FLUX)

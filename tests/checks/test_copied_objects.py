@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -11,34 +12,46 @@ from portkey_migrate.model import Observation
 from portkey_migrate.platforms.gitops.none import NoGitOps
 from portkey_migrate.steps.copied_object import CopyObject
 
-from .conftest import APP, INVENTORY, SERVED_KINDS, Clusters, make_object
+from .conftest import APP, INVENTORY, Clusters, make_object
 
 PLAIN = replace(INVENTORY, platforms={side: {"gitops": "none"} for side in ("source", "target")})
-KINDS = ("Service", "Role", "RoleBinding", "HorizontalPodAutoscaler", "NetworkPolicy", "PodDisruptionBudget")
+MONITOR = "PodMonitor.monitoring.coreos.com"
 
 
-@pytest.fixture(autouse=True)
-def _all_kinds(monkeypatch: pytest.MonkeyPatch) -> None:
-    for kind in KINDS:
-        monkeypatch.setitem(SERVED_KINDS, kind.lower(), kind)
+def copied(clusters, *names, copy_kinds=()):
+    """The objects that are copied for an app that owns these, each as `KIND name`."""
+    context = clusters.context()
+    context.plan = SimpleNamespace(copy_kinds=copy_kinds)
+    inventory = replace(PLAIN, owned=tuple(name.replace(" ", "/speedtest/") for name in names))
+    return [name.replace("/speedtest/", " ") for name in NoGitOps("target").objects(inventory, context)]
 
 
-def test_permissions_and_policies_belong_to_the_app(clusters: Clusters) -> None:
-    clusters.source.objects["Deployment", "speedtest", "speedtest"]["spec"]["template"]["spec"]["serviceAccountName"] = "bot"
-    selector = {"matchLabels": {"app": "speedtest"}}
-    clusters.source.put(
-        make_object("RoleBinding", "reads", subjects=[{"kind": "ServiceAccount", "name": "bot"}], roleRef={"kind": "Role", "name": "reader"}),
-        make_object("RoleBinding", "others", subjects=[{"kind": "User", "name": "bot"}], roleRef={"kind": "Role", "name": "other"}),
-        make_object("HorizontalPodAutoscaler", "scaler", spec={"scaleTargetRef": {"name": "speedtest"}}),
-        make_object("NetworkPolicy", "all", spec={"podSelector": {}}),
-        make_object("PodDisruptionBudget", "own", spec={"selector": selector}),
-        make_object("PodDisruptionBudget", "other", spec={"selector": {"matchLabels": {"app": "other"}}}),
-    )
-    found = [name.replace("/speedtest/", " ") for name in NoGitOps("target").objects(PLAIN, clusters.context())]
-    assert found == [
-        "ServiceAccount bot", "Role reader", "RoleBinding reads", "Service speedtest", "Deployment speedtest", "HorizontalPodAutoscaler scaler",
-        "PodDisruptionBudget own", "NetworkPolicy all", "Ingress speedtest",
-    ]  # fmt: skip
+def test_each_object_is_copied_after_those_that_it_needs(clusters):
+    in_order = ["ServiceAccount bot", "Role reader", "RoleBinding reads", "Service speedtest", "Deployment speedtest", "Ingress speedtest"]
+    assert copied(clusters, *sorted(in_order)) == in_order
+
+
+def test_objects_that_would_run_again_or_have_steps_of_their_own_are_not_copied(clusters):
+    names = ("Job setup", "ReplicationDestination restore", "PersistentVolumeClaim data", "ServiceAccount default", "ConfigMap settings")
+    assert copied(clusters, *names) == ["ConfigMap settings"]
+
+
+def test_service_without_a_selector_comes_with_its_addresses(clusters):
+    clusters.source.put(make_object("Service", "nas", spec={"ports": [{"port": 80}]}), make_object("Endpoints", "nas", subsets=[]))
+    clusters.source.put(make_object("Endpoints", "speedtest", subsets=[]))
+    assert copied(clusters, "Service nas", "Service speedtest") == ["Service nas", "Service speedtest", "Endpoints nas"]
+
+
+def test_unknown_custom_resource_is_copied_only_if_the_plan_lists_its_kind(clusters):
+    with pytest.raises(Blocked, match=f"whether to copy {MONITOR}/speedtest/web") as refused:
+        copied(clusters, f"{MONITOR} web")
+    assert f"add {MONITOR} to `copy-kinds`" in refused.value.why
+    assert copied(clusters, f"{MONITOR} web", copy_kinds=(MONITOR,)) == [f"{MONITOR} web"]
+
+
+def test_headless_service_stays_headless(clusters):
+    clusters.source.objects["Service", "speedtest", "speedtest"]["spec"] = {"clusterIP": "None", "clusterIPs": ["None"]}
+    assert CopyObject("Service", "speedtest", "speedtest").sent_only(clusters.context()) == {"spec.clusterIP": "None"}
 
 
 def test_service_asks_for_no_address_of_the_source(clusters: Clusters) -> None:
@@ -47,7 +60,7 @@ def test_service_asks_for_no_address_of_the_source(clusters: Clusters) -> None:
     service["spec"] = {"type": "LoadBalancer", "loadBalancerIP": "10.0.0.9", "externalIPs": ["10.0.0.9"]}
     service["metadata"]["annotations"] = {"metallb.io/loadBalancerIPs": "10.0.0.9", "lbipam.cilium.io/ips": "10.0.0.9"}
     sent = CopyObject("Service", "speedtest", "speedtest").sent_only(clusters.context())
-    assert sent == {"spec.type": "LoadBalancer", "spec.ports": []}
+    assert sent == {"spec.type": "LoadBalancer"}
 
 
 def test_copy_has_nothing_that_the_source_cluster_added(clusters: Clusters) -> None:

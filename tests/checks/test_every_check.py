@@ -368,7 +368,8 @@ def test_search_for_writers_of_a_folder_needs_permission_to_list_all_workloads(c
 def test_flux_of_the_target_does_not_deploy_an_installed_app(clusters: Clusters, installed: bool, verdict: str) -> None:  # noqa: FBT001 (a parameter of the test)
     """So it has nothing of the app that a move could suspend."""
     flux = {side: {"gitops": "flux"} for side in ("source", "target")}
-    clusters.inventory = replace(INVENTORY, installed=installed, platforms=flux, deployed_by=("Kustomization/flux-system/speedtest",))
+    names = ("Kustomization/flux-system/speedtest",)
+    clusters.inventory = replace(INVENTORY, installed=installed, platforms=flux, deployed_by=names, objects=() if installed else names)
     ref = Ref("source", "Kustomization", "flux-system", "speedtest")
     clusters.changes["suspend-flux:source/Kustomization/speedtest"] = Change(ref, {"spec.suspend": None}, {"spec.suspend": True})
     clusters.source.put(make_object("Kustomization", "speedtest", "flux-system", spec={"suspend": True}))

@@ -1,16 +1,22 @@
-"""Argo CD. An app has an Application of its name in the namespace `argocd`, or one for each member."""
+"""Argo CD. An Application in the namespace `argocd` deploys one app, a part of it, or several apps."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
 
 from portkey_migrate.errors import NotServed
 from portkey_migrate.items import Check, Item
-from portkey_migrate.model import App, AppInventory, Ref, value_at
+from portkey_migrate.model import AppInventory, Fields, Ref, value_at
+from portkey_migrate.model.inventory import SharedDeployer
 from portkey_migrate.platforms import GitOps, listing
-from portkey_migrate.steps.gitops import PauseSync, ResumeSync, StageBackup, StagedSync
+from portkey_migrate.platforms.gitops.copied import copy_objects, kind_in, objects_to_copy, refuse_unlisted_kinds
+from portkey_migrate.steps.copied_backup import CopyBackupRepository, CopyBackupSchedule
+from portkey_migrate.steps.gitops import TRACKED_BY, PauseSync, ResumeSync, StageBackup, StagedSync
+from portkey_migrate.steps.object_rules import rule_of
 from portkey_migrate.systems.context import Context, PlannedCall
-from portkey_migrate.systems.names import ARGOCD
+from portkey_migrate.systems.names import ARGOCD, AUTOMATED
+from portkey_migrate.systems.shared_deployers import others_among, resource_name
 
 
 class ArgoCd(GitOps):
@@ -18,30 +24,38 @@ class ArgoCd(GitOps):
 
     name = ARGOCD
 
-    def applications(self, app: App, context: Context) -> Mapping[str, str]:
-        """A missing Application, or a cluster without Argo CD, is no error here: the entry checks refuse it later."""
-        for names in ((app.name,), app.members):
-            found = {name: self._namespace(name, context) for name in names}
-            if any(found.values()):
-                return {name: namespace or name for name, namespace in found.items()}
-        return {app.name: app.name}
-
-    def _namespace(self, name: str, context: Context) -> str:
-        """The namespace to which an Application deploys; "" if it does not exist."""
-        try:
-            application = context.get(Ref(self.side, "Application", ARGOCD, name)).object
-        except NotServed:
-            return ""
-        return "" if application is None else str(value_at(application, "spec.destination.namespace") or name)
-
     def reads(self) -> Iterable[PlannedCall]:
         return listing(self.side, ARGOCD, "Application", "ApplicationSet")
 
+    def objects(self, inventory: AppInventory, context: Context) -> tuple[str, ...]:
+        """What no Application of the app deploys, and what other apps need too: the rollback of a sync would take that from them."""
+        refuse_unlisted_kinds(inventory, context)
+        if not context.uses("source", ARGOCD):
+            return ()  # Git has the app for the target
+        lists = [set(_deployed(_application(application, context))) for application in inventory.applications]
+        # An Application that has not listed its objects can deploy any of them.
+        others = [name for name in inventory.owned if not any(name in deployed or not deployed for deployed in lists)]
+        by_hand = [name for name in others if rule_of(kind_in(name)).is_copied and not _is_tracked(name, context)]
+        return objects_to_copy((*by_hand, *inventory.shared), inventory, context)
+
+    def shared_deployers(self, inventory: AppInventory, context: Context) -> tuple[SharedDeployer, ...]:
+        shared = []
+        for name in inventory.applications:
+            application = _application(name, context)
+            if others := others_among(_deployed(application), inventory):
+                automated = value_at(application, AUTOMATED)
+                shared.append(
+                    SharedDeployer(f"Application/{ARGOCD}/{name}", others, _recorded_policy(name, context) if automated is None else automated)
+                )
+        return tuple(shared)
+
     def create_app(self, inventory: AppInventory) -> list[Item]:
-        return [StagedSync(name) for name in inventory.applications]
+        repositories = (CopyBackupRepository(*backup.split("/")) for backup in _copied_backups(inventory))
+        return [*copy_objects(inventory), *repositories, *(StagedSync(name) for name in inventory.applications)]
 
     def create_backup(self, inventory: AppInventory) -> list[Item]:
-        return [StageBackup(name) for name in inventory.applications]
+        copies = (CopyBackupSchedule("ReplicationSource", *backup.split("/")) for backup in _copied_backups(inventory))
+        return [*copies, *(StageBackup(name) for name in inventory.applications)]
 
     def pause(self, inventory: AppInventory) -> list[Item]:
         return [PauseSync(self.side, name) for name in inventory.applications]
@@ -50,4 +64,38 @@ class ArgoCd(GitOps):
         return [Check("gitops-stays-paused")]
 
     def resume(self, inventory: AppInventory) -> list[Item]:
+        if not inventory.applications:
+            return []
         return [Check("no-drift-before-release"), *(ResumeSync(name) for name in inventory.applications)]
+
+
+def _copied_backups(inventory: AppInventory) -> tuple[str, ...]:
+    """An app without an Application is moved as without GitOps."""
+    return () if inventory.applications else inventory.backups
+
+
+def _application(name: str, context: Context) -> Mapping[str, Any]:
+    """An Application of the source. A missing one is no error here: the entry checks refuse it."""
+    try:
+        return context.get(Ref("source", "Application", ARGOCD, name)).object or {}
+    except NotServed:
+        return {}
+
+
+def _deployed(application: Mapping[str, Any]) -> Iterator[str]:
+    return map(resource_name, value_at(application, "status.resources") or [])
+
+
+def _is_tracked(name: str, context: Context) -> bool:
+    """Whether Argo CD has created an object. It does not list those of hooks."""
+    return bool(value_at(context.get(Ref("source", *name.split("/", 2))).object, TRACKED_BY))
+
+
+def _recorded_policy(application: str, context: Context) -> Fields | None:
+    """The policy of an Application that the move of another app has paused."""
+    for subject in (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ())):
+        inventory = context.recorded(subject) if context.reached(subject, "prepared") else None
+        shared = inventory.shared_deployer("Application", ARGOCD, application) if isinstance(inventory, AppInventory) else None
+        if shared is not None and shared.automated is not None:
+            return shared.automated
+    return None

@@ -15,7 +15,7 @@ from portkey_migrate.errors import Conflict, NoReply, NotServed, SendRefused, Un
 from portkey_migrate.model import Change, Observation, Ref, unflatten, value_at
 from portkey_migrate.ports import Clock, Transport
 from portkey_migrate.quoting import shell_line
-from portkey_migrate.systems.kube import drain, kubectl_commands, operation, questions, secret
+from portkey_migrate.systems.kube import drain, kubectl_commands, operation, questions, secret, unrecorded
 from portkey_migrate.systems.kube.catalog import Catalog, ServedKinds, discover, not_served_text
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, HttpClient, RequestFailed
 from portkey_migrate.systems.kube.kinds import NOT_LISTED, Kind, kind_of
@@ -25,6 +25,7 @@ READ, WRITE = 15.0, 60.0  # seconds without data; with a frozen etcd, the server
 _RETRY_DELAYS = (0.01, 1.2)  # seconds before a read is repeated; a single error must not lengthen a downtime
 _PAGE_SIZE = "500"
 _UNAUTHORIZED, _NOT_FOUND, _CONFLICT, _TOO_MANY_REQUESTS, _SERVER_ERROR = 401, 404, 409, 429, 500
+_BAD_REQUEST, _INVALID = 400, 422
 _GRACE = 5.0  # seconds that the server has to end a watch after its timeout
 _POLL_INTERVAL = 0.5  # seconds between two reads if a watch cannot be opened
 
@@ -113,6 +114,10 @@ class Kube:
             if not (isinstance(error, RequestFailed) and error.timed_out):
                 # The next read reports the error. The delay avoids a busy loop.
                 self._clock.sleep(min(timeout, _POLL_INTERVAL))
+
+    def digest(self, kind: str, namespace: str, name: str, annotations: Sequence[str]) -> str:
+        """Stands for the content of an object in a change that copies it."""
+        return unrecorded.digest(self._key, self.raw(kind, namespace, name), annotations)
 
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
         return questions.ask(self, question, **values)
@@ -229,10 +234,14 @@ class Kube:
         return reply
 
     def _fields(self, change: Change) -> dict[str, Any]:
-        """The fields to send. For a Secret, the HMACs are replaced with the values."""
+        """The fields to send. The HMACs of a Secret and the digest of an unknown custom resource are replaced with the values."""
         fields = {**change.sent_only, **(change.after or {})}
         copy_of = str(fields.pop("copy-of", ""))
         suffixes = fields.pop("copy-with-suffix", {})
+        if recorded := fields.pop("copy-content", None):
+            side, namespace, name = copy_of.split("/", 2)
+            original = {**self._peers, self.side: self}[side].raw(change.ref.kind, namespace, name)
+            return {**unrecorded.filled(self._key, recorded, original, f"{change.ref.kind} {copy_of}"), **fields}
         if change.ref.kind != "Secret":
             return fields
         wanted = {path: value for path, value in fields.items() if path == "data" or path.startswith("data.")}
@@ -274,8 +283,9 @@ class Kube:
 
 
 def _raise_error(method: str, ref: Ref, reply: ApiReply) -> NoReturn:
-    # The message about a refused Secret can contain its values.
-    message = "" if ref.kind == "Secret" else reply.message
+    # The message about a refused Secret, or about an invalid custom resource, can contain its values.
+    is_hidden = ref.kind == "Secret" or ("." in ref.kind and reply.status in (_BAD_REQUEST, _INVALID))
+    message = reply.causes if is_hidden else reply.message
     drained = ref.kind == "Drain" and reply.status in (_NOT_FOUND, _TOO_MANY_REQUESTS)  # the Pod is gone, or its budget forbids the eviction now
     if drained or reply.status == _CONFLICT or (reply.status == _NOT_FOUND and method != "POST"):
         raise Conflict(f"{method} {ref}: {reply.status} {reply.reason}")

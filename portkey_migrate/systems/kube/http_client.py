@@ -77,6 +77,13 @@ class ApiReply:
         body = self.json
         return str(body.get("message") or "")[:300] if isinstance(body, dict) and body.get("kind") == "Status" else ""
 
+    @property
+    def causes(self) -> str:
+        """The fields that a Status names, with the kind of their fault and without their values."""
+        body = self.json
+        causes = (body.get("details") or {}).get("causes") or [] if isinstance(body, dict) else []
+        return ", ".join(f"{cause['field']} ({cause.get('reason', '')})" for cause in causes if cause.get("field"))[:300]
+
 
 class HttpClient:
     """Connects to the API of one cluster as the kubeconfig says, over the real network or the connections of `transport`."""

@@ -61,7 +61,7 @@ def _create(change: Change, front: list[str], kubectl: Mapping[str, Sequence[str
     copy_of = str(change.sent_only.get(_COPY_OF, ""))
     if copy_of:
         side, namespace, name = copy_of.split("/")
-        read = [*kubectl[side], "-n", namespace, "get", f"secret/{name}", "-o", "json"]
+        read = [*kubectl[side], "-n", namespace, "get", f"{'secret' if kind.name == 'Secret' else kind.argument}/{name}", "-o", "json"]
         clean = ["jq", "del(" + ", ".join(f".metadata.{key}" for key in _NOT_COPIED) + ")"]
         return ["sh", "-c", " | ".join(shell_line(part) for part in (read, clean, [*front, "create", "-f", "-"]))]
     create, manifest = shell_line([*front, "create", "-f", "-"]), body(change, change.after or {}, kind)

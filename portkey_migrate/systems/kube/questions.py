@@ -118,11 +118,14 @@ def proxy(kube: Kube, *, namespace: str, pod: str, port: int | str, path: str) -
     return {"status": reply.status, "body": reply.body[:_MAX_BODY].decode("utf-8", "replace")}
 
 
-def helm_revisions(kube: Kube, *, namespace: str, release: str) -> Mapping[str, Any]:
-    """{names}: the Secrets in which Helm keeps the revisions of a release. They are large, and `Kube.list` leaves them out."""
-    query = {"fieldSelector": "type=helm.sh/release.v1", "labelSelector": f"name={release}"}
-    found = kube.get(url("Secret", namespace), f"the revisions of {release}", query)
-    return {"names": tuple(sorted(str(one["metadata"]["name"]) for one in found.json.get("items") or []))}
+def digest(kube: Kube, *, kind: str, namespace: str, name: str, annotations: Sequence[str]) -> Mapping[str, Any]:
+    """{digest, annotations}: stands for the content of an object and for these annotations of it."""
+    return {"digest": kube.digest(kind, namespace, name, annotations), "annotations": list(annotations)}
+
+
+def api_versions(kube: Kube, *, kind: str) -> Mapping[str, Any]:
+    """{versions}: the values of `apiVersion` in which a kind is served, the preferred one first. Raises `NotServed` if there is none."""
+    return {"versions": kube.kind(kind).api_versions}
 
 
 def kubectl(kube: Kube) -> Mapping[str, Any]:
@@ -133,6 +136,8 @@ def kubectl(kube: Kube) -> Mapping[str, Any]:
 _QUESTIONS: Mapping[str, Callable[..., Mapping[str, Any]]] = {
     "addresses": addresses,
     "all-objects": all_objects,
+    "api-versions": api_versions,
+    "digest": digest,
     "can-i": can_i,
     "rules": rules,
     "connection": connection,
@@ -143,7 +148,6 @@ _QUESTIONS: Mapping[str, Callable[..., Mapping[str, Any]]] = {
     "kinds": kinds,
     "contents": contents,
     "kubectl": kubectl,
-    "helm-revisions": helm_revisions,
     "log-end": log_end,
     "log-records": log_records,
     "for-display": for_display,

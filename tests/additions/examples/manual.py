@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar
 
 from portkey_migrate.errors import Blocked
 from portkey_migrate.items import Item
-from portkey_migrate.model import App, AppInventory, Change, Fields, Observation, Ref, flatten
+from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, flatten
 from portkey_migrate.platforms import GitOps
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context
@@ -53,9 +52,6 @@ class Manual(GitOps):
     """People apply the manifests. Nothing reverts a change, so there is nothing to pause. On the target, a move copies the app's objects."""
 
     name = "manual"
-
-    def applications(self, app: App, context: Context) -> Mapping[str, str]:
-        return {app.name: app.name}
 
     def create_app(self, inventory: AppInventory) -> list[Item]:
         objects = [("ConfigMap", one.namespace, f"{one.name}-config") for one in inventory.members]

@@ -1,0 +1,74 @@
+"""Chooses the objects that a move copies, among those that are assigned to the app."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from portkey_migrate.errors import Blocked
+from portkey_migrate.items import Item
+from portkey_migrate.model import AppInventory, Ref, value_at
+from portkey_migrate.platforms import clusters_of
+from portkey_migrate.quoting import listed
+from portkey_migrate.steps.copied_object import CopyLabelledSecret, CopyObject
+from portkey_migrate.steps.object_rules import in_order, is_unknown, rule_of
+from portkey_migrate.systems.context import Context
+
+
+def kind_in(name: str) -> str:
+    """The kind in "KIND/namespace/name"."""
+    return name.partition("/")[0]
+
+
+def objects_to_copy(names: Iterable[str], inventory: AppInventory, context: Context) -> tuple[str, ...]:
+    """Those of these objects that no other step creates, and what comes with them, each after those that it needs."""
+    secrets = (*inventory.secrets, *inventory.tls_secrets, *_backup_repositories(inventory, context))
+    with_own_steps = {f"Secret/{name}" for name in secrets}
+    copied = [name for name in names if rule_of(kind_in(name)).is_copied and name not in with_own_steps and not _is_made_by_kubernetes(name, context)]
+    return in_order([*copied, *(related for name in copied for related in _related(name, context))])
+
+
+def refuse_unlisted_kinds(inventory: AppInventory, context: Context) -> None:
+    """An unknown custom resource may act outside the cluster, such as one that creates a DNS record or a cloud database."""
+    allowed = context.plan.copy_kinds if context.plan is not None else ()
+    unlisted = [name for name in (*inventory.owned, *inventory.shared) if is_unknown(kind_in(name)) and kind_in(name) not in allowed]
+    if unlisted:
+        kinds = ", ".join(dict.fromkeys(map(kind_in, unlisted)))
+        fix = f"add {kinds} to `copy-kinds` in phases/migration.yaml, or the objects to the app's `leave-behind`"
+        raise Blocked(f"the plan does not say whether to copy {listed(unlisted)}, which may act outside the cluster", why=fix)
+
+
+def copy_objects(inventory: AppInventory) -> list[Item]:
+    """One step for each of `inventory.objects`."""
+    source, target = (cluster.ingress.ingress_class for cluster in clusters_of(inventory.platforms))
+    steps: list[Item] = []
+    for kind, namespace, name in (text.split("/", 2) for text in inventory.objects):
+        if kind == "Secret":
+            steps.append(CopyLabelledSecret(namespace, name))
+        else:
+            steps.append(CopyObject(kind, namespace, name, target if kind == "Ingress" and source != target else ""))
+    return steps
+
+
+def _on_source(name: str) -> Ref:
+    return Ref("source", *name.split("/", 2))
+
+
+def _backup_repositories(inventory: AppInventory, context: Context) -> Iterator[str]:
+    """An unchanged copy of these Secrets would let both clusters write to one repository."""
+    for backup in inventory.backups:
+        ref = _on_source(f"ReplicationSource/{backup}")
+        yield f"{ref.namespace}/{value_at(context.get(ref).object, 'spec.restic.repository')}"
+
+
+def _is_made_by_kubernetes(name: str, context: Context) -> bool:
+    """Each namespace gets a ServiceAccount `default`. Only a registry login in it has to be carried over."""
+    ref = _on_source(name)
+    if (ref.kind, ref.name) == ("ServiceAccount", "default"):
+        return not value_at(context.get(ref).object, "imagePullSecrets")
+    return (ref.kind, ref.name) == ("ConfigMap", "kube-root-ca.crt")
+
+
+def _related(name: str, context: Context) -> list[str]:
+    related = rule_of(kind_in(name)).related
+    original = context.get(_on_source(name)).object if related else None
+    return [other for other in related(original) if context.get(_on_source(other)).object is not None] if related and original else []

@@ -22,6 +22,7 @@ EMPTY_PROGRAM = (sys.executable, "-c", "pass")
 class Process:
     shortest: float  # seconds
     median: float
+    least_cpu: float  # seconds of processor time, which other load changes less
     peak_memory: float  # MiB
 
 
@@ -43,6 +44,7 @@ def measure_in_turns(cases: Mapping[str, Sequence[str]], rounds: int, cwd: Path)
     # An installed tool has .pyc files. The variable makes Python write them even if this shell prevents it.
     env["PYTHONPYCACHEPREFIX"] = str(REPO / "build" / "pycache")
     times: dict[str, list[float]] = {name: [] for name in cases}
+    cpu_times: dict[str, list[float]] = {name: [] for name in cases}
     peaks: dict[str, int] = dict.fromkeys(cases, 0)
     for round_number in range(rounds + 1):
         for name, argv in cases.items():
@@ -58,8 +60,9 @@ def measure_in_turns(cases: Mapping[str, Sequence[str]], rounds: int, cwd: Path)
                 sys.exit(f"{' '.join(argv)} exited with {child.returncode}: {stderr}")
             if round_number:  # the first round is not counted: it fills the page cache and writes the .pyc files
                 times[name].append(duration)
+                cpu_times[name].append(usage.ru_utime + usage.ru_stime)
                 peaks[name] = max(peaks[name], usage.ru_maxrss)
-    return {name: Process(min(times[name]), statistics.median(times[name]), peaks[name] / 1024) for name in cases}
+    return {name: Process(min(times[name]), statistics.median(times[name]), min(cpu_times[name]), peaks[name] / 1024) for name in cases}
 
 
 def print_results(rows: Sequence[tuple[str, str, str, bool]]) -> int:

@@ -7,37 +7,14 @@ import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.cli.wait_line import WaitLine
 from portkey_migrate.report import formats
 from portkey_migrate.report.pages import Lines, Page
 from portkey_migrate.report.terminal import terminal_of
+from portkey_migrate.report.wrapping import fold
 
 _INDENT = 6
-_CLEAR = "\r\x1b[K"
-
-
-class _WaitLine:
-    """One line on stderr that is updated during a wait. The next output replaces it."""
-
-    def __init__(self) -> None:
-        self._shown = False
-
-    def show(self, line: str) -> None:
-        from portkey_migrate.report.layout import cut
-
-        terminal = terminal_of(sys.stderr, os.environ)
-        line = cut(terminal._replace(colour=False).print(line), max(terminal.width - 1, 1))  # a longer line would wrap, and could not be cleared
-        sys.stderr.write(_CLEAR + terminal._replace(ascii=False).print(line))
-        sys.stderr.flush()
-        self._shown = True
-
-    def clear(self) -> None:
-        if self._shown:
-            self._shown = False
-            sys.stderr.write(_CLEAR)
-            sys.stderr.flush()
-
-
-_WAIT = _WaitLine()
+_WAIT = WaitLine()
 
 
 def updates_lines() -> bool:
@@ -53,7 +30,7 @@ def wait(line: str) -> None:
 def result(page: Page, fmt: str = "table") -> None:
     """Prints the result of a command on stdout."""
     _WAIT.clear()
-    sys.stdout.write(formats.render(page, fmt, terminal_of(sys.stdout, os.environ)))
+    sys.stdout.write(formats.render(page, fmt, terminal_of(sys.stdout)))
 
 
 def redraws() -> bool:
@@ -65,7 +42,7 @@ def screen(page: Page, fmt: str) -> None:
     """Replaces the content of the terminal. What does not fit is left out at the end, because the terminal would scroll the beginning away."""
     import shutil
 
-    terminal = terminal_of(sys.stdout, os.environ)
+    terminal = terminal_of(sys.stdout)
     height = shutil.get_terminal_size().lines - 1
     lines = formats.render(page, fmt, terminal).splitlines()
     if len(lines) > height:
@@ -83,7 +60,7 @@ def document(text: str) -> None:
 
 def qr_code(draw: Callable[[bool], Sequence[str]]) -> None:
     """Prints a QR code if stdout is a terminal. Cameras expect dark squares on a light ground, so it sets both colours if the terminal has any."""
-    terminal = terminal_of(sys.stdout, os.environ)
+    terminal = terminal_of(sys.stdout)
     if sys.stdout.isatty() and not terminal.ascii:
         lines = [f"\x1b[30;107m{line}\x1b[0m" for line in draw(False)] if terminal.colour else draw(True)  # noqa: FBT003 - the lambda has no keyword
         sys.stdout.write("\n".join(["", *lines, "", ""]))
@@ -93,25 +70,23 @@ def qr_code(draw: Callable[[bool], Sequence[str]]) -> None:
 def notice(page: Page) -> None:
     """Prints a message that is not the result, on stderr."""
     _WAIT.clear()
-    sys.stderr.write(formats.render(page, "table", terminal_of(sys.stderr, os.environ)))
+    sys.stderr.write(formats.render(page, "table", terminal_of(sys.stderr)))
     sys.stderr.flush()
 
 
 def question(text: str) -> None:
     """Prints a question on stderr. The cursor stays on its line."""
     _WAIT.clear()
-    sys.stderr.write(formats.render(Lines((text,)), "table", terminal_of(sys.stderr, os.environ)).rstrip("\n") + " ")
+    sys.stderr.write(formats.render(Lines((text,)), "table", terminal_of(sys.stderr)).rstrip("\n") + " ")
     sys.stderr.flush()
 
 
 def progress(lines: Iterable[str]) -> None:
     """Prints lines of `report.progress` on stderr. They are folded here, because a terminal would continue a long line at the margin."""
-    from portkey_migrate.report.layout import fold_indented
-
     _WAIT.clear()
-    terminal = terminal_of(sys.stderr, os.environ)
+    terminal = terminal_of(sys.stderr)
     width = terminal.width if sys.stderr.isatty() else 0
-    sys.stderr.write("".join(terminal.print(part.rstrip()) + "\n" for line in lines for part in fold_indented(line, _INDENT, width)))
+    sys.stderr.write("".join(terminal.print(part.rstrip()) + "\n" for line in lines for part in fold(line, width, _INDENT)))
     sys.stderr.flush()
 
 

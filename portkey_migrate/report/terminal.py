@@ -1,14 +1,29 @@
-"""The properties of an output stream: its width, colours and symbols."""
+"""An output stream with its width, colours and symbols, and the consoles of rich that write for it."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import IO, NamedTuple
+import os
+from functools import cache
+from typing import IO, Any, NamedTuple
 
-_COLOURS = {"✔": "32", "✖": "31", "◐": "33", "‖": "36", "○": "2", "▌": "31"}
+from rich.console import Console
+from rich.text import Text
+
+_STYLES = {"✔": "green", "✖": "red", "◐": "yellow", "‖": "cyan", "○": "dim", "▌": "red"}
 #: `escaping.py` replaces these marks in text from outside, so every mark that is left comes from `migrate` and gets its colour.
-MARKS = frozenset({*_COLOURS, "▏"})
+MARKS = frozenset({*_STYLES, "▏"})
 _ASCII = str.maketrans({"✔": "+", "✖": "x", "◐": "~", "‖": "=", "○": "o", "▌": "|", "▏": "|", "→": ">", "·": "-", "—": "-", "≥": ">", "≤": "<"})
+
+
+def plain_console(**options: Any) -> Console:
+    """A console that does not interpret text. `[red]` and `:smile:` can come from a cluster."""
+    return Console(markup=False, emoji=False, highlight=False, force_jupyter=False, **options)
+
+
+@cache
+def renderer() -> Console:
+    """The console that lays out and colours pages. It writes to no stream, and the environment does not affect it."""
+    return plain_console(force_terminal=True, color_system="standard", no_color=False, width=80, height=25)
 
 
 class Terminal(NamedTuple):
@@ -20,27 +35,22 @@ class Terminal(NamedTuple):
         """The text with colours or ASCII symbols, as the stream needs it."""
         if self.ascii:
             text = text.translate(_ASCII).encode("ascii", "backslashreplace").decode("ascii")
-        if self.colour:
-            for symbol, code in _COLOURS.items():
-                text = text.replace(symbol, f"\x1b[{code}m{symbol}\x1b[0m")
-        return text
+        if not self.colour:
+            return text
+        marked = Text(text)
+        for mark, style in _STYLES.items():
+            marked.highlight_words([mark], style)
+        return "".join(part.style.render(part.text) if part.style else part.text for part in marked.render(renderer()))
 
 
-def terminal_of(stream: IO[str], environ: Mapping[str, str]) -> Terminal:
+def terminal_of(stream: IO[str]) -> Terminal:
     """The properties of a stream. NO_COLOR, FORCE_COLOR, TERM=dumb and COLUMNS are respected."""
-    is_terminal = stream.isatty()
-    colour = is_terminal and environ.get("TERM") != "dumb"
-    if environ.get("FORCE_COLOR"):
-        colour = True
-    if environ.get("NO_COLOR"):
-        colour = False
-    columns = environ.get("COLUMNS", "")
-    width = int(columns) if columns.isdigit() else 0
-    if not width and is_terminal:
-        import shutil
-
-        width = shutil.get_terminal_size().columns
-    return Terminal(width, colour, not _shows_symbols(stream))
+    console = plain_console(file=stream)
+    columns = os.environ.get("COLUMNS", "")
+    width = int(columns) if columns.isdigit() else 0  # rich ignores it for a dumb terminal
+    if not width and stream.isatty():
+        width = console.width or renderer().width
+    return Terminal(width, console.color_system is not None and not console.no_color, not _shows_symbols(stream))
 
 
 def _shows_symbols(stream: IO[str]) -> bool:

@@ -24,6 +24,7 @@ PLACES: dict[str, tuple[str, ...]] = {
     "pydantic": ("plan/", "stored_values.py"),
     "pydantic_core": ("stored_values.py",),
     "requests": ("systems/proxmox/",),
+    "rich": ("report/", "cli/wait_line.py"),
     "segno": ("web/",),
     "sqlalchemy": ("journal/",),
     "sqlite3": ("journal/",),

@@ -61,7 +61,7 @@ def test_wait_updates_one_line_on_a_terminal(capsys: pytest.CaptureFixture[str],
     monkeypatch.setenv("NO_COLOR", "1")
     _print_wait()
     err = capsys.readouterr().err
-    *updates, last = err.split("\r\x1b[K")[1:]
+    *updates, last = err.split("\r\x1b[2K")
     assert [update.split()[2] for update in updates] == ["2s", "5s", "11s", "23s", "40s"]
     assert [update for update in updates if "\n" in update or len(update) >= 70] == []
     assert "✔ scale-up:target/alpha" in last

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterable, Sequence
+from unicodedata import category
 
 #: Fillers, joiners and variation selectors: Python calls them printable, but they are shown as a space or not at all.
 _BLANK = frozenset(
@@ -37,8 +38,6 @@ def visible(text: str) -> str:
     r"""Replaces invisible and control characters with escapes such as `\x1b`, `\n` or `\u202e`. A backslash is not escaped."""
     if text.isascii() and text.isprintable():
         return text
-    from unicodedata import category  # imported here, because it takes longer than the rest of this module and plain text does not need it
-
     out, accents_left = [], 0
     for char in text:
         accent = char >= "\u0300" and category(char)[0] == "M"

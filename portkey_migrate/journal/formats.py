@@ -24,7 +24,7 @@ Part = Literal["inventory", "item", "change", "result", "recipe"]
 
 
 def _convert_format_1(db: sqlite3.Connection) -> None:
-    from portkey_migrate.journal import format_1  # imported here, because `migrate status` has to start fast
+    from portkey_migrate.journal import format_1  # imported here, because only a journal of that format needs it
 
     format_1.convert(db)
 

@@ -13,6 +13,7 @@ import fcntl
 import json
 import os
 import struct
+from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 from typing import Final
@@ -26,12 +27,15 @@ _FLOCK: Final = "hhqqi4x"  # struct flock on 64-bit Linux: type, whence, start, 
 _TRIES: Final = 200
 
 
+@dataclass(frozen=True)
 class Holder:
-    """Who holds the lock, or held it last. It is not a dataclass because that import would slow down `migrate status`."""
+    """Who holds the lock, or held it last."""
 
-    def __init__(self, who: str, host: str, pid: int, since: datetime, doing: str = "") -> None:
-        """`since`: when the lock was taken."""
-        self.who, self.host, self.pid, self.since, self.doing = who, host, pid, since, doing
+    who: str
+    host: str
+    pid: int
+    since: datetime  # when the lock was taken
+    doing: str = ""
 
 
 def _text(holder: Holder) -> bytes:

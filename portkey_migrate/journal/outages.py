@@ -11,7 +11,7 @@ from typing import Any
 
 
 class Outage:
-    """One outage of one subject. It is a plain class because `migrate status` has to start fast."""
+    """One outage of one subject."""
 
     def __init__(self, began: Any) -> None:
         """`began`: the transition that began it."""

@@ -1,7 +1,7 @@
 """Reads and checks the plan in `phases/`. It connects to no cluster and writes nothing.
 
 The caller passes the names of methods, tasks, checks and states that a plan may use, because this package must not import their registries.
-pydantic and yaml are imported only when a plan is read: `migrate status` and shell completion also use this package and must start fast.
+pydantic is imported only when a plan is validated, because shell completion also uses this package.
 """
 
 from __future__ import annotations

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import re
 
-from portkey_migrate.durations import as_in_a_plan
-
 PATTERN = r"^(?=\d)(\d+d)?(\d+h)?(\d+m)?(\d+s)?$"
 _SHAPE = re.compile(PATTERN)
 _LONGEST = 20  # characters; Python cannot convert a text with thousands of digits to a number
@@ -19,8 +17,3 @@ def seconds(text: object) -> float:
     if match is None or len(match[0]) > _LONGEST:
         raise ValueError(EXPECTED)
     return float(sum(int(part[:-1]) * unit for part, unit in zip(match.groups(), _UNITS, strict=True) if part))
-
-
-def format_duration(amount: float) -> str:
-    """Formats a number of seconds as in a plan: `1h30m`."""
-    return as_in_a_plan(amount)

@@ -1,4 +1,4 @@
-"""Finds the folder of a migration and the files of its plan. It uses only the standard library, because `migrate status` has to start fast."""
+"""Finds the folder of a migration and the files of its plan."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Windows in which a downtime may begin, such as `Sat 14:00-18:00` or `Mon-Fri 10:00-16:00`, in the plan's timezone.
-
-It uses only the standard library, because `migrate status` has to start fast.
-"""
+"""Windows in which a downtime may begin, such as `Sat 14:00-18:00` or `Mon-Fri 10:00-16:00`, in the plan's timezone."""
 
 from __future__ import annotations
 

@@ -7,9 +7,9 @@ above it. Items that an app does not need, such as those for backups or an Ingre
 from __future__ import annotations
 
 from portkey_migrate import platforms
+from portkey_migrate.durations import as_in_a_plan
 from portkey_migrate.items import Check, Confirm, Item, Question, Recipe, Undo, undo
 from portkey_migrate.model import App, AppInventory
-from portkey_migrate.plan.durations import format_duration
 from portkey_migrate.steps.calls import lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
 from portkey_migrate.steps.command import SnapshotFiles
 from portkey_migrate.steps.database import DumpDatabase
@@ -92,7 +92,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *source.volumes.record_writer(inventory),
             Confirm(
                 # `engine/estimates.py` replaces the braces when the operator is asked.
-                f"{app.name}: expected downtime: {{down}}. Limit: {format_duration(app.outage)}. If a step fails before the switchover, `migrate` "
+                f"{app.name}: expected downtime: {{down}}. Limit: {as_in_a_plan(app.outage)}. If a step fails before the switchover, `migrate` "
                 "rolls back to K3s automatically (downtime: {automatic_rollback}). After it, `migrate rollback` {rollback_keeps} "
                 f"(downtime: {{requested_rollback}}).{note_on_client_addresses(inventory)} Continue?"
             ),

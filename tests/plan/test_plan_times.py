@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
+from portkey_migrate.durations import as_in_a_plan
 from portkey_migrate.plan import durations
 from portkey_migrate.plan.windows import next_opening, parse_window
 
@@ -13,7 +14,7 @@ from portkey_migrate.plan.windows import next_opening, parse_window
 @pytest.mark.parametrize(("text", "amount"), [("3m", 180), ("1h30m", 5400), ("7d", 604_800), ("45s", 45), ("1d2h3m4s", 93_784), ("0s", 0)])
 def test_duration_is_converted_to_seconds_and_back(text: str, amount: float) -> None:
     assert durations.seconds(text) == amount
-    assert durations.format_duration(amount) == text
+    assert as_in_a_plan(amount) == text
 
 
 @pytest.mark.parametrize("text", ["", "3", 3, "m", "3 m", "-3m", "3m1h", "1.5h", None, True, "9" * 40 + "d", "3m\n"])

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from portkey_migrate.checks import check
 from portkey_migrate.model import Plan, Side, value_at
 from portkey_migrate.quoting import listed
@@ -14,13 +16,14 @@ _SHOWN = 8
 
 @check(scenario="app-left-on-k3s", reads=("source",), sources="facts/k3s#the-last-server")
 def k3s_serves_nothing(context: Context) -> CheckResult:
-    """Every app of the plan has moved, and no Ingress of K3s leads users to a Pod there."""
+    """Every app of the plan has moved, and no Ingress of K3s leads users to a Pod there, unless the plan leaves it behind."""
     if context.plan is None:
         return unknown("the apps of the plan are not known here", cluster="source")
     left = [f"app/{name}" for name in context.plan.apps if not context.reached(f"app/{name}", "committed")]
     if left:
         return block(f"not moved yet: {listed(left, _SHOWN)}", "migrate status", value=len(left), threshold=0, cluster="source")
-    served = hosts_of(context, "source")
+    given_up = {*context.plan.leave_behind.get("objects", ()), *(name for app in context.plan.apps.values() for name in app.objects_left_behind)}
+    served = hosts_of(context, "source", given_up)
     if served:
         return block(
             f"K3s still serves {listed(served, _SHOWN)}", "add these apps to phases/apps.yaml, or delete their Ingress",
@@ -49,12 +52,13 @@ def _nodes(plan: Plan) -> dict[str, str]:
     return dict.fromkeys((f"node/{name}" for name in plan.nodes), "joined")
 
 
-def hosts_of(context: Context, side: Side) -> list[str]:
-    """The hosts that the ingress of a cluster leads to its own Pods, and not to the other cluster."""
+def hosts_of(context: Context, side: Side, without: Collection[str] = ()) -> list[str]:
+    """The hosts that the ingress of a cluster leads to its own Pods, and not to the other cluster. `without`: `Ingress/namespace/name`."""
     served = set()
     for ingress in context.list(side, "Ingress"):
         namespace = ingress["metadata"]["namespace"]
-        for rule in value_at(ingress, "spec.rules") or ():
+        is_wanted = f"Ingress/{namespace}/{ingress['metadata']['name']}" not in without
+        for rule in (value_at(ingress, "spec.rules") or ()) if is_wanted else ():
             services = {str(value_at(path, "backend.service.name")) for path in value_at(rule, "http.paths") or ()} - {PROXY}
             if any(_has_endpoints(context, side, namespace, name) for name in services):
                 served.add(str(rule.get("host") or ingress["metadata"]["name"]))

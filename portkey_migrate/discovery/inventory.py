@@ -6,22 +6,21 @@ here, before anything is changed.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from portkey_migrate import platforms
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.calls import read_calls
 from portkey_migrate.discovery.hosts import read_hosts
-from portkey_migrate.discovery.objects import ObjectKey, read_cluster
-from portkey_migrate.discovery.reading import read_assignment
+from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.discovery.reading import read_assignment, require_all_kinds
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.secrets import required_secrets
 from portkey_migrate.discovery.volumes import read_data, refuse_node_folders
 from portkey_migrate.discovery.workloads import Workload, claims_of, members_of, read_workloads
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, AppInventory, Database
-from portkey_migrate.quoting import listed
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import ARGOCD, LOCAL_PATH
 from portkey_migrate.systems.workloads import is_off
@@ -33,7 +32,10 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     if data == "copied":
         products = {side: {**products.get(side, {}), "volumes": LOCAL_PATH} for side in ("source", "target")}  # each cluster has volumes of its own
     source, target = platforms.clusters_of(products)
-    _refuse_unread_kinds(app, read_cluster(context, "source").unread)
+    try:
+        require_all_kinds(context)
+    except Blocked as error:
+        refuse(app, f"its objects are not known: {error.what}", error.why)
     assignment = read_assignment(context, app)
     assigned, workloads = assignment.apps[app.name], read_workloads(app, assignment)
     refuse_node_folders(app, workloads)
@@ -68,14 +70,6 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         return replace(inventory, shared_deployers=source.gitops.shared_deployers(inventory, context))
     except Blocked as error:
         refuse(app, error.what, error.why)
-
-
-def _refuse_unread_kinds(app: App, unread: Mapping[str, str]) -> None:
-    """An object that cannot be read could belong to any app."""
-    if forbidden := [kind for kind, why in unread.items() if why == "forbidden"]:
-        refuse(app, f"its objects are not known: `migrate` may not list {listed(forbidden)} on K3s", "apply the roles that `migrate roles` prints")
-    for kind, why in unread.items():
-        refuse(app, f"its objects are not known: K3s does not list {kind} ({why})", "repair or delete that API: kubectl get apiservices,crds")
 
 
 def _applications(app: App, assignment: Assignment) -> tuple[str, ...]:

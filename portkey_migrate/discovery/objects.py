@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.model import Ref
 from portkey_migrate.model.kind_names import kind_name_of
+from portkey_migrate.systems.kube.all_objects import INCOMPLETE
+from portkey_migrate.systems.shared_context import OBJECTS_OF
 
 if TYPE_CHECKING:
     from portkey_migrate.ports import System
@@ -65,6 +67,10 @@ class ClusterObjects:
     def items(self) -> Iterable[tuple[ObjectKey, Manifest]]:
         return self._by_key.items()
 
+    def has_whole(self, kind: str) -> bool:
+        """Whether these are all objects of a kind, each with its `spec` and `status`, so that a check needs no list of its own."""
+        return kind in self.kinds and kind not in self.unread and kind not in INCOMPLETE
+
     def is_namespaced(self, kind: str) -> bool:
         """Whether the objects of a kind are in namespaces. Most are, so this is assumed for a kind that the cluster lacks."""
         return self.kinds.get(kind, True)
@@ -81,7 +87,7 @@ class ClusterObjects:
 
 def read_cluster(context: Context, side: str) -> ClusterObjects:
     """All objects of a cluster. They are read once for all contexts that share their reads, and again after `refresh`."""
-    return context.remembered(f"objects of the {side}", lambda: read_objects(context.systems[side]))
+    return context.remembered(OBJECTS_OF.format(side), lambda: read_objects(context.systems[side]))
 
 
 def read_objects(cluster: System) -> ClusterObjects:

@@ -8,7 +8,9 @@ from dataclasses import replace
 from portkey_migrate.discovery.assignment import Assignment, assign
 from portkey_migrate.discovery.object_index import CLAIM
 from portkey_migrate.discovery.objects import ObjectKey, read_cluster
+from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, AppInventory, Cluster, Plan
+from portkey_migrate.quoting import listed
 from portkey_migrate.systems.context import Context
 
 
@@ -21,8 +23,18 @@ def read_assignment(context: Context, app: App | None = None) -> Assignment:
     return context.remembered(name, lambda: assign(read_cluster(context, "source"), plan, _recorded_objects(context)))
 
 
+def require_all_kinds(context: Context) -> None:
+    """Raises `Blocked` if K3s has not listed a kind, because an object of it could belong to any app."""
+    unread = read_cluster(context, "source").unread
+    if forbidden := [kind for kind, why in unread.items() if why == "forbidden"]:
+        raise Blocked(f"`migrate` may not list {listed(forbidden)} on K3s", why="apply the roles that `migrate roles` prints")
+    for kind, why in unread.items():
+        raise Blocked(f"K3s does not list {kind}: {why}", why="repair or delete that API: kubectl get apiservices,crds")
+
+
 def unassigned_objects(context: Context) -> list[str]:
     """The workloads, claims and routes that would end with K3s, as the plan can name them. An app has only those with which its move began."""
+    require_all_kinds(context)
     assignment, recorded = read_assignment(context), _recorded_objects(context)
     added = {
         key

@@ -59,7 +59,7 @@ def run_entry_checks(
     """Runs each entry check of a state once."""
     definitions = checks.entry_checks_of(method.entry_checks.get(to_state, ""), method.guarantee.data, context.products)
     left_out = {*without, *method.skipped_checks}
-    if to_state in method.before_target:
+    if to_state in method.before_target or (context.app is not None and not context.has_target):
         left_out |= {one.id for one in definitions if "target" in one.reads and one.needs_target}
     return run_checks(context, subject, [one for one in definitions if one.id not in left_out], say)
 

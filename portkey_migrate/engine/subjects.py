@@ -8,6 +8,8 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate import checks, items, kinds, platforms, recipes
+from portkey_migrate.discovery.reading import unassigned_objects
+from portkey_migrate.engine.blockers import stranded_apps
 from portkey_migrate.engine.copies_back import target_has_writes
 from portkey_migrate.engine.planned_calls import calls_of
 from portkey_migrate.engine.rollback_recipes import RollbackRecipe, decode
@@ -22,6 +24,7 @@ from portkey_migrate.results import CheckResult
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.node_liveness import KEPT_OBSERVATIONS
+from portkey_migrate.systems.shared_context import sharing
 
 if TYPE_CHECKING:
     from portkey_migrate.journal import Journal
@@ -127,6 +130,27 @@ class Subjects:
     def _expected_inventory(self, id_: str) -> Inventory | None:
         return self.context(self.find(id_)).subject_inventory
 
+    def of_source(self) -> Subjects:
+        """The same subjects with K3s alone, for questions about all apps. All their contexts share one reading, which they never renew."""
+
+        def connect() -> tuple[Mapping[str, System], Mapping[str, tuple[str, str]]]:
+            systems, identity = self.connect()
+            return {name: system for name, system in systems.items() if name != "target"}, identity
+
+        shares = self.new_context if self.new_context is not Context else sharing(all_namespaces=True)
+        return replace(self, connect=cache(connect), new_context=shares)
+
+    def _about_all_apps(self) -> dict[str, Any]:
+        """The arguments of a context for questions about other subjects. K3s is read when the first is asked, so a later context reads it anew."""
+        source = cache(self.of_source)
+        return {
+            "recorded": self._inventory_of,
+            "reached": self.reached,
+            "expected": lambda id_: source()._expected_inventory(id_),  # noqa: SLF001 (of this class)
+            "stranded": lambda: stranded_apps(source()),
+            "unassigned": lambda: unassigned_objects(source().phase_context("K3s")),
+        }
+
     def _recorded(self, subject: Subject) -> Mapping[str, Any]:
         return next((transition.found for transition in reversed(self.journal.transitions(subject.id)) if transition.found), {})
 
@@ -183,9 +207,9 @@ class Subjects:
             changes={row.name: row.change for _, row in started_rows if row.change is not None},
             results=self._results(subject, started_rows), observations=self._node_observations(subject),
             node=entry if isinstance(entry, Node) else None,
-            recorded=self._inventory_of, expected=self._expected_inventory, reached=self.reached,
+            **self._about_all_apps(),
         )  # fmt: skip
-        context.discover = partial(kind.discover, entry, context, self.method(subject).guarantee.data)
+        context.discover = cache(partial(kind.discover, entry, context, self.method(subject).guarantee.data))
         context.target_has_writes = partial(target_has_writes, self.journal, subject.id, self.full_lifecycle(subject).first)
         context.other_users = partial(self.shared_steps.other_users, subject.id)
         context.run_check = lambda id_: checks.by_id(id_).run(context.refresh())
@@ -201,10 +225,10 @@ class Subjects:
     def phase_context(self, id_: str) -> Context:
         """A context without a plan entry, for the `done-when` checks of a phase."""
         systems, identity = self.connect()
-        return Context(
+        return self.new_context(
             id_, "", self.ports.clock, systems, self.ports.transport.fetch, self.ports.run, identity=identity, plan=self.plan,
             products=platforms.names(self.plan.platforms),
-            recorded=self._inventory_of, expected=self._expected_inventory, reached=self.reached,
+            **self._about_all_apps(),
         )  # fmt: skip
 
     def has_expired(self, subject: Subject) -> bool:

@@ -28,7 +28,7 @@ def _begin(task: Task, inventory: None) -> Recipe:
     machines = ("talos-secrets-fit", "disk-for-talos-is-certain", "network-fits-talos")
     return {
         "done": [
-            *map(Check, ("data-on-machines-is-in-the-plan", *before, *machines)),
+            *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", *before, *machines)),
             *downloads(task),
             Check("downtime-is-within-limit"),
             Confirm(question, typed=True),

@@ -68,7 +68,7 @@ def _empty(name: str, machine: NodeInventory) -> list[Item]:
             f"{name} is the last K3s server, so K3s ends now. Its disk with K3s' database is kept. Before an app can be rolled back, "
             f"`migrate rollback node {name}` has to start K3s again."
         )
-        return [Check("k3s-serves-nothing"), Confirm(question, typed=True)]
+        return [Check("k3s-serves-nothing"), Check("everything-is-assigned"), Confirm(question, typed=True)]
     return [
         Confirm(f"{name} leaves K3s and becomes a Talos machine. Its Pods move to other nodes of K3s. Continue?"),
         Cordon("source", name),

@@ -49,7 +49,7 @@ METHOD = Method(
     outage_states=(),
     kind="node",
     entry_checks={"detached": CONVERSION},
-    skipped_checks=("drained-pods-come-back", "k3s-keeps-quorum", "pods-fit-on-other-nodes", "reboots-are-paused"),
+    skipped_checks=("drained-pods-come-back", "k3s-keeps-quorum", "plan-can-finish", "pods-fit-on-other-nodes", "reboots-are-paused"),
     rollback_checks=("k3s-disk-is-kept", "vm-can-be-changed"),
     words={
         "moves": "K3s stops, the machine gets Talos, and joins the new cluster",

@@ -10,7 +10,10 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate import checks
+from portkey_migrate.discovery.assignment import Assignment
+from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.engine import preview, written
+from portkey_migrate.engine.blockers import blockers, refusal
 from portkey_migrate.engine.entry_checks import remaining_checks, run_checks, run_entry_checks
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.errors import Blocked, MigrateError, Refused
@@ -19,9 +22,9 @@ from portkey_migrate.journal import Journal, ReadOnlyJournal
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Plan
-from portkey_migrate.results import block
 from portkey_migrate.session.connections import Connections
 from portkey_migrate.steps import Step
+from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.shared_context import sharing
 
 
@@ -54,27 +57,47 @@ class Viewer:
     plan: Plan
     subjects: Subjects
     connections: Connections
+    _reads_all_namespaces: bool = False
 
     def preflight(self, subject: str | None) -> list[CheckRecord]:
         """Runs every entry check of the subject's next move once. Without a subject: of every app that this version can move.
 
-        Until Talos is known, no app can move, and only K3s is checked.
+        Until Talos is known, it runs the checks that K3s alone can answer.
 
         For an app that runs on the target, it also measures how much was written there.
         """
-        if subject is None and "target" not in self.subjects.connect()[0]:
-            return run_checks(self.subjects.phase_context("K3s"), "K3s", self._checks_of_k3s(), lambda _: None)
         if subject is None:
-            self.subjects.new_context = sharing(all_namespaces=True)
-            apps = [self.subjects.find(f"app/{name}") for name in self.plan.apps]
-            return [record for app in apps if self.subjects.is_built(app) for record in self.preflight(app.id)]
+            self._look_at_all_apps()
+            context, apps = self.subjects.phase_context("K3s"), [self.subjects.find(f"app/{name}") for name in self.plan.apps]
+            of_apps = [record for app in apps if self.subjects.is_built(app) for record in self.preflight(app.id)]
+            return [*run_checks(context, "K3s", self._checks_of_k3s(context), lambda _: None), *of_apps]
         known = self.subjects.find(subject)
         return [*self._entry_checks(known), *self._written(known)]
 
-    def _checks_of_k3s(self) -> list[checks.CheckDefinition]:
-        """Data on a machine only warns if machines are converted one by one: there is time to move it until its own machine is next."""
+    def assignment(self) -> Assignment:
+        """Where each object of K3s belongs."""
+        self._look_at_all_apps()
+        return read_assignment(self.subjects.phase_context("K3s"))
+
+    def blockers(self) -> dict[str, list[tuple[str, str]]]:
+        """For each app of the plan: the id and the message of each check that fails by the objects of K3s alone."""
+        self._look_at_all_apps()
+        return {name: [(record.check, record.result.message) for record in records] for name, records in blockers(self.subjects.of_source()).items()}
+
+    def _look_at_all_apps(self) -> None:
+        if not self._reads_all_namespaces:
+            self.subjects.new_context, self._reads_all_namespaces = sharing(all_namespaces=True), True
+
+    def _checks_of_k3s(self, context: Context) -> list[checks.CheckDefinition]:
+        """Data on a machine only warns if machines are converted one by one: there is time to move it until its own machine is next.
+
+        Once Talos exists, what is unassigned keeps no app from moving.
+        """
+        assigned = [replace(checks.by_id("everything-is-assigned"), blocks=not context.has_target)] if self.plan.nodes else []
+        if context.has_target:
+            return assigned if "source" in context.sides else []
         data = replace(checks.by_id("data-on-machines-is-in-the-plan"), blocks=self.plan.all_at_once is not None)
-        return [checks.by_id("clusters-are-different"), *([data] if self.plan.nodes else [])]
+        return [checks.by_id("clusters-are-different"), *([data] if self.plan.nodes else []), *assigned]
 
     def record_written(self, records: Sequence[CheckRecord], state: Path) -> None:
         """Records the measurements among these results for `migrate status`, unless another command holds the lock or the journal is read-only."""
@@ -98,8 +121,7 @@ class Viewer:
         try:
             context = self.subjects.context(known)
         except Blocked as error:
-            result = error.data.get("result") or block(error.what, error.why or error.hint)
-            return [CheckRecord(known.id, error.data.get("check") or "app-is-as-planned", result, self.subjects.ports.clock.now())]
+            return [refusal(self.subjects, known, error)]
         if next_state in method.entry_checks:
             return run_entry_checks(context, known.id, str(next_state), method, lambda _: None)
         # A move without entry checks: the checks before its first step. A finished task: the checks that tell whether its result is still valid.

@@ -48,7 +48,7 @@ class Context:
     rolling_back: bool = False  # part of a rollback
     plan: Plan | None = None  # all apps and nodes, for checks that are about all of them
     observations: dict[str, Any] = field(default_factory=dict)  # what earlier checks observed, for comparison; kept in memory, never recorded
-    discover: Callable[[], Inventory | None] = lambda: None  # reads the inventory again, from the source cluster
+    discover: Callable[[], Inventory | None] = lambda: None  # the inventory as the source cluster has it, not as it was recorded
     run_check: Callable[[str], CheckResult] = lambda id_: unknown(f"{id_} cannot be run here")  # runs a check once, by its id
     node: Node | None = None
     machine: NodeInventory | None = None  # of a node, what `inventory` is of an app
@@ -56,6 +56,8 @@ class Context:
     products: Mapping[str, Collection[str]] = field(default_factory=dict)
     recorded: Callable[[str], Inventory | None] = lambda _: None  # the inventory of any subject, as its latest transition recorded it
     expected: Callable[[str], Inventory | None] = lambda _: None  # the same, but read from K3s for a subject that was not begun; can raise `Blocked`
+    stranded: Callable[[], Mapping[str, str]] = dict  # the apps of the plan that are on K3s and cannot move, each with the reason
+    unassigned: Callable[[], Sequence[str]] = tuple  # the workloads, claims and routes that would end with K3s; can raise `Blocked`
     reached: Callable[[str, str], bool] = lambda *_: False  # whether any subject has reached a state
     target_has_writes: Callable[[], bool] = lambda: False  # whether a rollback has left writes on the volumes of Talos that K3s lacks
     #: The other apps whose moves need an object, or with a second argument the step of that name on it (`engine/shared_steps.py`).

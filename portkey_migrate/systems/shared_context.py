@@ -16,6 +16,8 @@ from portkey_migrate.model import Observation, Ref
 from portkey_migrate.systems.context import Context
 
 _CLUSTERS = ("source", "target")
+#: The name under which a context remembers all objects of a side (`discovery/objects.py`).
+OBJECTS_OF = "objects of the {}"
 _NOT_LISTED = ("Operation", "Drain")  # parts of other objects
 
 
@@ -40,21 +42,29 @@ class SharedContext(Context):
             if not error.data.get("status"):
                 raise
             return super().get(ref)  # our role may read the object, but not list its kind
-        found = next((one for one in objects if one["metadata"]["name"] == ref.name), None)
+        by_name = self.remembered(f"{ref.system} {ref.kind} in {ref.namespace}", lambda: {one["metadata"]["name"]: one for one in objects})
+        found = by_name.get(ref.name)
         if found is None:
             return Observation(None)
         meta = found["metadata"]
         return Observation(found, str(meta.get("resourceVersion", "")), str(meta.get("uid", "")), "deletionTimestamp" in meta)
 
     def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Mapping[str, Any]]:
-        if self.all_namespaces and namespace and system in _CLUSTERS and (system, kind) not in self._refused:
-            try:
-                super().list(system, kind)
-            except Unreachable as error:
-                if not error.data.get("status"):
-                    raise
-                self._refused.add((system, kind))
-        return super().list(system, kind, namespace)
+        if not self.all_namespaces or system not in _CLUSTERS or (system, kind) in self._refused:
+            return super().list(system, kind, namespace)
+        if (read := self._remembered.get(OBJECTS_OF.format(system))) is not None and read.has_whole(kind):
+            objects: Sequence[Mapping[str, Any]] = read.list(kind, namespace)
+            return objects
+        if not namespace:
+            return super().list(system, kind)
+        try:
+            everywhere = super().list(system, kind)
+        except Unreachable as error:
+            if not error.data.get("status"):
+                raise
+            self._refused.add((system, kind))
+            return super().list(system, kind, namespace)
+        return self.remembered(f"{system} {kind} by namespace", lambda: _by_namespace(everywhere)).get(namespace, ())
 
     def ask(self, system: str, question: str, **values: Any) -> Mapping[str, Any]:
         if question == "can-i":
@@ -63,6 +73,13 @@ class SharedContext(Context):
         if at not in self._answers:
             self._answers[at] = super().ask(system, question, **values)
         return self._answers[at]
+
+
+def _by_namespace(objects: Sequence[Mapping[str, Any]]) -> Mapping[str, Sequence[Mapping[str, Any]]]:
+    found: dict[str, list[Mapping[str, Any]]] = {}
+    for manifest in objects:
+        found.setdefault(manifest["metadata"].get("namespace", ""), []).append(manifest)
+    return found
 
 
 def sharing(*, all_namespaces: bool) -> Callable[..., Context]:

@@ -10,13 +10,14 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate import session
+from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.model import Change
 from tests.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 
 PLAN = REPO / "tests" / "plans" / "two-apps"
-MAX_CALLS = 25  # for each cluster
+MAX_CALLS = 25  # for each cluster, besides one list of each kind of K3s
 REPLICAS = "spec.replicas"
 
 
@@ -25,8 +26,8 @@ def test_preflight_of_all_apps_reads_each_cluster_once(tmp_path: Path) -> None:
         result = operator.run_command("preflight", "-o", "json")
         calls = operator.lab.ask("stats")["calls_by_cluster"]
     checked = {check["subject"] for check in json.loads(result.out)["checks"]}
-    assert checked == {f"app/{name}" for name in session.load_plan(REPO).apps}
-    assert 0 < calls["source"] <= MAX_CALLS
+    assert checked == {"K3s", *(f"app/{name}" for name in session.load_plan(REPO).apps)}
+    assert 0 < calls["source"] <= len(KINDS) + MAX_CALLS
     assert 0 < calls["target"] <= MAX_CALLS
 
 

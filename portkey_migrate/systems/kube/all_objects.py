@@ -21,6 +21,9 @@ METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,app
 PASSING = frozenset({"Event", "Event.events.k8s.io", "Lease", "ControllerRevision"})
 #: Their content is secret or large, and does not tell to which app they belong.
 _ONLY_METADATA = frozenset({"Secret", "ReplicaSet", "CustomResourceDefinition"})
+_LEFT_OUT = PASSING | {"Endpoints"}
+#: The kinds of which `all_objects` has nothing, or only metadata.
+INCOMPLETE = _LEFT_OUT | _ONLY_METADATA
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _PAGE_SIZE = "500"
 
@@ -58,7 +61,7 @@ def list_everything(
 
 def all_objects(kube: Kube) -> Mapping[str, Any]:
     """{kinds: {name: whether it is namespaced}, objects: [manifest], unread: {name: why}}. Secrets have only their metadata."""
-    listing = list_everything(kube, without=PASSING | {"Endpoints"}, only_metadata=_ONLY_METADATA, keep=_reduced)
+    listing = list_everything(kube, without=_LEFT_OUT, only_metadata=_ONLY_METADATA, keep=_reduced)
     return {
         "kinds": {name: kind.namespaced for name, kind in listing.kinds.items()},
         "objects": [manifest for manifests in listing.objects.values() for manifest in manifests],

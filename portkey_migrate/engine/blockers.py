@@ -1,0 +1,47 @@
+"""Finds what keeps the apps of a plan from moving, as far as the objects of K3s show it. It needs no Talos, and sends no request to an app."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from portkey_migrate import checks
+from portkey_migrate.discovery.reading import read_assignment
+from portkey_migrate.engine.entry_checks import run_checks
+from portkey_migrate.errors import Blocked
+from portkey_migrate.journal.rows import CheckRecord, Subject
+from portkey_migrate.results import block
+
+if TYPE_CHECKING:
+    from portkey_migrate.engine.subjects import Subjects
+
+#: Checks whose failure lasts until somebody changes the app or the plan, unlike that of a Pod that is not ready.
+_LASTING = ("app-keeps-no-data", "statefulsets-keep-their-claims")
+
+
+def blockers(subjects: Subjects) -> dict[str, list[CheckRecord]]:
+    """The failed checks of each app of the plan, by its name. An app whose move has begun has none. `subjects`: as from `Subjects.of_source`."""
+    apps = (subjects.find(f"app/{name}") for name in subjects.plan.apps)
+    return {app.name: _of_app(subjects, app) if subjects.is_built(app) and not subjects.recorded_method(app) else [] for app in apps}
+
+
+def stranded_apps(subjects: Subjects) -> dict[str, str]:
+    """The apps that have workloads on K3s and cannot move, each with the first reason. An entry that selects nothing keeps nothing there."""
+    apps = read_assignment(subjects.phase_context("K3s")).apps
+    return {name: records[0].result.message for name, records in blockers(subjects).items() if records and apps[name].workloads}
+
+
+def refusal(subjects: Subjects, subject: Subject, error: Blocked) -> CheckRecord:
+    """A refusal to read or to plan a subject, as a failed check."""
+    result = error.data.get("result") or block(error.what, error.why or error.hint)
+    return CheckRecord(subject.id, error.data.get("check") or "app-is-as-planned", result, subjects.ports.clock.now())
+
+
+def _of_app(subjects: Subjects, app: Subject) -> list[CheckRecord]:
+    method = subjects.method(app)
+    try:
+        context = subjects.context(app)
+        method.forward(subjects.entry(app), context.subject_inventory)
+    except Blocked as error:
+        return [refusal(subjects, app, error)]
+    lasting = [check for check in map(checks.by_id, _LASTING) if not check.data or method.guarantee.data in check.data]
+    return [record for record in run_checks(context, app.id, lasting, lambda _: None) if not record.result.passes]

@@ -1,0 +1,46 @@
+"""Before Talos exists, `migrate` finds what would keep the plan from finishing."""
+
+import re
+
+from tests.e2e.case import CASES, Case
+from tests.e2e.site.waiting import wait_for
+
+ANSWERS = {
+    "API server": "192.168.1.99",
+    "MAC": '"bc:24:11:00:00:01"',
+    "installer": "factory.talos.dev/metal-installer/abc:v1.12.3",
+    "restic": "rest:http://192.168.1.1:8000/a",
+}
+SERVICE = "/api/v1/namespaces/notes/services/notes"
+
+
+def test_no_machine_is_converted_for_a_plan_that_cannot_finish(case, tmp_path_factory, installed):
+    source = case.source
+    source.kubectl("apply", f"--filename={CASES / 'notes.yaml'}")
+    source.wait_for_workloads("notes")
+    alone = Case(tmp_path_factory.mktemp("alone"), installed, case.site, source)
+    alone.migrate("init --source-context attic --strategy all-at-once")
+    plan = alone.folder / "phases" / "migration.yaml"
+    questions = r'\{ decide: "([^"]*)" \}'
+    plan.write_text(re.sub(questions, lambda found: next((ANSWERS[word] for word in ANSWERS if word in found[1]), "192.168.1.1"), plan.read_text()))
+
+    def begin():
+        return alone.migrate("advance task begin-downtime", status=3, answer=lambda question: "y" if question.endswith("[y/N]") else "home")
+
+    def blocked():
+        return {(result["subject"], result["check"]) for result in alone.json("preflight")["checks"] if result["verdict"] == "block"}
+
+    source.patch(
+        SERVICE, {"spec": {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "ports": [{"name": "http", "port": 80, "targetPort": 8080}]}}
+    )
+    assert blocked() == {("app/notes", "app-is-as-planned")}
+    assert "plan-can-finish: the plan cannot finish, because these apps cannot move: notes (Service notes has externalTrafficPolicy" in begin()
+
+    source.patch(SERVICE, {"spec": {"type": "ClusterIP", "externalTrafficPolicy": None}})
+    source.kubectl("create", "namespace", "later")
+    source.kubectl("create", "deployment", "later", "--namespace=later", "--image=registry.example/later:1", "--replicas=0")
+    wait_for("the app to answer again", lambda: blocked() == {("K3s", "everything-is-assigned")})
+    assert "plan-can-finish: these would end with K3s, because they move with no app: Deployment/later/later" in begin()
+
+    plan.write_text(f"{plan.read_text()}\nleave-behind:\n  objects: [Deployment/later/later]\n")
+    assert blocked() == set()

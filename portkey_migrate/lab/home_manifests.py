@@ -8,6 +8,7 @@ Of `answers`, the path `*` stands for all others. `hosts` has more hosts by name
 `lan` has ports by name, for a Service with an address of its own.
 
 Reproduces facts/traefik#entry-points and facts/simplifications#workloads.
+A volume with `folder` is a hostPath without a claim. `second-volume` has the keys of `volume`.
 """
 
 from __future__ import annotations
@@ -40,10 +41,15 @@ def manifests(app: str, values: Facts, server: str = "") -> list[Object]:
     pod: Object = {"containers": [container]}
     if values.get("secret"):
         container["envFrom"] = [{"secretRef": {"name": f"{app}-secret"}}]
-    if volume:
-        out += _volume(metadata, volume, server)
-        container["volumeMounts"] = [{"name": "data", "mountPath": volume["mount"]}]
-        pod["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": app}}]
+    for name, claim, facts in (("data", app, volume), ("second", f"{app}-second", values.get("second-volume"))):
+        if facts:
+            if facts.get("folder"):
+                source: Object = {"hostPath": {"path": facts["folder"], "type": "Directory"}}
+            else:
+                out += _volume({**metadata, "name": claim}, facts, server)
+                source = {"persistentVolumeClaim": {"claimName": claim}}
+            container.setdefault("volumeMounts", []).append({"name": name, "mountPath": facts["mount"]})
+            pod.setdefault("volumes", []).append({"name": name, **source})
     workload: Object = {
         "replicas": values.get("replicas", 1),
         **({"strategy": {"type": values["strategy"]}} if values.get("strategy") else {}),

@@ -55,6 +55,8 @@ def written_folders(world: Simulation, cluster: str, pod: Object) -> Iterator[st
             yield f"{source['server']}:{source['path']}"
         elif (name := place(volume)) and not claim.get("readOnly"):
             yield name
+        elif one.get("hostPath", {}).get("type") == "Directory":
+            yield f"{pod['spec'].get('nodeName', '')}:{one['hostPath']['path']}"
 
 
 def uses_its_volumes(world: Simulation, pod: Object) -> bool:

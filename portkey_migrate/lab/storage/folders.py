@@ -35,7 +35,7 @@ class Folders:
 
     def create(self, world: Simulation, name: str, item: str) -> None:
         self.items[name] = item
-        nfs(world).folders[name] = Folder(name, (), world.now)
+        nfs(world).folders.setdefault(name, Folder(name, (), world.now))  # a Pod can have used it without a volume
 
     def remove(self, world: Simulation, name: str) -> None:
         """Deletes a folder with its content, also while a process uses it."""

@@ -85,6 +85,7 @@ docs: $(READY) ## Update the generated pages in docs/
 	@$(BIN)/python -m portkey_migrate.checks.page > .venv/page.md && cp .venv/page.md docs/checks.md
 	@$(BIN)/python -m portkey_migrate.cli.reference_page > .venv/page.md && cp .venv/page.md docs/commands.md
 	@$(BIN)/python -m portkey_migrate.cli.supported_page > .venv/page.md && cp .venv/page.md docs/supported.md
+	@$(BIN)/python -m portkey_migrate.cli.state_machines_page > .venv/page.md && cp .venv/page.md docs/state-machines.md
 	@$(BIN)/python -m portkey_migrate.plan.jsonschema > .venv/page.md && cp .venv/page.md docs/plan.schema.json
 
 lock: $(READY) ## Update requirements.lock from pyproject.toml

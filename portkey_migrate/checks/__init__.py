@@ -1,8 +1,8 @@
 """Checks: conditions that must be true before a change. One file for each subject.
 
 A check is a function of a `Context`. Its name is the condition, and its id is the same name in kebab-case. It reads once, never waits, and
-changes nothing. The decorator names the transitions before which the check runs. A recipe can also run a check at a fixed place inside a
-transition. Each check names a case in which it must fail: a scenario of the lab, or a test on real programs.
+changes nothing. It runs before a transition if its id is on that arrow in `kinds/lifecycles/`. A recipe can also run a check at a fixed
+place inside a transition. Each check names a case in which it must fail: a scenario of the lab, or a test on real programs.
 """
 
 from __future__ import annotations
@@ -19,15 +19,6 @@ from portkey_migrate.systems.context import Context
 
 CheckFunction = Callable[[Context], CheckResult]
 
-#: Groups of entry checks. A method says before which of its states each group runs (`Method.entry_checks`). None runs during a downtime. The
-#: checks that are needed then are in the recipe.
-PREPARATION = "preparation"
-CUTOVER = "cutover"
-PROTECTION = "protection"
-RELEASE = "release"
-CONVERSION = "conversion"  # of a node, before it is drained
-TASK = "task"  # not an entry check: the check is run by a task of the plan
-
 #: Values for `data`. They select the methods for which an entry check runs, by their guarantee about the app's data (`Guarantee.data`).
 NO_DATA = ("none",)
 SAME_VOLUME = ("same-volume", "same-files")
@@ -39,7 +30,7 @@ class CheckDefinition:
     id: str
     run: CheckFunction
     blocks: bool  # False: a warning
-    entry_checks: tuple[str, ...]  # groups such as CUTOVER; () = only in a recipe
+    for_tasks: bool  # a task of the plan runs it
     data: tuple[str, ...]  # runs only for methods with one of these guarantees; () = all
     product: str  # runs only if one of the clusters that it reads has this product, or a variant of it; "" = always
     scenario: str  # the scenario of the lab in which it must fail (`rehearse --scenario`); "": it has a `real_case` instead
@@ -62,7 +53,7 @@ _REGISTRY: dict[str, CheckDefinition] = {}
 
 def check(
     *,
-    entry_checks: Iterable[str] = (),
+    for_tasks: bool = False,
     data: Iterable[str] = (),
     product: str = "",
     blocks: bool = True,
@@ -83,7 +74,7 @@ def check(
             id_,
             function,
             blocks,
-            tuple(entry_checks),
+            for_tasks,
             tuple(data),
             product,
             scenario,
@@ -120,9 +111,12 @@ def by_id(id_: str) -> CheckDefinition:
         raise UnknownName(f"no check is named {id_}") from None
 
 
-def entry_checks_of(group: str, data: str, products: Mapping[str, Collection[str]] | None = None) -> list[CheckDefinition]:
-    """The checks of a group for a method with this guarantee about data, which only apps have. `products`: as in `Context`; None: any."""
-    found = [one for one in registry().values() if group in one.entry_checks and (not one.data or data in one.data or group == CONVERSION)]
+def applicable(ids: Iterable[str], data: str, products: Mapping[str, Collection[str]] | None = None) -> list[CheckDefinition]:
+    """Those of these checks that apply to a method with this guarantee about data. `products`: as in `Context`; None: any.
+
+    Only apps have such a guarantee. Where it is unknown, no check is left out because of it.
+    """
+    found = [definition for definition in map(by_id, ids) if not definition.data or data in (*definition.data, "unknown")]
     if products is None:
         return found
     return [one for one in found if not one.product or any(one.product in products.get(system, ()) for system in one.reads)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.checks import CUTOVER, NO_DATA, PREPARATION, check
+from portkey_migrate.checks import NO_DATA, check
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Host, Ref, matches, products, value_at
 from portkey_migrate.quoting import shell_word
@@ -29,7 +29,7 @@ def pods_of(context: Context, side: str) -> list[Mapping[str, Any]]:
     return [pod for member in inventory_of(context).members for pod in context.pods(member.ref(side))]
 
 
-@check(entry_checks=(PREPARATION,), scenario="ingress-shared", reads=("source",), sources="facts/ingress-nginx#which-ingress-wins")
+@check(scenario="ingress-shared", reads=("source",), sources="facts/ingress-nginx#which-ingress-wins")
 def app_is_as_planned(context: Context) -> CheckResult:
     """The source has the app as planned: each member once, and for each Ingress one host and one Service that selects its Pods."""
     if context.app is None:
@@ -46,7 +46,7 @@ def app_is_as_planned(context: Context) -> CheckResult:
     return ok(f"{members} in {', '.join(inventory.namespaces)}; {hosts}; {products(inventory.platforms)}", **values)
 
 
-@check(entry_checks=(PREPARATION,), data=NO_DATA, scenario="stateless-with-volume", reads=("source",), sources="facts/kubernetes#reclaim-policy")
+@check(data=NO_DATA, scenario="stateless-with-volume", reads=("source",), sources="facts/kubernetes#reclaim-policy")
 def app_keeps_no_data(context: Context) -> CheckResult:
     """No member has a volume that outlives its Pod: this method does not move data."""
     volumes_found = []
@@ -66,7 +66,7 @@ def app_keeps_no_data(context: Context) -> CheckResult:
     return ok("the app has no volume", **values)
 
 
-@check(entry_checks=(PREPARATION, CUTOVER), scenario="source-not-serving", reads=("source",), sources="facts/kubernetes#scaling-to-zero")
+@check(scenario="source-not-serving", reads=("source",), sources="facts/kubernetes#scaling-to-zero")
 def source_is_serving(context: Context) -> CheckResult:
     """All Pods of each member are ready on the source. A member that was switched off when the app was prepared is still off."""
     inventory, not_ready, switched, ready_pods, all_pods = inventory_of(context), [], [], 0, 0
@@ -89,7 +89,7 @@ def source_is_serving(context: Context) -> CheckResult:
     return ok(f"{ready_pods} of {all_pods} Pods ready", **values)
 
 
-@check(entry_checks=(PREPARATION, CUTOVER), scenario="host-not-answering", reads=("source",), sources="facts/ingress-nginx#which-ingress-wins")
+@check(scenario="host-not-answering", reads=("source",), sources="facts/ingress-nginx#which-ingress-wins")
 def hosts_answer_before_the_move(context: Context) -> CheckResult:
     """Each host of the app answers 2xx now. Otherwise the move would wait for an answer during the downtime."""
     inventory = inventory_of(context)

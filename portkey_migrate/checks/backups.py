@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from portkey_migrate import durations
-from portkey_migrate.checks import CUTOVER, PREPARATION, PROTECTION, WITH_DATA, check
+from portkey_migrate.checks import WITH_DATA, check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.checks.schedules import runs
 from portkey_migrate.model import Ref, value_at
@@ -45,7 +45,7 @@ def _backups(context: Context, side: str) -> list[Ref]:
 
 
 @check(confirms="scheduled-backup:source",
-    entry_checks=(PREPARATION, CUTOVER), data=WITH_DATA, scenario="backup-31h-old", reads=("source",), sources="facts/volsync#failed-runs"
+    data=WITH_DATA, scenario="backup-31h-old", reads=("source",), sources="facts/volsync#failed-runs"
 )  # fmt: skip
 def backup_is_fresh(context: Context) -> CheckResult:
     """The newest finished backup of the source is so recent that at most one scheduled run was missed since."""
@@ -80,7 +80,7 @@ def _in_hours(time: timedelta) -> str:
 
 
 @check(confirms="backed-up:source",
-    entry_checks=(CUTOVER,), data=WITH_DATA, scenario="backup-empty-but-successful", when="between", reads=("source",), timeout=1800.0,
+    data=WITH_DATA, scenario="backup-empty-but-successful", when="between", reads=("source",), timeout=1800.0,
     sources="facts/volsync#success-without-data, facts/volsync#log-in-the-status",
 )  # fmt: skip
 def backup_is_real(context: Context) -> CheckResult:
@@ -116,7 +116,7 @@ def _log_command(ref: Ref) -> str:
     return command + " -o jsonpath='{.status.latestMoverStatus.logs}'"
 
 
-@check(entry_checks=(PREPARATION, CUTOVER), data=WITH_DATA, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention")
+@check(data=WITH_DATA, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention")
 def backup_keeps_three(context: Context) -> CheckResult:
     """The ReplicationSource keeps at least three backups. Without `retain`, restic keeps only the last one, which can be empty."""
     return _of_each_backup(context, lambda _, source: keeps_enough(source, context.now()))
@@ -142,7 +142,6 @@ def _kept_within(duration: str, schedule: str, now: datetime) -> int:
 
 
 @check(
-    entry_checks=(CUTOVER,),
     data=WITH_DATA,
     scenario="backup-tag-adopted",
     when="moving",
@@ -166,7 +165,7 @@ def _volsync_is_idle(context: Context, source: Mapping[str, Any]) -> CheckResult
     return ok(f"idle ({reason})", **values)
 
 
-@check(entry_checks=(CUTOVER, PROTECTION), data=WITH_DATA, scenario="repository-shared", sources="facts/volsync#one-writer-per-repository")
+@check(data=WITH_DATA, scenario="repository-shared", sources="facts/volsync#one-writer-per-repository")
 def restic_has_one_writer(context: Context) -> CheckResult:
     """No other ReplicationSource on either cluster writes to the app's repository: each would delete the other's backups."""
     return _of_each_backup(context, lambda ref, _: _has_one_writer(context, ref))
@@ -205,7 +204,6 @@ def _of_secret(context: Context, side: str, namespace: str, secret: str) -> str 
 
 
 @check(
-    entry_checks=(PROTECTION,),
     scenario="repository-not-own",
     when="between",
     data=WITH_DATA,

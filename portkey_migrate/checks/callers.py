@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.checks import CUTOVER, PREPARATION, check
+from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.quoting import listed
@@ -14,7 +14,7 @@ from portkey_migrate.systems.workloads import is_selected
 
 
 @check(
-    entry_checks=(PREPARATION, CUTOVER), blocks=False, scenario="called-by-service-name", reads=("source",),
+    blocks=False, scenario="called-by-service-name", reads=("source",),
     sources="facts/kubernetes#endpoints, facts/kubernetes#more-endpoints-for-a-service",
 )  # fmt: skip
 def callers_still_reach_the_app(context: Context) -> CheckResult:
@@ -40,7 +40,6 @@ def callers_still_reach_the_app(context: Context) -> CheckResult:
 
 
 @check(
-    entry_checks=(CUTOVER,),
     blocks=False,
     real_case="test_access.py::test_only_the_other_cluster_reaches_a_called_service",
     sources="facts/kubernetes#connections-between-clusters",

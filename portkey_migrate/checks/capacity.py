@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.checks import CONVERSION, check
+from portkey_migrate.checks import check
 from portkey_migrate.model import Node, value_at
 from portkey_migrate.plan.windows import next_opening
 from portkey_migrate.quoting import shell_word
@@ -36,7 +36,7 @@ def _device(pod: Mapping[str, Any]) -> str:
 
 
 @check(
-    entry_checks=(CONVERSION,), scenario="pods-do-not-fit", reads=("source",),
+    scenario="pods-do-not-fit", reads=("source",),
     sources="facts/kubernetes#room-on-other-nodes",
 )  # fmt: skip
 def pods_fit_on_other_nodes(context: Context) -> CheckResult:
@@ -75,7 +75,7 @@ def _closed_windows(pods: Sequence[Mapping[str, Any]], node: Node, context: Cont
 
 
 @check(
-    entry_checks=(CONVERSION,), scenario="pod-without-controller", reads=("source", "target"),
+    scenario="pod-without-controller", reads=("source", "target"),
     sources="facts/kubernetes#drains-and-disruption-budgets",
 )  # fmt: skip
 def drained_pods_come_back(context: Context) -> CheckResult:

@@ -6,7 +6,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from portkey_migrate.checks import CUTOVER, PREPARATION, WITH_DATA, check
+from portkey_migrate.checks import WITH_DATA, check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.model import Ref, Volume, escape_key, value_at
 from portkey_migrate.quoting import shell_line
@@ -21,7 +21,7 @@ _CASE = "test_claims.py::test_statefulset_never_loses_its_claim"
 _CLUSTER = {"source": "K3s", "target": "Talos"}
 
 
-@check(entry_checks=(PREPARATION, CUTOVER), data=WITH_DATA, real_case=_CASE, needs_target=False, sources="facts/kubernetes#claims-of-a-statefulset")
+@check(data=WITH_DATA, real_case=_CASE, needs_target=False, sources="facts/kubernetes#claims-of-a-statefulset")
 def statefulsets_keep_their_claims(context: Context) -> CheckResult:
     """No StatefulSet of the app deletes its claims when it is scaled to 0 or deleted. A move and its rollback do both."""
     members = [member for member in inventory_of(context).members if member.kind == "StatefulSet"]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from portkey_migrate.checks import CUTOVER, PREPARATION, RELEASE, check
+from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.model import escape_key, value_at
 from portkey_migrate.quoting import listed
@@ -17,7 +17,7 @@ _EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/
 _OWNER, _POLICY, _REGISTRY = "--txt-owner-id", "--policy", "--registry"
 
 
-@check(entry_checks=(PREPARATION, CUTOVER), scenario="external-dns-deletes", sources="facts/external-dns#owners-and-policies")
+@check(scenario="external-dns-deletes", sources="facts/external-dns#owners-and-policies")
 def dns_names_are_kept(context: Context) -> CheckResult:
     """If the app is an external-dns that deletes records of its owner, the target has an Ingress for each host of the source."""
     policies, is_created = [], True
@@ -48,7 +48,7 @@ def _hosts(context: Context, side: str) -> set[str]:
     return {str(rule["host"]) for one in found for rule in value_at(one, "spec.rules") or [] if rule.get("host")}
 
 
-@check(entry_checks=(PREPARATION, CUTOVER, RELEASE), scenario="dns-two-owners", sources="facts/external-dns#two-clusters-with-one-owner")
+@check(scenario="dns-two-owners", sources="facts/external-dns#two-clusters-with-one-owner")
 def dns_has_one_owner(context: Context) -> CheckResult:
     """The external-dns of only one cluster owns the host's DNS records. Two owners would overwrite each other."""
     source, target = _owners(context, "source"), _owners(context, "target")

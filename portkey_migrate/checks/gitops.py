@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.checks import CUTOVER, PREPARATION, PROTECTION, check
+from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.quoting import listed, shell_word
@@ -36,7 +36,6 @@ def _owner(context: Context, side: str, application: Mapping[str, Any]) -> Mappi
 
 
 @check(
-    entry_checks=(PREPARATION,),
     product=ARGOCD,
     scenario="pause-not-tolerated",
     sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal",
@@ -65,7 +64,6 @@ def gitops_pause_is_tolerated(context: Context) -> CheckResult:
 
 
 @check(
-    entry_checks=(PREPARATION, CUTOVER, PROTECTION),
     product=ARGOCD,
     scenario="target-not-paused",
     reads=("target",),

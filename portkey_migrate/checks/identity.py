@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from portkey_migrate.checks import CUTOVER, PREPARATION, check
+from portkey_migrate.checks import check
 from portkey_migrate.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.distribution import Distribution, detect_distribution
@@ -14,7 +14,6 @@ _WANTED = {"source": ("k3s", "K3s"), "target": ("talos", "Talos")}
 
 @check(
     needs_target=False,
-    entry_checks=(PREPARATION, CUTOVER),
     scenario="same-cluster-twice",
     sources="facts/kubernetes#telling-clusters-apart, facts/talos#an-address-of-its-own",
 )

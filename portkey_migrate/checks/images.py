@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.checks import CUTOVER, WITH_DATA, check
+from portkey_migrate.checks import WITH_DATA, check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.model import value_at
 from portkey_migrate.quoting import shell_word
@@ -63,7 +63,7 @@ def images_are_equal(context: Context) -> CheckResult:
 
 
 @check(
-    entry_checks=(CUTOVER,), data=WITH_DATA, blocks=False, scenario="image-not-pulled", when="between", reads=("target",),
+    data=WITH_DATA, blocks=False, scenario="image-not-pulled", when="between", reads=("target",),
     sources="facts/kubernetes#image-pulls",
 )  # fmt: skip
 def image_is_on_the_target(context: Context) -> CheckResult:

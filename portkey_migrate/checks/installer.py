@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from portkey_migrate.checks import CONVERSION, check
+from portkey_migrate.checks import check
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.systems.context import Context
@@ -35,7 +35,7 @@ def installer_fits_the_machine(context: Context) -> CheckResult:
     return ok(f"both are for the platform {wanted[1]}", **values)
 
 
-@check(entry_checks=(CONVERSION,), scenario="installer-missing", reads=(REGISTRY,), sources="facts/talos#the-installer-image")
+@check(scenario="installer-missing", reads=(REGISTRY,), sources="facts/talos#the-installer-image")
 def installer_image_exists(context: Context) -> CheckResult:
     """The registry has the installer image of the node (for a task: of all). It only warns if this computer cannot find that out."""
     plan = context.plan

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from portkey_migrate.checks import CONVERSION, check
+from portkey_migrate.checks import check
 from portkey_migrate.model import NodeInventory, Ref, value_at
 from portkey_migrate.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.systems.context import Context, is_node_ready
@@ -26,7 +26,7 @@ def _unhealthy(members: Mapping[str, Mapping[str, Any]]) -> list[str]:
 
 
 @check(
-    entry_checks=(CONVERSION,), scenario="member-unhealthy", reads=("source",),
+    scenario="member-unhealthy", reads=("source",),
     sources="facts/etcd#removing-a-member, facts/k3s#what-a-node-says-about-etcd",
 )  # fmt: skip
 def k3s_keeps_quorum(context: Context) -> CheckResult:
@@ -109,7 +109,7 @@ def k3s_server_is_back(context: Context) -> CheckResult:
 
 
 @check(
-    entry_checks=(CONVERSION,), scenario="etcd-snapshot-too-old", reads=("source", "hosts"),
+    scenario="etcd-snapshot-too-old", reads=("source", "hosts"),
     sources="facts/k3s#snapshots-of-the-datastore",
 )  # fmt: skip
 def etcd_snapshot_is_fresh(context: Context) -> CheckResult:

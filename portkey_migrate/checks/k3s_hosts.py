@@ -9,7 +9,7 @@ from collections.abc import Callable
 from ipaddress import ip_address
 from urllib.parse import urlsplit
 
-from portkey_migrate.checks import CONVERSION, check
+from portkey_migrate.checks import check
 from portkey_migrate.model import STOPPED_NODE, Node, Ref, value_at
 from portkey_migrate.quoting import shell_line, shell_word
 from portkey_migrate.results import CheckResult, block, ok, unknown, warn
@@ -33,7 +33,6 @@ def _of_machines(context: Context, look: Callable[[Context, Node], CheckResult])
 
 
 @check(
-    entry_checks=(CONVERSION,),
     scenario="host-without-root",
     reads=("source", "hosts"),
     sources="facts/k3s#commands-on-a-machine, facts/k3s#options-of-the-service",
@@ -57,7 +56,7 @@ def _service(context: Context, node: Node) -> CheckResult:
     return ok(f"{service['unit']} runs K3s, with its data in {service['data_dir']}", cluster="source", unit=service["unit"])
 
 
-@check(entry_checks=(CONVERSION,), scenario="kubeconfig-names-the-machine", reads=("source",), sources="facts/k3s#the-address-of-the-api-server")
+@check(scenario="kubeconfig-names-the-machine", reads=("source",), sources="facts/k3s#the-address-of-the-api-server")
 def k3s_api_is_elsewhere(context: Context) -> CheckResult:
     """The kubeconfig of K3s does not lead to the machine that is switched off, unless K3s ends with it."""
     node, machine = context.node, context.machine
@@ -81,7 +80,6 @@ def k3s_api_is_elsewhere(context: Context) -> CheckResult:
 
 
 @check(
-    entry_checks=(CONVERSION,),
     scenario="vm-protected",
     reads=("proxmox",),
     sources="facts/proxmox#protection, facts/proxmox#high-availability, facts/proxmox#passed-through-devices",
@@ -109,7 +107,7 @@ def _vm(context: Context, node: Node) -> CheckResult:
     return ok(f"VM {node.vm} is neither protected nor managed by HA", cluster="proxmox")
 
 
-@check(entry_checks=(CONVERSION,), scenario="firmware-changed", reads=("hosts", "proxmox"), sources="facts/k3s#firmware, facts/proxmox#uefi")
+@check(scenario="firmware-changed", reads=("hosts", "proxmox"), sources="facts/k3s#firmware, facts/proxmox#uefi")
 def machine_firmware_fits(context: Context) -> CheckResult:
     """The firmware of the machine starts the Talos ISO, and K3s again after a rollback."""
     return _of_machines(context, _firmware)

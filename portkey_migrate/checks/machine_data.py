@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import cache, partial
 from typing import Any
 
-from portkey_migrate.checks import CONVERSION, check
+from portkey_migrate.checks import check
 from portkey_migrate.errors import Blocked, NotServed
 from portkey_migrate.model import EXPORTED, AppInventory, Inventory, Plan
 from portkey_migrate.quoting import listed
@@ -22,7 +22,7 @@ _RESOLVER_TIMEOUT = 20.0
 _SOURCES = "facts/k3s#what-k3s-brings-along, facts/kubernetes#data-on-a-nodes-disk"
 
 
-@check(entry_checks=(CONVERSION,), scenario="data-on-node-disk", reads=("source", "target"), sources=_SOURCES)
+@check(scenario="data-on-node-disk", reads=("source", "target"), sources=_SOURCES)
 def node_disk_has_no_data(context: Context) -> CheckResult:
     """All data on the machine was copied or exported, or the plan leaves it behind."""
     node, plan = context.node, context.plan

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.checks import CONVERSION, check
+from portkey_migrate.checks import check
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.results import CheckResult, block, ok, unknown
@@ -17,7 +17,7 @@ _MIB = 2**20
 
 
 @check(
-    entry_checks=(CONVERSION,), scenario="other-vm", reads=("source", "proxmox"),
+    scenario="other-vm", reads=("source", "proxmox"),
     sources="facts/proxmox#identity-of-a-vm",
 )  # fmt: skip
 def vm_is_the_machine(context: Context) -> CheckResult:
@@ -41,7 +41,7 @@ def vm_is_the_machine(context: Context) -> CheckResult:
 
 
 @check(
-    entry_checks=(CONVERSION,), scenario="vm-id-taken", reads=("proxmox",),
+    scenario="vm-id-taken", reads=("proxmox",),
     sources="facts/proxmox#identity-of-a-vm",
 )  # fmt: skip
 def vm_id_is_free(context: Context) -> CheckResult:
@@ -64,7 +64,7 @@ def _host(context: Context) -> str:
 
 
 @check(
-    entry_checks=(CONVERSION,), scenario="vm-storage-full", reads=("proxmox",),
+    scenario="vm-storage-full", reads=("proxmox",),
     sources="facts/proxmox#room-for-a-machine",
 )  # fmt: skip
 def proxmox_has_room(context: Context) -> CheckResult:
@@ -91,7 +91,7 @@ def proxmox_has_room(context: Context) -> CheckResult:
 
 
 @check(
-    entry_checks=(CONVERSION,), scenario="iso-missing", reads=("proxmox",),
+    scenario="iso-missing", reads=("proxmox",),
     sources="facts/proxmox#settings-for-talos",
 )  # fmt: skip
 def talos_iso_exists(context: Context) -> CheckResult:
@@ -111,7 +111,7 @@ def talos_iso_exists(context: Context) -> CheckResult:
 
 
 @check(
-    entry_checks=(CONVERSION,), scenario="reboots-not-paused", reads=("source", "hosts"),
+    scenario="reboots-not-paused", reads=("source", "hosts"),
     sources="facts/k3s#unattended-reboots",
 )  # fmt: skip
 def reboots_are_paused(context: Context) -> CheckResult:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from portkey_migrate.checks import CUTOVER, PREPARATION, check
+from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Ref, value_at
@@ -22,7 +22,7 @@ RUNS = ("Pod", "Deployment", "StatefulSet", "DaemonSet", "CronJob", "PersistentV
 _REPEAT_AFTER = 1.0
 
 
-@check(entry_checks=(PREPARATION,), scenario="namespace-taken", reads=("target",), sources="facts/kubernetes#deleted-namespaces")
+@check(scenario="namespace-taken", reads=("target",), sources="facts/kubernetes#deleted-namespaces")
 def namespace_is_the_apps_own(context: Context) -> CheckResult:
     """The app's namespaces do not exist on the target, or nothing runs in them."""
     inventory = inventory_of(context)
@@ -90,7 +90,6 @@ def _named(item: Mapping[str, Any]) -> str:
 
 
 @check(
-    entry_checks=(PREPARATION, CUTOVER),
     scenario="tls-secret-missing",
     reads=("source",),
     sources="facts/ingress-nginx#tls-to-the-backend, facts/certificates-and-secrets#certificates",
@@ -112,7 +111,7 @@ def tls_secret_is_there(context: Context) -> CheckResult:
     return ok(f"Secret {', '.join(names)} {has} certificate and key", value="tls.crt, tls.key", threshold="tls.crt, tls.key", cluster="source")
 
 
-@check(entry_checks=(PREPARATION,), scenario="secret-missing", reads=("source",), sources="facts/certificates-and-secrets#external-secrets")
+@check(scenario="secret-missing", reads=("source",), sources="facts/certificates-and-secrets#external-secrets")
 def secrets_are_there(context: Context) -> CheckResult:
     """Every Secret that the members use exists on the source."""
     inventory = inventory_of(context)
@@ -127,7 +126,7 @@ def secrets_are_there(context: Context) -> CheckResult:
     return ok(f"{len(inventory.secrets)} of {len(inventory.secrets)} Secrets exist", **values)
 
 
-@check(entry_checks=(PREPARATION, CUTOVER), scenario="secret-differs", sources="facts/certificates-and-secrets#equal-secrets")
+@check(scenario="secret-differs", sources="facts/certificates-and-secrets#equal-secrets")
 def secrets_are_equal(context: Context) -> CheckResult:
     """Secrets of the app that already exist on the target have the same values as on the source."""
     inventory, different, same = inventory_of(context), [], 0

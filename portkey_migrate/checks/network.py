@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.checks import CUTOVER, check
+from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of, of_all_hosts
 from portkey_migrate.model import AT_ONCE, Host, Ref, value_at
 from portkey_migrate.ports import HttpReply
@@ -36,7 +36,6 @@ def _redirects(reply: HttpReply, key: str) -> bool:
 
 @check(
     scenario="target-ingress-down",
-    entry_checks=(CUTOVER,),
     sources="facts/ingress-nginx#forwarding-to-another-ingress, facts/ingress-nginx#redirects",
 )
 def target_ingress_answers(context: Context) -> CheckResult:

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from portkey_migrate.checks import CUTOVER, PREPARATION, check
+from portkey_migrate.checks import check
 from portkey_migrate.quoting import shell_word
 from portkey_migrate.results import CheckResult, block, ok
 from portkey_migrate.systems.context import Context, is_node_ready
 
 
 @check(
-    entry_checks=(PREPARATION, CUTOVER), scenario="target-node-not-ready", reads=("target",),
+    scenario="target-node-not-ready", reads=("target",),
     sources="facts/kubernetes#silent-nodes",
 )  # fmt: skip
 def target_nodes_are_ready(context: Context) -> CheckResult:

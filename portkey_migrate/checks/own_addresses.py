@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from portkey_migrate.checks import CUTOVER, check
+from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.model import Ref, Side, value_at
 from portkey_migrate.results import CheckResult, ok, warn
 from portkey_migrate.systems.context import Context
 
 
-@check(entry_checks=(CUTOVER,), blocks=False, scenario="service-with-address", sources="facts/kubernetes#connections-between-clusters")
+@check(blocks=False, scenario="service-with-address", sources="facts/kubernetes#connections-between-clusters")
 def clients_know_the_address(context: Context) -> CheckResult:
     """No Service of the app has an address of its own. On Talos it gets another one, and the old one ends with K3s."""
     changes = []

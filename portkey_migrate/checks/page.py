@@ -5,15 +5,14 @@ from __future__ import annotations
 import re
 import sys
 
-from portkey_migrate.checks import CONVERSION, NO_DATA, SAME_VOLUME, TASK, WITH_DATA, CheckDefinition, registry
+from portkey_migrate.checks import NO_DATA, SAME_VOLUME, WITH_DATA, CheckDefinition, registry
 
 _HEAD = """# The checks
 
 Generated from the checks by `make docs`. Do not edit this page.
 
-A check is a condition that must be true. `migrate` runs it before certain transitions, as an *entry check*, or at a fixed place inside a
-transition. Entry checks run before the *preparation* of an app, the *cutover*, its *protection* (the soak begins) and its *release* (the soak is
-over), and before the *conversion* of a node.
+A check is a condition that must be true. `migrate` runs it before a transition, as an *entry check*, or at a fixed place inside a transition.
+[The state machines](state-machines.md) show the entry checks of each transition.
 
 A check that fails ends the transition. `migrate preflight app NAME` runs the checks of an app's next transition and changes nothing.
 
@@ -21,7 +20,7 @@ Each check has a case in which it must fail: a test on real programs (`make e2e`
 (`migrate rehearse app/NAME --scenario SCENARIO`). The case begins *before*
 `prepared`, *between* `prepared` and the outage, or has an effect only while the app is *moving*.
 
-| check | condition | entry check of | if it fails | case | when | reads | sources |
+| check | condition | only for | if it fails | case | when | reads | sources |
 |---|---|---|---|---|---|---|---|
 """
 
@@ -33,14 +32,12 @@ def linked(facts: str) -> str:
 
 def row(check: CheckDefinition) -> str:
     """The row of one check."""
-    only = {NO_DATA: " (apps without data)", SAME_VOLUME: " (same volume)", WITH_DATA: " (apps with data)"}.get(check.data, "")
-    groups = ", ".join(sorted(check.entry_checks, key=lambda group: group != CONVERSION))  # `only` is about apps
-    entry_checks = "run inside a transition" if not groups else "run by a task" if groups == TASK else groups + only
-    entry_checks += f" (clusters with {check.product})" if check.product else ""
+    data = {NO_DATA: "apps without data", SAME_VOLUME: "apps on the same volume", WITH_DATA: "apps with data"}.get(check.data, "")
+    only_for = (data, f"clusters with {check.product}" if check.product else "", "tasks" if check.for_tasks else "")
     cells = (
         f"`{check.id}`",
         check.summary,
-        entry_checks,
+        ", ".join(filter(None, only_for)),
         "blocks" if check.blocks else "warns",
         f"`{check.scenario}`" if check.scenario else f"[on real programs](../tests/e2e/{check.real_case.partition('::')[0]})",
         check.when,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from portkey_migrate.checks import CONVERSION, CUTOVER, PREPARATION, PROTECTION, RELEASE, check, shares
+from portkey_migrate.checks import check, shares
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.checks.namespace import RUNS
 from portkey_migrate.model import Node
@@ -125,7 +125,6 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
 
 @check(
     needs_target=False,
-    entry_checks=(PREPARATION, CUTOVER, PROTECTION, RELEASE, CONVERSION),
     scenario="permission-missing",
     sources="facts/kubernetes#permissions, facts/ceph#blocklist, facts/proxmox#privileges",
 )

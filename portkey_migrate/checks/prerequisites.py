@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.checks import TASK, check
+from portkey_migrate.checks import check
 from portkey_migrate.checks.backups import KEEPS, keeps_enough
 from portkey_migrate.checks.gitops import TOLERATED, objects
 from portkey_migrate.model import Plan, value_at
@@ -39,7 +39,7 @@ def _lines(*parts: Iterable[str]) -> list[str]:
 # ---- ApplicationSets ----
 
 
-@check(entry_checks=(TASK,), scenario="pause-not-tolerated", sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal")
+@check(for_tasks=True, scenario="pause-not-tolerated", sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal")
 def applicationsets_tolerate_a_pause(context: Context) -> CheckResult:
     """No ApplicationSet on either cluster reverts the sync policy of its Applications. Otherwise a paused sync resumes within a second."""
     all_, reverting = 0, []
@@ -60,7 +60,7 @@ def applicationsets_tolerate_a_pause(context: Context) -> CheckResult:
     return ok(f"{all_} of {all_} ApplicationSets do not revert a sync pause", **values)
 
 
-@check(entry_checks=(TASK,), scenario="source-not-frozen", sources="facts/argo-cd#frozen-revision")
+@check(for_tasks=True, scenario="source-not-frozen", sources="facts/argo-cd#frozen-revision")
 def source_is_frozen(context: Context) -> CheckResult:
     """The source follows a Git revision of its own, so that commits for the target do not change K3s."""
     on_target = {(repo, revision) for _, repo, revision in _followed(context, "target")} if context.has_target else set()
@@ -123,7 +123,7 @@ def _count(unfrozen: list[tuple[str, str]]) -> str:
     return " and ".join(f"{number} {word}{'s' if number != 1 else ''}" for number, word in counted if number)
 
 
-@check(entry_checks=(TASK,), scenario="target-follows-everything", reads=("target",), sources="facts/argo-cd#a-second-argo-cd-on-one-repository")
+@check(for_tasks=True, scenario="target-follows-everything", reads=("target",), sources="facts/argo-cd#a-second-argo-cd-on-one-repository")
 def target_follows_an_allow_list(context: Context) -> CheckResult:
     """On the target only listed apps have an Application, and automated sync is off for every app of the plan."""
     if context.plan is None:
@@ -180,7 +180,7 @@ def _automated(application: Mapping[str, Any]) -> bool:
 # ---- backups and volumes ----
 
 
-@check(entry_checks=(TASK,), scenario="retain-missing", reads=("source",), sources="facts/volsync#retention")
+@check(for_tasks=True, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention")
 def retain_is_rendered(context: Context) -> CheckResult:
     """Every ReplicationSource of the source keeps at least three backups. Without `retain`, restic keeps only the last one."""
     sources = [source for source in context.list("source", "ReplicationSource") if value_at(source, "spec.restic") is not None]
@@ -195,7 +195,7 @@ def retain_is_rendered(context: Context) -> CheckResult:
     return ok(f"{len(sources)} of {len(sources)} ReplicationSources keep at least {KEEPS} backups", **values)
 
 
-@check(entry_checks=(TASK,), scenario="claim-prunable", sources="facts/argo-cd#cascading-deletion")
+@check(for_tasks=True, scenario="claim-prunable", sources="facts/argo-cd#cascading-deletion")
 def claims_are_never_pruned(context: Context) -> CheckResult:
     """Argo CD does not delete a claim with its Application: each claim has Prune=false and Delete=false."""
     checked, unprotected = 0, []
@@ -228,7 +228,7 @@ def claims_are_never_pruned(context: Context) -> CheckResult:
 # ---- images ----
 
 
-@check(entry_checks=(TASK,), scenario="image-by-tag", reads=("source",), sources="facts/kubernetes#image-pulls")
+@check(for_tasks=True, scenario="image-by-tag", reads=("source",), sources="facts/kubernetes#image-pulls")
 def images_are_by_digest(context: Context) -> CheckResult:
     """Every image of the plan's apps is pinned by digest. A tag can name another version when the target starts it."""
     if context.plan is None:

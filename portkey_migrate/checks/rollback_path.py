@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.checks import CUTOVER, PROTECTION, RELEASE, check
+from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.checks.claims import claims_have_their_volumes, volume_in_use
 from portkey_migrate.model import Ref, value_at
@@ -14,7 +14,7 @@ from portkey_migrate.tasks import MOVE_INGRESS_ADDRESS
 
 
 @check(
-    entry_checks=(CUTOVER, PROTECTION, RELEASE), scenario="rollback-blocked", when="between", reads=("source",),
+    scenario="rollback-blocked", when="between", reads=("source",),
     sources="facts/kubernetes#quota-of-zero-pods",
 )  # fmt: skip
 def rollback_is_possible(context: Context) -> CheckResult:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.checks import CUTOVER, PREPARATION, WITH_DATA, check
+from portkey_migrate.checks import WITH_DATA, check
 from portkey_migrate.model import value_at
 from portkey_migrate.results import CheckResult, block, ok
 from portkey_migrate.systems.context import Context
@@ -11,7 +11,6 @@ _GENERATOR = "secret-generator"
 
 
 @check(
-    entry_checks=(PREPARATION, CUTOVER),
     data=WITH_DATA,
     scenario="secret-generator-runs",
     sources="facts/certificates-and-secrets#generated-passwords",

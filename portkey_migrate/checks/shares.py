@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.checks import CUTOVER, PREPARATION, WITH_DATA, check
+from portkey_migrate.checks import WITH_DATA, check
 from portkey_migrate.checks.app import inventory_of, pods_of
 from portkey_migrate.model import value_at
 from portkey_migrate.quoting import listed
@@ -21,7 +21,6 @@ READ = (*BUILT_IN, "Pod")
 
 @check(
     needs_target=False,
-    entry_checks=(PREPARATION, CUTOVER),
     data=WITH_DATA,
     scenario="nfs-folder-used-on-target",
     sources="facts/kubernetes#nfs-volumes",

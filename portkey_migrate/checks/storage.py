@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from itertools import product
 from typing import Any
 
-from portkey_migrate.checks import CUTOVER, PREPARATION, SAME_VOLUME, check
+from portkey_migrate.checks import SAME_VOLUME, check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Ref, Volume, value_at
@@ -24,7 +24,7 @@ def _pv(context: Context, side: str, volume: Volume) -> Mapping[str, Any] | None
     return context.get(Ref(side, "PersistentVolume", "", volume.volume)).object
 
 
-@check(entry_checks=(CUTOVER,), data=SAME_VOLUME, scenario="reclaim-delete", when="between", sources="facts/kubernetes#reclaim-policy")
+@check(data=SAME_VOLUME, scenario="reclaim-delete", when="between", sources="facts/kubernetes#reclaim-policy")
 def volume_is_retained(context: Context) -> CheckResult:
     """Each PersistentVolume of the app has the reclaim policy Retain, so deleting a claim does not delete the image."""
     not_retained = []
@@ -81,9 +81,7 @@ def volume_is_in_use(context: Context) -> CheckResult:
     return ok("the claims exist", cluster="source")
 
 
-@check(
-    entry_checks=(PREPARATION, CUTOVER), data=SAME_VOLUME, scenario="claim-not-bound", reads=("source",), sources="facts/kubernetes#reserved-volumes"
-)
+@check(data=SAME_VOLUME, scenario="claim-not-bound", reads=("source",), sources="facts/kubernetes#reserved-volumes")
 def claim_is_bound(context: Context) -> CheckResult:
     """Each claim of the app on the source is bound to its volume, and the volume to the claim."""
     inventory, wrong = inventory_of(context), []
@@ -117,7 +115,6 @@ def name_problem(volume: Volume) -> str:
 
 
 @check(
-    entry_checks=(PREPARATION, CUTOVER),
     data=SAME_VOLUME,
     product=CEPH_RBD,
     scenario="image-name-not-plain",
@@ -137,7 +134,6 @@ def image_names_are_plain(context: Context) -> CheckResult:
 
 
 @check(
-    entry_checks=(PREPARATION, CUTOVER),
     data=SAME_VOLUME,
     scenario="claim-name-taken",
     reads=("target",),
@@ -165,7 +161,6 @@ def claim_name_is_free(context: Context) -> CheckResult:
 
 
 @check(
-    entry_checks=(PREPARATION, CUTOVER),
     data=SAME_VOLUME,
     product=CEPH_RBD,
     scenario="other-ceph",
@@ -214,7 +209,6 @@ def _monitors(context: Context, side: str) -> set[str]:
 
 
 @check(
-    entry_checks=(PREPARATION, CUTOVER),
     data=SAME_VOLUME,
     product=CEPH_RBD,
     scenario="csi-secret-missing",
@@ -235,7 +229,7 @@ def csi_secrets_are_there(context: Context) -> CheckResult:
     return ok(f"{len(names)} of {len(names)} Secrets exist", **values)
 
 
-@check(entry_checks=(PREPARATION, CUTOVER), data=SAME_VOLUME, scenario="volume-shared", sources="facts/ceph#two-writers")
+@check(data=SAME_VOLUME, scenario="volume-shared", sources="facts/ceph#two-writers")
 def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
     """Only the app's own Pods mount its claims, and no other PersistentVolume uses the same image."""
     inventory = inventory_of(context)

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import asdict
 from typing import Any
 
-from portkey_migrate.checks import CONVERSION, check
+from portkey_migrate.checks import check
 from portkey_migrate.errors import Blocked, Unreachable, Usage
 from portkey_migrate.model import Node, Ref, value_at
 from portkey_migrate.model.talos_settings import minor, plan_problems
@@ -50,7 +50,6 @@ def _machine(context: Context) -> tuple[str, str]:
 
 
 @check(
-    entry_checks=(CONVERSION,),
     scenario="talosctl-of-another-version",
     reads=("talos",),
     sources="facts/talos#talosctl-has-the-version-of-the-machines",
@@ -86,7 +85,7 @@ def talos_secrets_are_backed_up(context: Context) -> CheckResult:
     return warn(f"{secrets['file']} is the only copy of the new cluster's secrets", [fix, *settings], **values)
 
 
-@check(entry_checks=(CONVERSION,), scenario="talos-configuration-invalid", reads=("talos",), sources="facts/talos#machine-configuration")
+@check(scenario="talos-configuration-invalid", reads=("talos",), sources="facts/talos#machine-configuration")
 def talos_configuration_is_valid(context: Context) -> CheckResult:
     """The versions and addresses of the plan fit together, and `talosctl validate` accepts the configuration of the node (for a task: of all)."""
     if context.plan is None:
@@ -273,7 +272,7 @@ def talos_nodes_are_ready(context: Context) -> CheckResult:
     return ok(f"{len(nodes)} of {len(nodes)} nodes are Ready", **values)
 
 
-@check(entry_checks=(CONVERSION,), scenario="control-planes-refuse-pods", reads=("target",), sources="facts/talos#machine-configuration")
+@check(scenario="control-planes-refuse-pods", reads=("target",), sources="facts/talos#machine-configuration")
 def control_planes_accept_pods(context: Context) -> CheckResult:
     """Pods can run on the control planes of the new cluster. Otherwise all apps have to fit on its workers."""
     if not context.has_target:
@@ -323,7 +322,7 @@ def _internal_ips(node: Mapping[str, Any]) -> Iterator[str]:
     return (str(one["address"]) for one in value_at(node, "status.addresses") or () if one["type"] == "InternalIP")
 
 
-@check(entry_checks=(CONVERSION,), scenario="talos-member-down", reads=("target", "talos"), sources="facts/etcd#two-members")
+@check(scenario="talos-member-down", reads=("target", "talos"), sources="facts/etcd#two-members")
 def talos_etcd_is_healthy(context: Context) -> CheckResult:
     """Every control plane of Talos is a full member of its etcd and answers, so that another one can join."""
     if not context.has_target:
@@ -399,7 +398,7 @@ def _ends_cluster(context: Context, name: str) -> CheckResult:
 # ---- addresses ----
 
 
-@check(entry_checks=(CONVERSION,), scenario="virtual-address-on-both-clusters", sources="facts/talos#an-address-of-its-own")
+@check(scenario="virtual-address-on-both-clusters", sources="facts/talos#an-address-of-its-own")
 def addresses_have_one_owner(context: Context) -> CheckResult:
     """No IP address is used by both clusters: the virtual addresses of the plan, and the nodes and load balancers that the clusters report."""
     owners: dict[str, dict[str, str]] = {}

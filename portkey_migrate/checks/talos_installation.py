@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from portkey_migrate.checks import CONVERSION, check
+from portkey_migrate.checks import check
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Node, Plan, value_at
 from portkey_migrate.model.hardware import Hardware
@@ -53,7 +53,6 @@ def _machines(context: Context, plan: Plan) -> Iterator[tuple[Node, str, Hardwar
 
 
 @check(
-    entry_checks=(CONVERSION,),
     real_case=f"{_CASES}::test_disk_with_content_is_never_proposed",
     reads=("hosts",),
     sources="facts/talos#the-right-disk",
@@ -76,7 +75,6 @@ def disk_for_talos_is_certain(context: Context) -> CheckResult:
 
 
 @check(
-    entry_checks=(CONVERSION,),
     real_case=f"{_CASES}::test_network_that_talos_would_not_get_is_refused",
     reads=("hosts", "source"),
     sources="facts/talos#the-network-of-a-machine",
@@ -141,7 +139,6 @@ def _name_server(context: Context, plan: Plan, node: Node, address: str) -> Iter
 
 
 @check(
-    entry_checks=(CONVERSION,),
     real_case="test_talos_configuration.py::test_own_configuration_needs_its_secrets",
     reads=("talos",),
     sources="facts/talos#secrets",

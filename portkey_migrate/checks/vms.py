@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from portkey_migrate import durations
-from portkey_migrate.checks import CONVERSION, PREPARATION, WITH_DATA, check
+from portkey_migrate.checks import WITH_DATA, check
 from portkey_migrate.errors import Usage
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
@@ -47,7 +47,6 @@ def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
 
 @check(
     confirms="vm-snapshots:proxmox",
-    entry_checks=(PREPARATION, CONVERSION),
     data=WITH_DATA,
     scenario="no-vm-snapshot",
     reads=("proxmox",),
@@ -70,7 +69,7 @@ def vm_snapshot_exists(context: Context) -> CheckResult:
     return ok(f"{len(newest)} of {len(newest)} VMs have a snapshot", **values)
 
 
-@check(entry_checks=(PREPARATION,), data=WITH_DATA, scenario="vm-snapshot-too-old", reads=("proxmox",), sources="facts/proxmox#snapshots")
+@check(data=WITH_DATA, scenario="vm-snapshot-too-old", reads=("proxmox",), sources="facts/proxmox#snapshots")
 def vm_snapshot_is_fresh(context: Context) -> CheckResult:
     """The newest snapshot of every VM is at most 24 hours old."""
     newest = _newest(context)

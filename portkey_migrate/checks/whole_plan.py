@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.checks import CONVERSION, check
+from portkey_migrate.checks import check
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Plan
 from portkey_migrate.quoting import listed
@@ -33,7 +33,7 @@ def everything_is_assigned(context: Context) -> CheckResult:
     return ok("each workload, claim and route of K3s is accounted for", value=0, threshold=0, cluster="source")
 
 
-@check(entry_checks=(CONVERSION,), real_case=_CASE, reads=("source",), sources=_SOURCES)
+@check(real_case=_CASE, reads=("source",), sources=_SOURCES)
 def plan_can_finish(context: Context) -> CheckResult:
     """Before K3s loses its first machine: no app on it is refused, and if K3s is to end, everything on it is assigned."""
     plan = context.plan

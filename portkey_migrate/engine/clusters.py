@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate import checks, kinds
+from portkey_migrate.engine.triggers.without_steps import Reset
 from portkey_migrate.errors import SAFE_UNCHANGED, Blocked, MigrateError, Usage, WrongCluster
 from portkey_migrate.journal.rows import Pin
 from portkey_migrate.model import Plan
@@ -119,9 +120,9 @@ class Clusters:
         """Resets phases and the tasks that only checked something: their results are from other clusters."""
         for subject in self.journal.subjects():
             kind = kinds.by_name(subject.kind)
-            first = kind.lifecycle(subject.method).first
-            if subject.state != first and kind.depends_on_clusters(subject.method):
-                self.journal.set_state(subject.id, first, direction="back")
+            life = kind.lifecycle(subject.method)
+            if subject.state != life.first and kind.depends_on_clusters(subject.method):
+                Reset(life, subject, life.first, self.journal).fire()
 
 
 def _describe(context: str, server: str, version: str, *, verified: bool) -> str:

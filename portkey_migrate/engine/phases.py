@@ -8,21 +8,22 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
-from portkey_migrate import checks, kinds
+from portkey_migrate import kinds
 from portkey_migrate.engine import own_commands
 from portkey_migrate.engine.ended_target import target_has_ended
 from portkey_migrate.engine.postponed_rows import COMPLETES
 from portkey_migrate.engine.rollback_question import lost_writes_warning, question_about_all
 from portkey_migrate.engine.rollback_rows import states_to_roll_back_to
 from portkey_migrate.engine.transitions import Outcome, Transitions
+from portkey_migrate.engine.triggers.phase import AdvancePhase, RollBackPhase
+from portkey_migrate.engine.undos import refuse_rollback_that_skips
 from portkey_migrate.engine.unfinished import unfinished
 from portkey_migrate.engine.waivers import TALOS_IS_OFF
 from portkey_migrate.errors import SAFE_UNCHANGED, Blocked, Interrupted, MigrateError, NotBuilt, Refused
-from portkey_migrate.kinds.phase import CLOSED, OPEN, PENDING, SOAKING
+from portkey_migrate.kinds.lifecycles.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
 from portkey_migrate.model import Need, Task
 from portkey_migrate.quoting import listed
 from portkey_migrate.results import block
@@ -61,36 +62,26 @@ class Phases:
                 if id_ == only:
                     return Outcome(id_, state, lines=(f"{id_} is {state}: nothing to do",))
                 continue
-            if state == SOAKING:
-                until = self.subjects.find(id_).soak_until
-                if until is not None and self.subjects.ports.clock.now() < until:
-                    waiting.append(f"{id_} soaks until {until:%Y-%m-%d %H:%M} UTC")
-                    continue
-                _refuse_another(only, id_)
-                return self._set_state(id_, CLOSED)
-            unmet = [need for need in phase.needs if not self.subjects.reached(need.subject, need.state)]
-            if state == PENDING and unmet:
+            if state != OPEN and not (advance := self._advance_to(phase, CLOSED if state == SOAKING else OPEN)).is_allowed():
                 left = [item.subject for row in phase.items for item in row if not self.subjects.reached(item.subject, item.to)]
-                waiting.append(f"{id_} needs {unmet[0].subject} {unmet[0].state}; then come {listed(left, _SHOWN)}")
+                waiting.append(advance.refusals[0].what + (f"; then come {listed(left, _SHOWN)}" if state == PENDING else ""))
                 continue
             _refuse_another(only, id_)
-            return self._phase(phase)
+            return self._enter(phase, CLOSED) if state == SOAKING else self._phase(phase)
         return Outcome("", "", lines=tuple(waiting) or ("all phases are closed: nothing to do",))
 
     def rollback(self, id_: str) -> Outcome:
         """Rolls back everything that the phase has moved, the latest first."""
         name = id_.partition("/")[2]
-        state = self._state(id_)
+        phase = self.subjects.find(id_)
         if self._lacks_talos():
             lines = self._return_apps([subject for subject in self._started_subjects() if subject.phase == name])
             return _waiting_for_talos(id_, lines, "Tasks and nodes")
-        later = [phase for phase in self.plan.phases if any(need.subject == id_ for need in phase.needs) and self._state(phase.id) != PENDING]
-        if later:
-            raise Refused(f"{id_} cannot be rolled back while {later[0].id} needs it", hint=f"migrate rollback phase {later[0].name}")
-        lines = self._roll_back_completely([subject for subject in self._started_subjects() if subject.phase == name], f"phase {name}")
-        if state != PENDING:
-            self.journal.set_state(id_, PENDING, direction="back")
-        return Outcome(id_, PENDING, lines=(*lines, f"{id_} is {PENDING}"))
+        order = self._dependents_first([subject for subject in self._started_subjects() if subject.phase == name])
+        confirm = partial(self._confirm_rollback, order, f"phase {name}")
+        back = RollBackPhase(PHASE, phase, PENDING, self.subjects, confirm, partial(self._roll_back_each, order))
+        back.fire()
+        return Outcome(id_, PENDING, lines=(*back.lines, f"{id_} is {PENDING}"))
 
     def rollback_all(self) -> Outcome:
         """Rolls back every app and task that was begun, also those that are in no phase or no longer in the plan. Then the phases."""
@@ -154,14 +145,15 @@ class Phases:
         lines: list[str] = []
         for group in phase.items:
             todo = items_to_go(group, self.subjects.reached)
-            stopped = self._move_group(phase.id, todo, lines) if todo else None
+            stopped = self._move_group(phase, todo, lines) if todo else None
             if stopped is not None:
                 return stopped
         return self._close(phase, lines)
 
-    def _move_group(self, id_: str, todo: Sequence[PhaseItem], lines: list[str]) -> Outcome | None:
+    def _move_group(self, phase: Phase, todo: Sequence[PhaseItem], lines: list[str]) -> Outcome | None:
         """Moves items in parallel and adds their results to `lines`. None: the phase continues with its next group."""
-        lines += self._begin_items(id_, todo)
+        id_ = phase.id
+        lines += self._begin_items(phase, todo)
         outcomes = self._in_parallel(todo)
         lines += [line for outcome in outcomes for line in outcome.lines]
         worst = max(outcomes, key=lambda outcome: outcome.exit)
@@ -179,19 +171,17 @@ class Phases:
         """Runs the `done-when` checks of a phase whose items are done, and closes it or begins its soak."""
         id_ = phase.id
         if self._state(id_) == PENDING:
-            self._open(id_)
-        self._check_done_when(phase)
-        if phase.soak:
-            until = self.subjects.ports.clock.now() + timedelta(seconds=phase.soak)
-            self.journal.set_state(id_, SOAKING, gate="soak", soak_until=until)
+            self._enter(phase, OPEN)
+        soak = self._advance_to(phase, SOAKING)
+        soak.fire()
+        if (until := soak.soak_until) is not None:
             waits = all(Need(id_, SOAKING) not in later.needs for later in self.plan.phases)
             next_ = f"{'After the soak' if waits else 'Next, also during the soak'}: migrate advance"
             return Outcome(id_, SOAKING, 0, (*lines, f"{id_} soaks until {until:%Y-%m-%d %H:%M} UTC"), next=next_)
-        self.journal.set_state(id_, SOAKING)
-        closed = self._set_state(id_, CLOSED)
+        closed = self._enter(phase, CLOSED)
         return Outcome(id_, CLOSED, 0, (*lines, *closed.lines), next=closed.next)
 
-    def _begin_items(self, id_: str, todo: Sequence[PhaseItem]) -> list[str]:
+    def _begin_items(self, phase: Phase, todo: Sequence[PhaseItem]) -> list[str]:
         """Everything that is asked or refused once for all items of a group."""
         self._refuse_unbuilt(todo)  # before the phase opens
         if any(self.subjects.method(self.subjects.find(item.subject)).connects for item in todo):
@@ -200,8 +190,8 @@ class Phases:
         if any("{target}" in word for command in commands for word in command.words):
             self.subjects.connect()[0]["target"]  # raises `NoTarget` before the operator is asked
         own_commands.confirm(commands, "advance", self.journal, self.subjects.ports.operator, self.transitions.say)
-        if self._state(id_) == PENDING:
-            self._open(id_)
+        if self._state(phase.id) == PENDING:
+            self._enter(phase, OPEN)
         return self._renew_results() if any(self._needs_fresh_results(self.subjects.find(item.subject)) for item in todo) else []
 
     def _needs_fresh_results(self, subject: Subject) -> bool:
@@ -239,18 +229,6 @@ class Phases:
                     out.append(result)
         return out
 
-    def _check_done_when(self, phase: Phase) -> None:
-        """Skips a phase that was opened again: later phases have changed what its checks read."""
-        if any(need.subject == phase.id for later in self.plan.phases if self._state(later.id) != PENDING for need in later.needs):
-            return
-        for id_ in phase.done_when:
-            if f"check:{id_}" in self.plan.not_built:
-                raise NotBuilt(f"{phase.id} needs the check {id_}, which this version does not have yet", hint="migrate plan")
-            context = self.subjects.phase_context(phase.id)
-            result = checks.by_id(id_).run(context.refresh())
-            if not result.passes:
-                raise Blocked(f"{phase.id}: {id_}: {result.message}", why=result.fix, hint="migrate advance", check=id_, result=result)
-
     def _renew_results(self) -> list[str]:
         """Repeats finished tasks whose results are too old, such as snapshots."""
         expired = [subject.id for subject in self.journal.subjects() if self.subjects.has_expired(self.subjects.find(subject.id))]
@@ -258,14 +236,13 @@ class Phases:
 
     # ---- states ----
 
-    def _open(self, id_: str) -> None:
-        self.journal.set_state(id_, OPEN)
-        self.transitions.say({"event": "state", "subject": id_, "state": OPEN})
+    def _advance_to(self, phase: Phase, state: str) -> AdvancePhase:
+        return AdvancePhase(PHASE, self.subjects.find(phase.id), state, self.subjects, phase)
 
-    def _set_state(self, id_: str, state: str) -> Outcome:
-        self.journal.set_state(id_, state)
-        self.transitions.say({"event": "state", "subject": id_, "state": state})
-        return Outcome(id_, state, lines=(f"{id_} is {state}",), next="Next: migrate advance")
+    def _enter(self, phase: Phase, state: str) -> Outcome:
+        self._advance_to(phase, state).fire()
+        self.transitions.say({"event": "state", "subject": phase.id, "state": state})
+        return Outcome(phase.id, state, lines=(f"{phase.id} is {state}",), next="Next: migrate advance")
 
     def _state(self, id_: str) -> str:
         return self.subjects.find(id_).state
@@ -290,12 +267,16 @@ class Phases:
     def _roll_back_completely(self, subjects: Sequence[Subject], what: str) -> list[str]:
         """Rolls back each subject to its first state, after the subjects that need it. Asks once for all of them."""
         order = self._dependents_first(subjects)
-        if order:
-            self._confirm_rollback(order, what)
+        self._confirm_rollback(order, what)
+        return self._roll_back_each(order)
+
+    def _roll_back_each(self, order: Sequence[Subject]) -> list[str]:
         return [line for subject in order for line in self.transitions.rollback(subject.id, self.subjects.full_lifecycle(subject).first).lines]
 
     def _confirm_rollback(self, subjects: Sequence[Subject], what: str) -> None:
         """Refuses a rollback that would stop halfway at a step without an undo, or at one that its recipe does not know."""
+        if not subjects:
+            return
         undone = {}
         for subject in (self.subjects.find(listed_subject.id) for listed_subject in subjects):
             life = self.subjects.full_lifecycle(subject)
@@ -303,7 +284,7 @@ class Phases:
             if step := self.subjects.step_without_undo(subject, first):
                 raise Refused(f"{subject.id} cannot be rolled back, because {step} has no undo", hint="migrate status")
             to_states = states_to_roll_back_to(life, subject, self.journal.open_transition(subject.id), first)
-            self.transitions.refuse_skipped_undos(subject, to_states)
+            refuse_rollback_that_skips(self.subjects, subject, to_states)
             undone.update({transition.id: transition for transition, _ in self.subjects.started_rows(subject, first)})
         warning = lost_writes_warning(self.subjects)
         question = question_about_all([subject.id for subject in subjects], [*undone.values()], warning)

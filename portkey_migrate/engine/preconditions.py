@@ -1,4 +1,4 @@
-"""Refuses a move before it begins, and again before its downtime."""
+"""What the rules on the arrows refuse and ask (`triggers/`). Some of it is checked again before a downtime, or once for a whole phase."""
 
 from __future__ import annotations
 
@@ -84,19 +84,18 @@ class Preconditions:
                 hint=f"migrate advance {machine.subject.id}",
             )
 
-    def refuse_needs_and_soak(self, subject: Subject) -> None:
-        """Refuses a subject whose needs are not met, or that soaks."""
-        if not self.subjects.full_lifecycle(subject).rests(subject.state):
-            return  # its users may be down, so the move is completed whatever the plan says now
-        self._refuse_removed(subject)
+    def refuse_incomplete_rollback(self, subject: Subject) -> None:
         if rows_to_complete(self.subjects.journal, subject.id):
             what = f"{subject.id} was rolled back while Talos was off, and that is not complete there"
             raise Refused(what, hint=f"migrate rollback {subject.id}")
-        self._refuse_deleted_objects(subject)
+
+    def refuse_unmet_needs(self, subject: Subject) -> None:
         for need in self.subjects.entry(subject).needs:
             if not self.subjects.reached(need.subject, need.state):
                 state = self.subjects.find(need.subject).state
                 raise Refused(f"{subject.id} needs {need.subject} {need.state}; it is {state}", hint=f"migrate advance {need.subject}")
+
+    def refuse_during_soak(self, subject: Subject) -> None:
         if self.subjects.soaks(subject) and subject.soak_until is not None:
             left = (subject.soak_until - self.subjects.ports.clock.now()).total_seconds()
             raise Refused(
@@ -111,7 +110,7 @@ class Preconditions:
         self._refuse_outage_without_question(subject, method, to_state)
         if to_state not in method.outage_states[:1] or (method.outage_task and self.subjects.others_have_stopped(subject)):
             return
-        self._refuse_removed(subject)
+        self.refuse_removed(subject)
         window, timezone = self.subjects.entry(subject).window, self.subjects.plan.timezone
         when = next_opening(window, timezone, self.subjects.ports.clock.now()) if window else None
         if window and when is not None:
@@ -153,24 +152,6 @@ class Preconditions:
                 question = fill_in(question, self.subjects.journal.transitions(subject.id), self.subjects.method(subject))
             raise Usage(f"{subject.id}: the move to {goal} needs {need}, and there is no terminal to ask on", why=question, hint=hint)
 
-    def confirm_rollback(self, subject: Subject, method: Method, to_state: str) -> None:
-        """Checks a rollback that an operator has requested. After the switchover it asks for a confirmation."""
-        self.refuse_impossible_rollback(subject, to_state)
-        if not self.subjects.switchover_attempted(subject):
-            # Apps with downtime skip these checks here, because each undo step runs them again. If all apps move together, the first one says
-            # whether K3s runs.
-            ids = method.rollback_checks if not method.outage_states else method.rollback_checks[:1] if method.outage_task else ()
-            if ids:
-                self._refuse_unsafe_rollback(subject, ids, self.subjects.context(subject))
-            if kinds.by_name(subject.kind).changes_machines:
-                self._ask_before_rollback_of_machine(subject, method)
-            return
-        context = self.subjects.context(subject)
-        possible = self.refuse_unready_source(subject, context)
-        self._refuse_unsafe_rollback(subject, method.rollback_checks, context)
-        if method.outage_states:
-            self._ask_before_rollback(subject, method, to_state, context, possible)
-
     def refuse_unready_source(self, subject: Subject, context: Context) -> str:
         """Refuses a rollback if K3s cannot take the app back. Returns what was checked."""
         result = checks.by_id("rollback-is-possible").run(context.refresh())
@@ -187,12 +168,12 @@ class Preconditions:
         if not (operator.confirm_typed(question, plan) if typed else operator.confirm(question)):
             raise Refused("the answer was no", hint=otherwise)
 
-    def _ask_before_rollback_of_machine(self, subject: Subject, method: Method) -> None:
+    def ask_before_rollback_of_machine(self, subject: Subject, method: Method) -> None:
         lost = data_lost_with_vm(self.subjects.context(subject))
         warning = " ".join(filter(None, (lost_writes_warning(self.subjects), f"Warning: {lost}." if lost else "")))
         self.ask(f"{warning} {subject.id}: {method.words['back']}. Continue?".lstrip(), f"migrate rollback {subject.id}", typed=bool(warning))
 
-    def _ask_before_rollback(self, subject: Subject, method: Method, to_state: str, context: Context, possible: str) -> None:
+    def ask_before_rollback(self, subject: Subject, method: Method, to_state: str, context: Context, possible: str) -> None:
         """Raises an error if the answer is not yes. `possible`: what the check `rollback-is-possible` has found."""
         transitions, started_rows = self.subjects.journal.transitions(subject.id), self.subjects.started_rows(subject, to_state)
         warning, command = data_loss_warning(subject, context, self.subjects), f"migrate rollback {subject.id}"
@@ -209,21 +190,22 @@ class Preconditions:
         self.subjects.journal.flush()
         return measured.result.message
 
-    def _refuse_unsafe_rollback(self, subject: Subject, ids: Sequence[str], context: Context) -> None:
-        """Runs checks before anything is rolled back: a rollback that stops in the middle can leave an app down."""
-        for id_ in ids:
-            result = check_until(context, id_, LEASE_TIMEOUT)
-            if not result.passes:
-                hint = f"migrate rollback {subject.id} (when this check passes)"
-                raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
+    def refuse_unsafe_rollback(self, subject: Subject, id_: str, context: Context) -> None:
+        """Refuses a rollback if this check of it does not pass."""
+        result = check_until(context, id_, LEASE_TIMEOUT)
+        if not result.passes:
+            hint = f"migrate rollback {subject.id} (when this check passes)"
+            raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
 
-    def refuse_impossible_rollback(self, subject: Subject, to_state: str, *, talos_is_off: bool = False) -> None:
-        """Refuses a rollback beyond a step without an undo, and one of a subject that others need.
+    def refuse_step_without_undo(self, subject: Subject, to_state: str) -> None:
+        if final := self.subjects.step_without_undo(subject, to_state):
+            raise Refused(f"{subject.id} cannot be rolled back to {to_state}: {final} has no undo", hint=f"migrate advance {subject.id}")
+
+    def refuse_while_needed(self, subject: Subject, *, talos_is_off: bool = False) -> None:
+        """Refuses the rollback of a subject that others need.
 
         While Talos is off, the others cannot return to their first state. Then it is enough that they are back on K3s.
         """
-        if final := self.subjects.step_without_undo(subject, to_state):
-            raise Refused(f"{subject.id} cannot be rolled back to {to_state}: {final} has no undo", hint=f"migrate advance {subject.id}")
         dependents = [app for app in self.subjects.journal.subjects() if self.subjects.needs(app, subject.id)]
         if talos_is_off:
             dependents = [app for app in dependents if (life := self.subjects.full_lifecycle(app)).prepared and life.is_past_prepared(app.state)]
@@ -234,7 +216,7 @@ class Preconditions:
                 hint=f"migrate rollback {needing}" if talos_is_off else f"migrate rollback {needing} --to {first}",
             )
 
-    def _refuse_deleted_objects(self, subject: Subject) -> None:
+    def refuse_deleted_objects(self, subject: Subject) -> None:
         """Refuses a move whose objects the last rollback did not find on Talos. It would fail only in its downtime."""
         life, journal = self.subjects.full_lifecycle(subject), self.subjects.journal
         if subject.state != life.prepared:
@@ -246,7 +228,7 @@ class Preconditions:
                 f"{subject.id} has to be prepared again: Talos lacks {', '.join(missing)}", hint=f"migrate rollback {subject.id} --to {life.first}"
             )
 
-    def _refuse_removed(self, subject: Subject) -> None:
+    def refuse_removed(self, subject: Subject) -> None:
         """Refuses to start a move of a subject that was removed from the plan. An unfinished one is completed."""
         if subject.id not in self.subjects.plan.subjects():
             first = self.subjects.full_lifecycle(subject).first

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from portkey_migrate.kinds.node import last_server
-from portkey_migrate.kinds.phase import CLOSED, OPEN, SOAKING
+from portkey_migrate.engine.triggers.without_steps import Reopen, Reset
+from portkey_migrate.kinds.lifecycles.phase import CLOSED, OPEN, PHASE, SOAKING
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.subjects import Subjects
@@ -17,14 +17,16 @@ def reopen(subjects: Subjects, id_: str, say: EventHandler) -> None:
     """Opens the phase of a subject, except after the end of K3s: then nothing of an earlier phase can be moved again."""
     _ask_again(subjects, subjects.find(id_))
     phase = next((one for one in subjects.plan.phases if one.name == subjects.plan.phase_of(id_)), None)
-    if phase is None or subjects.find(phase.id).state not in (SOAKING, CLOSED) or subjects.goal(id_) is None or last_server(subjects.journal):
+    if phase is None or subjects.find(phase.id).state not in (SOAKING, CLOSED) or subjects.goal(id_) is None:
         return
-    subjects.journal.set_state(phase.id, OPEN, direction="back")
-    say({"event": "note", "text": f"{phase.id} is open again"})
+    if Reopen(PHASE, subjects.find(phase.id), OPEN, subjects.journal).try_to_fire() is None:
+        say({"event": "note", "text": f"{phase.id} is open again"})
 
 
 def _ask_again(subjects: Subjects, subject: Subject) -> None:
     """After the rollback of the last app that had stopped, the next downtime of all apps needs another question."""
     task = subjects.method(subject).outage_task
     if task and not subjects.others_have_stopped(subject):
-        subjects.journal.set_state(task, subjects.full_lifecycle(subjects.find(task)).first, direction="back")
+        question = subjects.find(task)
+        life = subjects.full_lifecycle(question)
+        Reset(life, question, life.first, subjects.journal).fire()

@@ -104,7 +104,7 @@ class Subjects:
     def lifecycle(self, subject: Subject) -> Lifecycle:
         """The lifecycle with the states of the subject's method."""
         method = self.method(subject)
-        return self.full_lifecycle(subject).of([*kinds.typical_recipe(method, self.entry(subject))])
+        return self.full_lifecycle(subject).of([*kinds.typical_recipe(method, self.entry(subject))], method.outage_states)
 
     def reached(self, id_: str, state: str) -> bool:
         subject = self.find(id_)

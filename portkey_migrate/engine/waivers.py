@@ -103,7 +103,8 @@ class RollbackNeeds:
         context, earlier = self.context, self._earlier_rows()
         off = self._machines_that_are_off() if waiver.talos_is_off else ""
         if not self._is_rolling_back():  # a rollback that was begun has to end
-            self.preconditions.refuse_impossible_rollback(self.subject, self._life.rollback_state, talos_is_off=waiver.talos_is_off)
+            self.preconditions.refuse_step_without_undo(self.subject, self._life.rollback_state)
+            self.preconditions.refuse_while_needed(self.subject, talos_is_off=waiver.talos_is_off)
         if self._subjects.switchover_attempted(self.subject):
             self.preconditions.refuse_unready_source(self.subject, context)
         for text in filter(None, (self._loss(rows, earlier), self._second_writer() if off else "")):

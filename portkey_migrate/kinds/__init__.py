@@ -1,4 +1,6 @@
-"""Kinds of subjects: apps, nodes, tasks and phases. One file for each kind, with its states and how its subjects are read.
+"""Kinds of subjects: apps, nodes, tasks and phases. One file for each kind says how its subjects are read.
+
+`lifecycles/` declares the state machine of each kind, with the guards on its arrows.
 
 The engine moves a subject of any kind. It contains no names of kinds or states.
 """
@@ -11,6 +13,7 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any, ClassVar, Generic, TypeVar
 
+from portkey_migrate import checks
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.items import Recipe
 from portkey_migrate.model import Entry, Inventory, Plan, Task
@@ -71,7 +74,7 @@ class Kind(Generic[_Inventory]):
 @cache
 def registry() -> dict[str, Kind[Inventory]]:
     """All kinds by name, from the `KIND` of each file in this folder."""
-    found = (importlib.import_module(f"{__name__}.{module.name}").KIND for module in pkgutil.iter_modules(__path__))
+    found = (importlib.import_module(f"{__name__}.{module.name}").KIND for module in pkgutil.iter_modules(__path__) if not module.ispkg)
     return {kind.name: kind for kind in found}
 
 
@@ -90,3 +93,18 @@ def typical_recipe(method: Any, entry: Entry) -> Recipe:
     """The items with which a method (`recipes.Method`) moves a subject that has everything, without asking a cluster."""
     recipe: Recipe = method.forward(entry, by_name(method.kind).typical(entry.name, method.guarantee.data))
     return recipe
+
+
+def lifecycle_of(method: Any, entry: Entry) -> Lifecycle:
+    """The state machine with which a method (`recipes.Method`) moves a subject: only the states that its recipe has."""
+    return lifecycle(method.kind, method.name).of([*typical_recipe(method, entry)], method.outage_states)
+
+
+def entry_checks(method: Any, life: Lifecycle, state: str, context: Context | None = None) -> list[checks.CheckDefinition]:
+    """The checks on the arrow to a state that apply to a method, and to the products of the clusters. Without a context: to any products.
+
+    An app is checked without Talos as long as that does not exist.
+    """
+    found = checks.applicable(life.checks_before(state), method.guarantee.data, context.products if context is not None else None)
+    lacks_target = state in method.before_target or (context is not None and context.app is not None and not context.has_target)
+    return [check for check in found if not (lacks_target and "target" in check.reads and check.needs_target)]

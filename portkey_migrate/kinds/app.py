@@ -8,7 +8,8 @@ from typing import Any, ClassVar
 
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.kinds import Kind
-from portkey_migrate.model import AT_ONCE, EXPORTED, App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume
+from portkey_migrate.kinds.lifecycles.app import ALL_AT_ONCE, ONE_BY_ONE
+from portkey_migrate.model import AT_ONCE, App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.steps.object_rules import USUAL_KINDS
 from portkey_migrate.systems.context import Context
@@ -30,13 +31,7 @@ class Apps(Kind[AppInventory]):
     }
 
     def lifecycle(self, method: str) -> Lifecycle:
-        return Lifecycle(
-            states=("planned", "prepared", "quiesced", "transferred", "started", "routed", "protected", "committed", "reclaimed"),
-            gates=("prepared", *([EXPORTED] if method.endswith(AT_ONCE) else []), "protected", "committed"),
-            prepared="prepared",
-            soaks=("protected",),
-            one_way=("reclaimed",),
-        )
+        return ALL_AT_ONCE if method.endswith(AT_ONCE) else ONE_BY_ONE
 
     def entry(self, plan: Plan, name: str, method: str, recorded: Mapping[str, Any], text: str) -> Entry:
         known = plan.apps.get(name)

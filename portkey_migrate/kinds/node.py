@@ -6,6 +6,7 @@ from typing import Any, ClassVar, Final
 
 from portkey_migrate.errors import Blocked
 from portkey_migrate.kinds import Kind
+from portkey_migrate.kinds.lifecycles.node import CONVERTED, NEW, STOPPED
 from portkey_migrate.model import NEW_NODE, STOPPED_NODE, Entry, Node, NodeInventory, Ref
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.systems.context import Context
@@ -31,10 +32,7 @@ class Nodes(Kind[NodeInventory]):
     }
 
     def lifecycle(self, method: str) -> Lifecycle:
-        if method == NEW_NODE:
-            return Lifecycle(("absent", "provisioned", "installed", "joined"), gates=("joined",), resting=("provisioned", "installed"))
-        # An installed machine waits for the bootstrap of etcd, which is a task of its own.
-        return Lifecycle(("k3s", "drained", "removed", "detached", "installed", "joined"), gates=("joined",), resting=("installed",))
+        return {NEW_NODE: NEW, STOPPED_NODE: STOPPED}.get(method, CONVERTED)
 
     def discover(self, entry: Entry, context: Context, data: str) -> NodeInventory | None:
         """The machine as it is now. A new one has only what the plan says."""

@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final, Never
+from typing import ClassVar, Never
 
 from portkey_migrate.kinds import Kind
+from portkey_migrate.kinds.lifecycles.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
 from portkey_migrate.state_machines import Lifecycle
-
-PENDING: Final = "pending"
-OPEN: Final = "open"
-SOAKING: Final = "soaking"
-CLOSED: Final = "closed"
 
 
 class Phases(Kind[Never]):
@@ -24,7 +20,7 @@ class Phases(Kind[Never]):
     }
 
     def lifecycle(self, method: str) -> Lifecycle:
-        return Lifecycle((PENDING, OPEN, SOAKING, CLOSED), gates=(CLOSED,))
+        return PHASE
 
     def depends_on_clusters(self, method: str) -> bool:
         return True

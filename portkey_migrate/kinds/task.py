@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from portkey_migrate.kinds import Kind
+from portkey_migrate.kinds.lifecycles.task import TASK
 from portkey_migrate.model import AppInventory, Entry, Plan, Task
 from portkey_migrate.platforms import clusters_of
 from portkey_migrate.state_machines import Lifecycle
@@ -25,7 +26,7 @@ class Tasks(Kind[CopiedObjects]):
     }
 
     def lifecycle(self, method: str) -> Lifecycle:
-        return Lifecycle(("todo", "done"), gates=("done",), repeats=True)
+        return TASK
 
     def entry(self, plan: Plan, name: str, method: str, recorded: Mapping[str, Any], text: str) -> Entry:
         known = plan.tasks.get(name)

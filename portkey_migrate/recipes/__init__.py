@@ -14,7 +14,6 @@ from functools import cache
 from typing import Any, Literal
 
 from portkey_migrate import steps
-from portkey_migrate.checks import CUTOVER, PREPARATION, PROTECTION, RELEASE
 from portkey_migrate.items import Check, Item, Question, Recipe, Undo
 from portkey_migrate.model import Change
 
@@ -45,20 +44,13 @@ class Method:
     expiry_checks: tuple[str, ...] = ()
     needs_k3s: bool = False  # of a task: its result cannot be renewed after K3s has ended
     expires_after: float = 0.0  # of a task: seconds after which its result is too old, and the task can be done again. 0: never
-    entry_checks: Mapping[str, str] = field(default_factory=dict)  # state → the group of checks that run before a transition to it
     next: Mapping[str, str] = field(default_factory=dict)  # gate → what the next `migrate advance` does, for the operator
     outage_task: str = ""  # the task that asks before all apps stop together, and asks again after all of them were rolled back
     expires_with_rollback: bool = False  # of a task: its result is too old after an app was rolled back
     before_target: tuple[str, ...] = ()  # states that are reached before Talos exists, so checks that read it are left out
     renews_results: bool = False  # results that are too old, such as snapshots, are renewed before it
-    skipped_checks: tuple[str, ...] = ()  # entry checks that do not apply
     connects: bool = True  # False: it needs no connection to the clusters
     rolls_back: bool = True  # False: if it fails, it is not rolled back automatically but waits for the operator
-
-
-def app_entry_checks(*cutover: str) -> dict[str, str]:
-    """The entry checks of a method for apps. `cutover`: the states that are reached after the operator's confirmation, or that users may notice."""
-    return {"prepared": PREPARATION, **dict.fromkeys(cutover, CUTOVER), "protected": PROTECTION, "committed": RELEASE}
 
 
 #: What `migrate advance` does after each gate of an app.

@@ -98,7 +98,6 @@ def _at_once(method: Method) -> Method:
         guarantee=replace(method.guarantee, writes="lost" if data == "copied" else method.guarantee.writes),
         rollback_checks=("only-k3s-runs", *SOURCE_HAS_ENDED),
         outage_task=f"task/{BEGIN.name}",
-        entry_checks={"prepared": method.entry_checks["prepared"]},
         before_target=("prepared", "quiesced", "transferred"),
         next={"prepared": "stop the app until Talos runs", "protected": "complete the move"},
         words={

@@ -5,7 +5,6 @@ The order in which a server leaves K3s depends on the number of servers (facts/k
 
 from __future__ import annotations
 
-from portkey_migrate.checks import CONVERSION
 from portkey_migrate.items import Check, Confirm, Item, Question, Recipe, Undo, undo
 from portkey_migrate.model import Node, NodeInventory
 from portkey_migrate.recipes import Method
@@ -126,7 +125,6 @@ METHOD = Method(
     rollback_seconds=0.0,
     outage_states=(),
     kind="node",
-    entry_checks={"drained": CONVERSION},
     rollback_checks=("k3s-removes-no-member", "talos-keeps-quorum", "k3s-disk-is-kept", "k3s-disk-is-detached", "vm-can-be-changed"),
     words={
         "moves": "the machine leaves K3s, gets Talos on a new disk, and joins the new cluster",

@@ -5,7 +5,6 @@ Nothing is drained, and no etcd member is removed: K3s keeps the database of all
 
 from __future__ import annotations
 
-from portkey_migrate.checks import CONVERSION
 from portkey_migrate.items import Check, Item, Question, Recipe, Undo, undo
 from portkey_migrate.model import STOPPED_NODE, Node, NodeInventory
 from portkey_migrate.recipes import Method
@@ -48,8 +47,6 @@ METHOD = Method(
     rollback_seconds=0.0,
     outage_states=(),
     kind="node",
-    entry_checks={"detached": CONVERSION},
-    skipped_checks=("drained-pods-come-back", "k3s-keeps-quorum", "plan-can-finish", "pods-fit-on-other-nodes", "reboots-are-paused"),
     rollback_checks=("k3s-disk-is-kept", "vm-can-be-changed"),
     words={
         "moves": "K3s stops, the machine gets Talos, and joins the new cluster",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.recipes import APP_NEXT, Guarantee, Method, app_entry_checks
+from portkey_migrate.recipes import APP_NEXT, Guarantee, Method
 from portkey_migrate.recipes.stop_and_start import OUTAGE_STATES, SOURCE_HAS_ENDED, back, forward
 
 METHOD = Method(
@@ -12,7 +12,6 @@ METHOD = Method(
     rollback_seconds=180.0,
     outage_states=OUTAGE_STATES,
     guarantee=Guarantee(data="copied", writes="kept"),
-    entry_checks=app_entry_checks("quiesced"),
     next=APP_NEXT,
     words={
         "moves": "The files are copied to new volumes on Talos: first while the app runs, then what has changed after it stopped.",

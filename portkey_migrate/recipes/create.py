@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from portkey_migrate.checks import CONVERSION
 from portkey_migrate.items import Check, Recipe, Undo
 from portkey_migrate.model import NEW_NODE, Node, NodeInventory
 from portkey_migrate.recipes import Method
@@ -31,7 +30,6 @@ METHOD = Method(
     rollback_seconds=0.0,
     outage_states=(),
     kind="node",
-    entry_checks={"provisioned": CONVERSION},
     rollback_checks=("talos-keeps-quorum",),
     words={
         "moves": "a new VM gets Talos and joins the new cluster",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.recipes import APP_NEXT, Guarantee, Method, app_entry_checks
+from portkey_migrate.recipes import APP_NEXT, Guarantee, Method
 from portkey_migrate.recipes.stop_and_start import OUTAGE_STATES, SOURCE_HAS_ENDED, back, forward
 
 METHOD = Method(
@@ -12,7 +12,6 @@ METHOD = Method(
     rollback_seconds=90.0,
     outage_states=OUTAGE_STATES,
     guarantee=Guarantee(data="same-volume", writes="kept"),
-    entry_checks=app_entry_checks("quiesced"),
     next=APP_NEXT,
     words={
         "moves": "K3s and Talos use the same volumes, one after the other. The rows of the database are counted before and after. A dump is saved "

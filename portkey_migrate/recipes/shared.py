@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.recipes import APP_NEXT, Guarantee, Method, app_entry_checks
+from portkey_migrate.recipes import APP_NEXT, Guarantee, Method
 from portkey_migrate.recipes.stop_and_start import OUTAGE_STATES, SOURCE_HAS_ENDED, back, forward
 
 METHOD = Method(
@@ -12,7 +12,6 @@ METHOD = Method(
     rollback_seconds=60.0,
     outage_states=OUTAGE_STATES,
     guarantee=Guarantee(data="same-files", writes="kept"),
-    entry_checks=app_entry_checks("quiesced"),
     next=APP_NEXT,
     words={
         "moves": "K3s and Talos mount the same NFS folders, one after the other. Everything that writes there moves together.",

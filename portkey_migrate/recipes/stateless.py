@@ -5,7 +5,7 @@ from __future__ import annotations
 from portkey_migrate import platforms
 from portkey_migrate.items import Check, Confirm, Recipe, undo
 from portkey_migrate.model import App, AppInventory
-from portkey_migrate.recipes import APP_NEXT, Guarantee, Method, app_entry_checks
+from portkey_migrate.recipes import APP_NEXT, Guarantee, Method
 from portkey_migrate.recipes.stop_and_start import delete_namespace, undo_called_services
 from portkey_migrate.steps.calls import lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
 from portkey_migrate.steps.fence import Fence
@@ -89,7 +89,6 @@ METHOD = Method(
     rollback_seconds=0.0,
     outage_states=(),
     guarantee=Guarantee(data="none", writes="none"),
-    entry_checks=app_entry_checks("started", "routed"),
     next=APP_NEXT,
     words={
         "moves": "The app has no data. It runs on both clusters while traffic is switched over.",

@@ -32,13 +32,10 @@ MIN_KILLS = {"stateless": 8, "handover": 24}
 
 def checks_by_scenario(method: str) -> dict[str, list[CheckDefinition]]:
     """Scenario → the checks that must detect it, among those that apply to an app of this method."""
-    from portkey_migrate import recipes
     from portkey_migrate.lab import scenarios
 
-    method_definition, in_recipe = recipes.methods()[method], recipe_checks(method)
-    entry_checks = {
-        check.id for group in method_definition.entry_checks.values() for check in checks.entry_checks_of(group, method_definition.guarantee.data)
-    }
+    in_recipe = recipe_checks(method)
+    entry_checks = entry_checks_of(method)
     out: dict[str, list[CheckDefinition]] = {}
     for check in checks.registry().values():
         if not check.scenario:
@@ -55,6 +52,15 @@ def scenarios_of(subject: str, method: str) -> list[str]:
 
     has = app_facts.features(worlds.facts(example_world(subject)), subject.partition("/")[2])
     return [name for name in checks_by_scenario(method) if has.issuperset(scenarios.registry()[name].needs)]
+
+
+def entry_checks_of(method: str) -> set[str]:
+    """The checks on all arrows that a method takes."""
+    from portkey_migrate import kinds, recipes
+
+    method_definition = recipes.methods()[method]
+    life = kinds.lifecycle_of(method_definition, App("n", method, (), 0.0, 0.0))
+    return {check.id for state in life.states for check in checks.applicable(life.checks_before(state), method_definition.guarantee.data)}
 
 
 def recipe_checks(method: str) -> set[str]:
@@ -81,7 +87,7 @@ def checks_before_outage(method: str) -> set[str]:
     from portkey_migrate import kinds, recipes
 
     method_definition = recipes.methods()[method]
-    entry_checks = {check.id for check in checks.registry().values() if check.entry_checks}
+    entry_checks = entry_checks_of(method)
     if not method_definition.outage_states:
         return entry_checks | recipe_checks(method)
     items = [item for state in kinds.typical_recipe(method_definition, App("n", method, (), 0.0, 0.0)).values() for item in state]

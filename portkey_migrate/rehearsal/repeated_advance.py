@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate import kinds, recipes
-from portkey_migrate.kinds.phase import CLOSED
+from portkey_migrate.kinds.lifecycles.phase import CLOSED
 from portkey_migrate.model import EXPORTED
 from portkey_migrate.rehearsal import subjects
 

@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from portkey_migrate.kinds.lifecycles.phase import CLOSED, PENDING
 from portkey_migrate.kinds.node import NODE
-from portkey_migrate.kinds.phase import CLOSED, PENDING
 from portkey_migrate.rehearsal import run
 from portkey_migrate.rehearsal.repeated_advance import advance_phases, states_of
 from portkey_migrate.rehearsal.run import RehearsalRequest, RunningRehearsal

@@ -7,7 +7,7 @@ from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from portkey_migrate.kinds import lifecycle
-from portkey_migrate.kinds.phase import PENDING
+from portkey_migrate.kinds.lifecycles.phase import PENDING
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.report import API_VERSION, words
 from portkey_migrate.report.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from portkey_migrate.engine.clusters import Clusters
 from portkey_migrate.engine.older_moves import add_rollback_recipes
@@ -74,16 +74,15 @@ class Session:
             return Phases(self.transitions).rollback(subject)
         return _with_next(self.transitions.rollback(subject, to))
 
-    def resolve(self, step: str, as_: str) -> Outcome:
+    def resolve(self, step: str, as_: Literal["done", "undone"]) -> Outcome:
         """Records whether a call without a reply was successful, as the operator says. The next command continues from there."""
         if not _STEP_NUMBER.fullmatch(step):
             raise Usage(f"a step has the form TRANSITION.NUMBER, as in `migrate history` (got {step!r})", hint="migrate history")
         transition, n = map(int, step.split("."))
-        if not any(row.n == n and row.attempt and row.done_at is None for row in self.journal.rows(transition)):
+        row = next((row for row in self.journal.rows(transition) if row.n == n and row.attempt and row.done_at is None), None)
+        if row is None:
             raise Usage(f"There is no open step {step}", hint="migrate history")
-        if not self.connections.ports.operator.confirm_typed(f"Step {step} will be recorded as {as_}.", step):
-            raise Usage(f"step {step} was not confirmed", hint=f"migrate resolve {step} --as {as_} --confirm {step}")
-        self.journal.resolve(transition, n, as_, self.journal.who)
+        self.transitions.resolve(row, as_)
         return Outcome(f"row/{step}", as_, lines=(f"step {step} is recorded as {as_}",))
 
     def pin(self) -> Outcome:

@@ -14,13 +14,13 @@ from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.engine import preview, written
 from portkey_migrate.engine.blockers import blockers, refusal
-from portkey_migrate.engine.entry_checks import remaining_checks, run_checks, run_entry_checks
+from portkey_migrate.engine.entry_checks import remaining_checks, run_checks
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.errors import Blocked, MigrateError, Refused
 from portkey_migrate.items import Check
 from portkey_migrate.journal import Journal, ReadOnlyJournal
 from portkey_migrate.journal.rows import CheckRecord, Subject
-from portkey_migrate.kinds import lifecycle
+from portkey_migrate.kinds import entry_checks, lifecycle
 from portkey_migrate.model import Plan
 from portkey_migrate.session.connections import Connections
 from portkey_migrate.steps import Step
@@ -122,8 +122,8 @@ class Viewer:
             context = self.subjects.context(known)
         except Blocked as error:
             return [refusal(self.subjects, known, error)]
-        if next_state in method.entry_checks:
-            return run_entry_checks(context, known.id, str(next_state), method, lambda _: None)
+        if next_state is not None and life.checks_before(next_state):
+            return run_checks(context, known.id, entry_checks(method, life, next_state, context), lambda _: None)
         # A move without entry checks: the checks before its first step. A finished task: the checks that tell whether its result is still valid.
         items = method.forward(self.subjects.entry(known), context.subject_inventory).get(next_state, ()) if next_state is not None else ()
         check_ids = [item.check for item in takewhile(lambda item: not isinstance(item, Step), items) if isinstance(item, Check)] or list(
@@ -135,7 +135,8 @@ class Viewer:
         """The checks that can only run during the move, in their order. Empty if the subject cannot be moved as it is."""
         known = self.subjects.find(subject)
         try:
-            return remaining_checks(self.subjects, known) if self.subjects.method(known).entry_checks else []
+            has_entry_checks = any(arrow.checks for arrow in self.subjects.lifecycle(known).arrows)
+            return remaining_checks(self.subjects, known) if has_entry_checks else []
         except Refused:
             return []
 

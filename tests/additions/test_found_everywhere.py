@@ -1,4 +1,4 @@
-"""A new check, step, app, report format, error or quirk needs changes in at most two files.
+"""A new check, step, app, report format, error or quirk needs changes in at most two files, and a check one line on its arrow.
 
 Each example is added to a copy of the repository. Then the generated pages, the plan and the tests must contain it without further changes.
 docs/architecture.md lists the files for each kind of addition.
@@ -42,6 +42,7 @@ class Addition:
         return {edit.file for edit in self.edits}
 
 
+ARROWS = "portkey_migrate/kinds/lifecycles/app.py"
 COLLECT = ("-m", "pytest", "--collect-only", "-q", "-p", "no:randomly", "-p", "no:cacheprovider")
 #: Prints the steps of a stateless app.
 STEPS = """
@@ -66,12 +67,12 @@ CHECK = '''"""Whether the moon is up."""
 
 from __future__ import annotations
 
-from portkey_migrate.checks import PREPARATION, check
+from portkey_migrate.checks import check
 from portkey_migrate.results import CheckResult, ok
 from portkey_migrate.systems.context import Context
 
 
-@check(entry_checks=(PREPARATION,), scenario="moon-is-down", sources="facts/kubernetes#silent-nodes")
+@check(scenario="moon-is-down", sources="facts/kubernetes#silent-nodes")
 def moon_is_up(context: Context) -> CheckResult:
     """The moon is up."""
     return ok("seen", cluster="both")
@@ -137,14 +138,15 @@ QUIRK = Quirk("tide-comes-in", summary="The tide comes in twice a day.")
 
 ADDITIONS: dict[str, Addition] = {
     "check": Addition(
-        (Edit("portkey_migrate/checks/moon.py", CHECK), Edit("portkey_migrate/lab/scenarios/moon_is_down.py", SCENARIO)),
+        (
+            Edit("portkey_migrate/checks/moon.py", CHECK),
+            Edit("portkey_migrate/lab/scenarios/moon_is_down.py", SCENARIO),
+            Edit(ARROWS, 'PREPARATION = (\n    "moon-is-up",\n', old="PREPARATION = (\n"),
+        ),
         (
             Effect(("-m", "portkey_migrate.checks.page"), "| `moon-is-up` | The moon is up."),
             Effect((*COLLECT, "tests/checks", "tests/architecture/test_registries.py"), "test_check_has_a_case_in_which_it_fails[moon-is-up]"),
-            Effect(
-                ("-c", "from portkey_migrate.checks import entry_checks_of; print([c.id for c in entry_checks_of('preparation', 'none')])"),
-                "'moon-is-up'",
-            ),
+            Effect((*MIGRATE, "graph", "app"), "moon-is-up"),
             Effect(("-c", "from portkey_migrate.lab import scenarios; print(scenarios.names())"), "'moon-is-down'"),
         ),
     ),
@@ -221,7 +223,7 @@ def project(shared_project: ProjectCopy) -> Iterator[ProjectCopy]:
 def test_addition_changes_at_most_two_files_and_is_found(project: ProjectCopy, kind: str) -> None:
     """The linter accepts it, too."""
     addition = ADDITIONS[kind]
-    assert len(addition.files) <= 2
+    assert len(addition.files - {ARROWS}) <= 2
     before = [project.run(*effect.argv) for effect in addition.effects]
     for edit in addition.edits:
         project.write(edit.file, edit.new, edit.old)

@@ -24,7 +24,7 @@ from dataclasses import replace
 
 from portkey_migrate.items import Recipe
 from portkey_migrate.model import App, AppInventory
-from portkey_migrate.recipes import app_entry_checks, stateless
+from portkey_migrate.recipes import stateless
 
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
@@ -40,7 +40,6 @@ METHOD = replace(
     stateless.METHOD,
     name="direct",
     forward=forward,
-    entry_checks=app_entry_checks("routed"),
     words={"moves": "The app takes over its users as soon as it runs on Talos.", "back": "no data to keep"},
 )
 '''
@@ -50,14 +49,24 @@ KIND = '''"""Workspaces: namespaces of a team on the target. They are closed unt
 from __future__ import annotations
 
 from portkey_migrate.kinds import Kind
-from portkey_migrate.state_machines import Lifecycle
+from portkey_migrate.kinds.lifecycles.rules import NEEDS_ARE_MET, UNDOS_ARE_KNOWN
+from portkey_migrate.kinds.lifecycles.triggers import ABORT, ROLLBACK
+from portkey_migrate.state_machines import Lifecycle, advance, back
+
+STATES = ("missing", "created", "closed")
+ARROWS = (
+    advance("missing", "created", NEEDS_ARE_MET),
+    advance("created", "closed"),
+    back(ROLLBACK, STATES, "missing", UNDOS_ARE_KNOWN),
+    back(ABORT, STATES, "missing", UNDOS_ARE_KNOWN),
+)
 
 
 class Workspaces(Kind):
     name = "workspace"
 
     def lifecycle(self, method: str) -> Lifecycle:
-        return Lifecycle(("missing", "created", "closed"), gates=("closed",))
+        return Lifecycle(STATES, gates=("closed",), arrows=ARROWS)
 
 
 KIND = Workspaces()

@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 
-from portkey_migrate.checks import CUTOVER, PREPARATION, PROTECTION, RELEASE, by_id, entry_checks_of, page, registry
+from portkey_migrate.checks import applicable, by_id, page, registry
 from portkey_migrate.engine.entry_checks import run_checks
 from portkey_migrate.errors import UnknownName
+from portkey_migrate.kinds.lifecycles.app import PREPARATION
 from portkey_migrate.model import Change, CountedLines, Ref
 from portkey_migrate.ports import HttpReply
 from portkey_migrate.systems.names import key_path, key_url
@@ -198,14 +199,8 @@ def test_each_check_has_a_fault() -> None:
     assert {id_ for id_, _ in FAULTS} == set(IDS)
 
 
-@pytest.mark.parametrize("group", [PREPARATION, CUTOVER, PROTECTION, RELEASE])
-def test_entry_checks_of_a_group_are_sorted_by_id(group: str) -> None:
-    ids = [check.id for check in entry_checks_of(group, "none")]
-    assert ids == sorted(ids) != []
-
-
 def test_entry_checks_depend_on_what_the_method_does_with_data() -> None:
-    without_data, with_data = ({check.id for check in entry_checks_of(PREPARATION, data)} for data in ("none", "same-volume"))
+    without_data, with_data = ({check.id for check in applicable(PREPARATION, data)} for data in ("none", "same-volume"))
     assert without_data - with_data == {"app-keeps-no-data"}
     assert "claim-is-bound" in with_data - without_data
 

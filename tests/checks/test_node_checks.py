@@ -10,8 +10,9 @@ from typing import Any, cast
 
 import pytest
 
-from portkey_migrate.checks import CONVERSION, by_id, registry
+from portkey_migrate.checks import by_id, registry
 from portkey_migrate.engine.planned_calls import calls_of
+from portkey_migrate.kinds.lifecycles.node import CONVERSION, DRAIN
 from portkey_migrate.model import App, MachineSettings, Node, NodeInventory, Plan
 from portkey_migrate.plan.windows import parse_window
 from portkey_migrate.ports import CommandResult, HttpReply
@@ -32,7 +33,7 @@ GPU = "gpu.intel.com/i915"
 CHECKS = sorted(
     id_
     for id_, one in registry().items()
-    if CONVERSION in one.entry_checks and not one.run.__module__.endswith((".installer", ".talos", ".talos_installation", ".vms"))
+    if id_ in (*CONVERSION, *DRAIN) and not one.run.__module__.endswith((".installer", ".talos", ".talos_installation", ".vms", ".whole_plan"))
 )
 OF_THE_CLUSTER = ("etcd-snapshot-is-fresh", "k3s-keeps-quorum", "reboots-are-paused")
 AFTER = ("k3s-member-is-removed", "k3s-server-is-back")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.cli import supported_page, verbs
+from portkey_migrate.cli import state_machines_page, supported_page, verbs
 from portkey_migrate.cli.reference_page import page
 from portkey_migrate.report import formats
 
@@ -21,6 +21,11 @@ def test_page_of_commands_is_up_to_date() -> None:
 def test_page_of_supported_kinds_methods_and_products_is_current() -> None:
     """To update the page, run `make docs`."""
     assert supported_page.page() == (DOCS / "supported.md").read_text(encoding="utf-8")
+
+
+def test_page_of_state_machines_is_current() -> None:
+    """To update the page, run `make docs`."""
+    assert state_machines_page.page() == (DOCS / "state-machines.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("verb", verbs.VERBS)

@@ -111,7 +111,7 @@ def harness(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Harness:
     built = {**recipes.methods(), "toy": toy_system.TOY}
     monkeypatch.setattr(recipes, "methods", lambda: built)
     # These checks need Kubernetes.
-    monkeypatch.setattr(checks, "entry_checks_of", lambda *_: [])
+    monkeypatch.setattr(checks, "applicable", lambda *_: [])
     by_id, passing = checks.by_id, SimpleNamespace(run=lambda _: ok(""))
     monkeypatch.setattr(checks, "by_id", lambda id_: passing if id_ == "rollback-is-possible" else by_id(id_))
     monkeypatch.setattr(app_kind, "read_inventory", lambda *_: FOUND)

@@ -134,14 +134,12 @@ def test_machine_is_rolled_back_only_after_a_confirmation(
     monkeypatch: pytest.MonkeyPatch, answers: dict[str, bool], error: type[Exception] | None
 ) -> None:
     """The Pods on it move to other nodes."""
-    for refusal in ("refuse_impossible_rollback", "_refuse_unsafe_rollback"):
-        monkeypatch.setattr(Preconditions, refusal, lambda *_: None)
     for warning in ("lost_writes_warning", "data_lost_with_vm"):
         monkeypatch.setattr(f"portkey_migrate.engine.preconditions.{warning}", lambda _: "")
     machine, method = Subject("node", "metal2", "drained", 7, "convert"), recipes.methods()["convert"]
     preconditions = _preconditions(**answers)
     with pytest.raises(error) if error else nullcontext():
-        preconditions.confirm_rollback(machine, method, "k3s")
+        preconditions.ask_before_rollback_of_machine(machine, method)
 
 
 def _steps_since_the_snapshot() -> list[tuple[Transition, Row]]:

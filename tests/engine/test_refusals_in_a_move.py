@@ -24,7 +24,7 @@ def test_error_after_a_completed_transition_says_how_far_the_app_was_moved(harne
         if subject.state == "prepared":
             raise Refused("app/x soaks")
 
-    monkeypatch.setattr(Preconditions, "refuse_needs_and_soak", refuse_after_preparation)
+    monkeypatch.setattr(Preconditions, "refuse_unmet_needs", refuse_after_preparation)
     error = harness.run(advance("committed"))
     assert isinstance(error, Refused)
     assert error.safe == "app/x was moved from planned to prepared."

@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.checks import by_id, entry_checks_of, registry
-from portkey_migrate.model import Change, Member, Ref
+from portkey_migrate import kinds, recipes
+from portkey_migrate.checks import by_id, registry
+from portkey_migrate.model import App, Change, Member, Ref
 from portkey_migrate.ports import HttpReply
 from portkey_migrate.results import CheckResult, ok
 from portkey_migrate.steps.copied_object import CopyObject
@@ -215,7 +216,7 @@ def test_each_check_has_a_fault() -> None:
 @pytest.mark.parametrize("state", ["transferred", "started", "routed"])
 def test_no_guard_runs_during_the_outage(state: str) -> None:
     """It would add seconds. The recipe contains the checks that are needed there."""
-    assert entry_checks_of(state, "handover") == []
+    assert kinds.lifecycle_of(recipes.methods()["handover"], App("n", "handover", (), 0.0, 0.0)).checks_before(state) == ()
 
 
 def test_image_without_a_digest_is_reported_with_the_line_to_commit(clusters: Clusters) -> None:

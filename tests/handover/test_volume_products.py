@@ -10,9 +10,10 @@ from typing import Any
 import pytest
 
 from portkey_migrate import platforms
-from portkey_migrate.checks import PREPARATION, by_id, entry_checks_of
+from portkey_migrate.checks import applicable, by_id
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Blocked
+from portkey_migrate.kinds.lifecycles.app import PREPARATION
 from portkey_migrate.model import Cluster
 from portkey_migrate.platforms.volumes.ceph_rbd import CephRbd
 
@@ -38,7 +39,7 @@ def more_storage(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def _entry_checks(storage: str) -> set[str]:
     products = platforms.names({side: {"volumes": storage} for side in ("source", "target")})
-    return {check.id for check in entry_checks_of(PREPARATION, "same-volume", products)}
+    return {check.id for check in applicable(PREPARATION, "same-volume", products)}
 
 
 @pytest.mark.usefixtures("more_storage")

@@ -9,6 +9,8 @@ import click
 from portkey_migrate.cli import options, printing, run_command, subjects
 from portkey_migrate.cli.subjects import kind_names
 from portkey_migrate.report.diagram import Diagram, StateDiagram
+from portkey_migrate.report.mermaid import state_diagram
+from portkey_migrate.state_machines import Lifecycle
 
 
 @click.command("graph")
@@ -16,7 +18,7 @@ from portkey_migrate.report.diagram import Diagram, StateDiagram
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders
 def command(subject: tuple[str, ...], **values: Any) -> int:
-    """Draws the states of a kind (`graph app`), or of one subject with its current state marked, as a Mermaid diagram.
+    """Draws the states and guards of a kind (`graph app`), or of one subject with its current state marked, as a Mermaid diagram.
 
     Without a subject it draws all kinds.
     """
@@ -32,32 +34,33 @@ def command(subject: tuple[str, ...], **values: Any) -> int:
 
 
 def _diagram_of_kind(kind: str) -> StateDiagram:
-    from portkey_migrate import kinds, state_machines
+    from portkey_migrate import kinds
 
     life = kinds.lifecycle(kind, "")
-    return StateDiagram(kind, "", life.states, state_machines.mermaid(kind, life))
+    return StateDiagram(kind, "", life.states, state_diagram(kind, life))
 
 
 def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> StateDiagram:
-    from portkey_migrate import kinds, session, state_machines
+    from portkey_migrate import session
 
     plan, states = session.load_plan(shared.plan_folder), run_command.states(shared.state_folder)
     kind, name = subject.split("/", 1)
     method = run_command.recorded_methods(shared.state_folder).get(subject) or plan.method_of(subject)
-    life = kinds.lifecycle(kind, method)
-    used = _states_of(method, name)
-    life = life.of(used) if used else life
+    life = _lifecycle_of(kind, method, name)
     current = states.get(subject, life.first)
-    return StateDiagram(subject, current, life.states, state_machines.mermaid(kind, life, current))
+    return StateDiagram(subject, current, life.states, state_diagram(kind, life, current))
 
 
-def _states_of(name: str, subject: str) -> tuple[str, ...]:
-    """The states that a method uses. Empty if it is not built yet."""
+def _lifecycle_of(kind: str, method_name: str, name: str) -> Lifecycle:
+    """The states and the checks of one method. All of its kind if the method is not built yet."""
     from portkey_migrate import kinds, recipes
     from portkey_migrate.model import App, Entry, Node, Task
 
-    method = recipes.methods().get(name)
+    method = recipes.methods().get(method_name)
     if method is None:
-        return ()
-    entries: dict[str, Entry] = {"app": App(subject, name, (), 0.0, 0.0), "node": Node(subject, 100, "controlplane")}
-    return tuple(kinds.typical_recipe(method, entries.get(method.kind, Task(subject, name))))
+        return kinds.lifecycle(kind, method_name)
+    entries: dict[str, Entry] = {"app": App(name, method_name, (), 0.0, 0.0), "node": Node(name, 100, "controlplane")}
+    life = kinds.lifecycle_of(method, entries.get(kind, Task(name, method_name)))
+    applicable = {state: {check.id for check in kinds.entry_checks(method, life, state)} for state in life.states}
+    arrows = (arrow._replace(checks=tuple(id_ for id_ in arrow.checks if id_ in applicable[arrow.dest])) for arrow in life.arrows)
+    return life._replace(arrows=tuple(arrows))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Literal
 
 import click
 
@@ -17,7 +17,7 @@ from portkey_migrate.cli import options, run_command
 @options.output("table", "json", "yaml", "name")
 @options.utc
 @options.folders
-def command(row: str, as_: str, **values: Any) -> int:
+def command(row: str, as_: Literal["done", "undone"], **values: Any) -> int:
     """Records the result of a step that `migrate` cannot check.
 
     ROW is the number of the step in `migrate history`, for example 7.4. Confirm it by typing the number, or with --confirm ROW.

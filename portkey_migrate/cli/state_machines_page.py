@@ -1,0 +1,65 @@
+"""Generates docs/state-machines.md: `python -m portkey_migrate.cli.state_machines_page > docs/state-machines.md`."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+
+from portkey_migrate import kinds, recipes
+from portkey_migrate.kinds.lifecycles.triggers import FIRED_BY
+from portkey_migrate.report.mermaid import state_diagram
+from portkey_migrate.state_machines import ADVANCE, Lifecycle
+
+_HEAD = """# The state machines
+
+Generated from `portkey_migrate/kinds/lifecycles/` by `make docs`. Do not edit this page.
+
+A subject changes its state only by a trigger. A trigger runs the guards on its arrow, records the transition with its rollback, runs the steps,
+and commits the new state, in this order. `migrate graph app NAME` draws the machine of one subject.
+
+A guard is a [rule](#rules) of the engine or a [check](checks.md) of the clusters. The rules run first, and a refusal names each one that fails.
+If none does, all checks run, and each result is shown and recorded.
+
+- A check that is only for a product or a kind of data is left out where it does not apply.
+- If a method skips states, its arrow has the guards of all arrows that it replaces.
+- No check runs on an arrow that leaves a state in which users are down. The checks that are needed then are steps of the recipe.
+- An interrupted transition runs its checks again, unless it has begun to change something after its last confirmation. An interrupted rollback
+  continues without guards."""
+
+
+def _machines(kind: str) -> Iterator[str]:
+    """The usual machine of a kind, and each other one that a method has."""
+    usual = kinds.lifecycle(kind, "")
+    others: dict[Lifecycle, list[str]] = {}
+    for method in recipes.methods().values():
+        if method.kind == kind and (life := kinds.lifecycle(kind, method.name)) != usual:
+            others.setdefault(life, []).append(f"`{method.name}`")
+    yield f"## {kind}\n\n{_machine(kind, usual)}"
+    for life, names in others.items():
+        yield f"### With {', '.join(names)}\n\n{_machine(kind, life)}"
+
+
+def _machine(kind: str, life: Lifecycle) -> str:
+    used = {state for arrow in life.arrows if arrow.trigger == ADVANCE for state in (*arrow.sources, arrow.dest)}
+    diagram = f"```mermaid\n{state_diagram(kind, life.of(used))}\n```"
+    staying = [f"`{arrow.trigger}` ({', '.join(arrow.guards)})" for arrow in life.arrows if not arrow.dest]
+    return diagram + (f"\n\nWithout a change of state: {'; '.join(staying)}." if staying else "")
+
+
+def page() -> str:
+    lifecycles = [kinds.lifecycle(kind, method) for kind in kinds.registry() for method in ("", *recipes.methods())]
+    rules = sorted({rule for life in lifecycles for arrow in life.arrows for rule in arrow.rules})
+    trigger_rows = "".join(f"\n| `{trigger}` | {fired_by} |" for trigger, fired_by in FIRED_BY.items())
+    rule_rows = "".join(f"\n| `{rule.name}` | {rule.meaning} | {'yes' if rule.only_if_clear else ''} |" for rule in rules)
+    parts = [
+        _HEAD,
+        *(machine for kind in kinds.registry() for machine in _machines(kind)),
+        f"## Triggers\n\n| trigger | fired by |\n|---|---|{trigger_rows}",
+        "## Rules\n\nA rule that connects to the clusters or asks the operator is left out after another one has refused.",
+        f"| rule | condition | connects or asks |\n|---|---|---|{rule_rows}",
+    ]
+    return "\n\n".join(parts) + "\n"
+
+
+if __name__ == "__main__":
+    sys.stdout.write(page())

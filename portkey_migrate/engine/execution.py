@@ -1,0 +1,103 @@
+"""What every trigger with steps uses to act: it runs the recorded rows, and keeps the rollback runbook current."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+
+from portkey_migrate import kinds
+from portkey_migrate.engine import ownership, rollback_runbook
+from portkey_migrate.engine.ended_target import target_has_ended
+from portkey_migrate.engine.hooks import MoveHooks
+from portkey_migrate.engine.outage_events import OutageEvents
+from portkey_migrate.engine.postponed_rows import COMPLETES
+from portkey_migrate.engine.preconditions import Preconditions
+from portkey_migrate.engine.rollback_rows import rollback_rows
+from portkey_migrate.engine.subjects import Subjects
+from portkey_migrate.engine.transition_runner import EventHandler, TransitionRunner
+from portkey_migrate.engine.waivers import RollbackNeeds
+from portkey_migrate.errors import (
+    ExternalChange,
+    NotVerified,
+    OutcomeUnknown,
+    Refused,
+    Unreachable,
+    Usage,
+)  # fmt: skip
+from portkey_migrate.journal.rows import Subject, Transition
+from portkey_migrate.recipes import Method
+from portkey_migrate.systems.context import Context
+
+#: The errors with which a step ends its transition.
+STEP_FAILURES = (NotVerified, ExternalChange, OutcomeUnknown, Refused, Unreachable, Usage)
+
+
+@dataclass
+class Execution:
+    """Runs the transitions of one command."""
+
+    subjects: Subjects
+    preconditions: Preconditions
+    say: EventHandler
+    stopping: Callable[[], bool]  # whether the operator has pressed Ctrl-C
+    _over_limit: dict[str, bool] = field(default_factory=dict)  # see MoveHooks.over_limit_at_start
+
+    def rollback_needs(self, subject: Subject) -> RollbackNeeds | None:
+        """None for a machine, whose rollback does not depend on the cluster that it leaves."""
+        if kinds.by_name(subject.kind).changes_machines:
+            return None
+        latest = next(reversed(self.subjects.journal.transitions(subject.id)), None)
+        return RollbackNeeds(self.preconditions, subject, self.subjects.context(subject, latest))
+
+    def say_begin(self, transition: Transition, *, switchover: bool = False, why: str = "") -> None:
+        states = {"leaves": transition.leaves, "reaches": transition.reaches}
+        event = {"event": "begin", "subject": transition.subject, **states, "direction": transition.direction}
+        self.say({**event, "switchover": switchover, "automatic": transition.by_itself, **({"why": why} if why else {})})
+
+    def run(self, transition: Transition, subject: Subject, context: Context, warnings: tuple[str, ...] = ()) -> None:
+        """Returns when every row is done. `warnings`: those of the entry checks."""
+        context.key, context.rolling_back = transition.key, transition.direction == "back"
+        method, journal = self.subjects.method(subject), self.subjects.journal
+        has_outage = bool(method.outage_states) and transition.why != COMPLETES
+        hooks = MoveHooks(
+            self.stopping,
+            has_outage,
+            preconditions=self.preconditions,
+            subject=subject,
+            method=method,
+            transition=transition,
+            write_runbook=lambda: self.write_runbook(subject, method),
+            warnings=warnings,
+            over_limit_at_start=self._over_limit,
+        )
+        say = self.say
+        if method.outage_states:
+            say = OutageEvents(say, self.subjects.ports.clock, journal.transitions(subject.id), self.subjects.entry(subject).outage)
+        has_ended = self._leaves_out_target(transition, subject, context)
+        TransitionRunner(transition, context, journal, self.subjects.ports.operator, say, hooks, has_ended, self.subjects.shared_steps).run()
+
+    def _leaves_out_target(self, transition: Transition, subject: Subject, context: Context) -> bool:
+        """Whether a rollback only cleans up after a cluster that has ended. One that returns an app to K3s never leaves out a row by itself."""
+        if transition.direction != "back" or kinds.by_name(subject.kind).changes_machines:
+            return False
+        if transition.why == COMPLETES:
+            return not context.has_target or target_has_ended(context)
+        return transition.reaches == self.subjects.full_lifecycle(subject).first and target_has_ended(context)
+
+    def write_runbook(self, subject: Subject, method: Method) -> None:
+        """Replaces the rollback runbook of a subject that can be prepared. `method`: of the move, because that of the plan can be another one."""
+        subject = replace(self.subjects.find(subject.id), method=method.name)
+        life = self.subjects.full_lifecycle(subject)
+        if not life.prepared:
+            return
+        open_ = self.subjects.journal.open_transition(subject.id)
+        further = open_ is not None and open_.leaves == life.prepared
+        to_state = life.prepared if further or life.is_past_prepared(subject.state) else life.first
+        started_rows = self.subjects.started_rows(subject, to_state)
+        others = self.subjects.shared_steps.rows_of_others(subject, to_state)
+        rows, _ = rollback_rows(method, self.subjects.entry(subject), self.subjects.inventory(subject), to_state, started_rows, others)
+        changes = {row.name: row.change for _, row in started_rows if row.change is not None}
+        command = f"migrate rollback {subject.id}" + (f" --to {to_state}" if to_state == life.first else "")
+        written = [ownership.row_for_runbook(self.subjects.journal, row) for row in rows]
+        page = rollback_runbook.text(subject.id, to_state, command, written, changes, self.subjects.connect()[0], self.subjects.journal.world)
+        self.subjects.journal.write_runbook(subject.id, page)

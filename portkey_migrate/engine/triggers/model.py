@@ -1,0 +1,77 @@
+"""What all models share: every guard runs, and the first refusal names the others."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import ClassVar
+
+from portkey_migrate import state_machines
+from portkey_migrate.errors import Interrupted, MigrateError, UnknownName
+from portkey_migrate.journal.rows import Subject
+from portkey_migrate.state_machines import Lifecycle, Rule
+
+
+@dataclass
+class Model:
+    """One subject during one trigger. A rule is a method that raises an error to refuse."""
+
+    trigger: ClassVar[str]
+
+    life: Lifecycle
+    subject: Subject  # as the journal has it before the trigger
+    dest: str
+    state: str = field(init=False)  # the machine sets it, after `act`
+    refusals: list[MigrateError] = field(init=False, default_factory=list)
+
+    def __post_init__(self) -> None:
+        self.state = self.subject.state
+
+    def fire(self) -> None:
+        """Raises the refusal if a guard blocks."""
+        if (refusal := self.try_to_fire()) is not None:
+            raise refusal
+
+    def try_to_fire(self) -> MigrateError | None:
+        """Returns the refusal if a guard blocks. An error of a later stage is raised."""
+        if state_machines.fire(self.life, self, self.trigger, self.dest):
+            return None
+        first = self.refusals[0]
+        others = dict.fromkeys(refusal.what for refusal in self.refusals if refusal.what != first.what)
+        first.why = ". ".join(filter(None, (first.why, *(f"Also: {what}" for what in others))))
+        return first
+
+    def is_allowed(self) -> bool:
+        """Runs only the guards."""
+        return state_machines.allows(self.life, self, self.trigger, self.dest)
+
+    def keep_refusal(self, guard: Callable[[], object]) -> None:
+        try:
+            guard()
+        except Interrupted:
+            raise
+        except MigrateError as refusal:
+            self.refusals.append(refusal)
+
+    # ---- called by the machine, in this order ----
+
+    def run_rule(self, rule: Rule) -> bool:
+        if not (rule.only_if_clear and self.refusals):
+            self.keep_refusal(getattr(self, rule.name.replace("-", "_")))
+        return True
+
+    def run_check(self, id_: str) -> bool:
+        raise UnknownName(f"the check {id_} is on an arrow of {self.subject.kind} that can only have rules")
+
+    def no_guard_blocks(self) -> bool:
+        return not self.refusals
+
+    def record(self) -> None:
+        """Writes the transition and its rollback to the disk. One without steps has nothing to record before its commit."""
+
+    def act(self) -> None:
+        """Runs the steps, if there are any."""
+
+    def commit(self) -> None:
+        """Writes the new state to the journal."""
+        raise NotImplementedError

@@ -1,0 +1,150 @@
+"""The state machine of an app."""
+
+from __future__ import annotations
+
+from portkey_migrate.kinds.lifecycles.rules import (
+    OPERATOR_AGREES,
+    OPERATOR_CAN_ANSWER,
+    PLAN_ALLOWS_IT,
+    PREPARED_OBJECTS_EXIST,
+    ROLLBACK_CAN_END,
+    ROLLBACK_IS_SAFE,
+    SOAK_IS_OVER,
+    TALOS_CAN_BE_CHANGED,
+    UNDOS_ARE_KNOWN,
+    WINDOW_IS_OPEN,
+)
+from portkey_migrate.kinds.lifecycles.triggers import ABORT, ADOPT, COMPLETE, RESOLVE, ROLLBACK, WAIVE
+from portkey_migrate.state_machines import Lifecycle, advance, back, stay
+
+STATES = ("planned", "prepared", "quiesced", "transferred", "started", "routed", "protected", "committed", "reclaimed")
+
+#: Before anything is created on Talos.
+PREPARATION = (
+    "app-is-as-planned",
+    "app-keeps-no-data",
+    "backup-is-fresh",
+    "backup-keeps-three",
+    "callers-still-reach-the-app",
+    "claim-is-bound",
+    "claim-name-is-free",
+    "clusters-are-different",
+    "csi-secrets-are-there",
+    "dns-has-one-owner",
+    "dns-names-are-kept",
+    "folders-have-no-other-writers",
+    "gitops-pause-is-tolerated",
+    "hosts-answer-before-the-move",
+    "image-names-are-plain",
+    "namespace-is-the-apps-own",
+    "nothing-else-mounts-the-volume",
+    "permissions-suffice",
+    "same-ceph",
+    "secret-generator-is-quiet",
+    "secrets-are-equal",
+    "secrets-are-there",
+    "source-is-serving",
+    "statefulsets-keep-their-claims",
+    "target-gitops-is-paused",
+    "target-nodes-are-ready",
+    "tls-secret-is-there",
+    "vm-snapshot-exists",
+    "vm-snapshot-is-fresh",
+)
+#: Before users can notice the move. Days can have passed since the preparation, so many of its checks run again.
+CUTOVER = (
+    "backup-is-fresh",
+    "backup-is-real",
+    "backup-keeps-three",
+    "callers-still-reach-the-app",
+    "claim-is-bound",
+    "claim-name-is-free",
+    "clients-know-the-address",
+    "clusters-are-different",
+    "csi-secrets-are-there",
+    "dns-has-one-owner",
+    "dns-names-are-kept",
+    "folders-have-no-other-writers",
+    "hosts-answer-before-the-move",
+    "image-is-on-the-target",
+    "image-names-are-plain",
+    "nothing-else-mounts-the-volume",
+    "only-nodes-reach-called-services",
+    "permissions-suffice",
+    "restic-has-one-writer",
+    "rollback-is-possible",
+    "same-ceph",
+    "secret-generator-is-quiet",
+    "secrets-are-equal",
+    "source-is-serving",
+    "statefulsets-keep-their-claims",
+    "target-gitops-is-paused",
+    "target-ingress-answers",
+    "target-nodes-are-ready",
+    "tls-secret-is-there",
+    "volsync-is-idle",
+    "volume-is-retained",
+)
+#: Before Talos makes backups, and the soak begins.
+PROTECTION = (
+    "permissions-suffice",
+    "restic-has-one-writer",
+    "rollback-is-possible",
+    "target-gitops-is-paused",
+    "target-repository-is-its-own",
+)
+#: After the soak.
+RELEASE = (
+    "dns-has-one-owner",
+    "permissions-suffice",
+    "rollback-is-possible",
+)
+
+_BEGUN = STATES[1:-1]
+_REQUESTED = (UNDOS_ARE_KNOWN, TALOS_CAN_BE_CHANGED, *ROLLBACK_CAN_END, OPERATOR_AGREES, OPERATOR_CAN_ANSWER)
+WAYS_BACK = (
+    back(ROLLBACK, _BEGUN, "prepared", *_REQUESTED),
+    back(ABORT, _BEGUN, "prepared", ROLLBACK_IS_SAFE, UNDOS_ARE_KNOWN),
+    back(WAIVE, _BEGUN, "prepared", OPERATOR_AGREES, OPERATOR_CAN_ANSWER),
+    back(ADOPT, _BEGUN, "prepared", UNDOS_ARE_KNOWN),
+    back(ROLLBACK, ("planned", "prepared"), "planned", *_REQUESTED),
+    back(ABORT, ("planned",), "planned", ROLLBACK_IS_SAFE, UNDOS_ARE_KNOWN),
+    stay(COMPLETE, STATES, TALOS_CAN_BE_CHANGED, OPERATOR_CAN_ANSWER),
+    stay(RESOLVE, STATES, OPERATOR_AGREES),
+)
+
+#: The app moves while both clusters run.
+ONE_BY_ONE = Lifecycle(
+    states=STATES,
+    gates=("prepared", "protected", "committed"),
+    prepared="prepared",
+    soaks=("protected",),
+    one_way=("reclaimed",),
+    arrows=(
+        advance("planned", "prepared", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER, *PREPARATION),
+        advance("prepared", "quiesced", *PLAN_ALLOWS_IT, PREPARED_OBJECTS_EXIST, OPERATOR_CAN_ANSWER, WINDOW_IS_OPEN, *CUTOVER),
+        advance("quiesced", "transferred"),
+        advance("transferred", "started"),
+        advance("started", "routed", *CUTOVER),  # only for an app that still serves its users on K3s: see `Lifecycle.of`
+        advance("routed", "protected", *PROTECTION),
+        advance("protected", "committed", *PLAN_ALLOWS_IT, SOAK_IS_OVER, OPERATOR_CAN_ANSWER, *RELEASE),
+        advance("committed", "reclaimed", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER),
+        *WAYS_BACK,
+    ),
+)
+
+#: All apps stop, and wait in `transferred` until the machines run Talos. The two clusters never run together, so no later check can compare them.
+ALL_AT_ONCE = ONE_BY_ONE._replace(
+    gates=("prepared", "transferred", "protected", "committed"),
+    arrows=(
+        advance("planned", "prepared", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER, *PREPARATION),
+        advance("prepared", "quiesced", *PLAN_ALLOWS_IT, PREPARED_OBJECTS_EXIST, OPERATOR_CAN_ANSWER, WINDOW_IS_OPEN),
+        advance("quiesced", "transferred"),
+        advance("transferred", "started", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER),
+        advance("started", "routed"),
+        advance("routed", "protected"),
+        advance("protected", "committed", *PLAN_ALLOWS_IT, SOAK_IS_OVER, OPERATOR_CAN_ANSWER),
+        advance("committed", "reclaimed", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER),
+        *WAYS_BACK,
+    ),
+)

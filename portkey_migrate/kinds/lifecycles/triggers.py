@@ -1,0 +1,28 @@
+"""The triggers other than `advance`, and what fires them."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from portkey_migrate.state_machines import ADVANCE
+
+ROLLBACK: Final = "rollback"
+ABORT: Final = "abort"
+WAIVE: Final = "waive"
+COMPLETE: Final = "complete"
+ADOPT: Final = "adopt"
+RESOLVE: Final = "resolve"
+REOPEN: Final = "reopen"
+RESET: Final = "reset"
+
+FIRED_BY: Final = {
+    ADVANCE: "`migrate advance`",
+    ROLLBACK: "`migrate rollback`",
+    ABORT: "a failure before the switchover: the automatic rollback",
+    WAIVE: "`migrate rollback` with `--talos-is-off` or `--without-copy`",
+    COMPLETE: "`migrate rollback`, for the steps that were postponed while Talos was off",
+    ADOPT: "`migrate advance`, if the operator has begun a rollback with the runbook",
+    RESOLVE: "`migrate resolve`",
+    REOPEN: "the rollback of an item of the phase",
+    RESET: "`migrate pin --replace`, or the rollback of the last app that had stopped together with all others",
+}

@@ -1,0 +1,95 @@
+# The guards that must stop each arrow (TRIGGER SOURCE DEST). test_guards.py makes each one fail, and fires the trigger.
+# A new check is needed here only if it is in more than one list of kinds/lifecycles/, or also in a recipe.
+# Removing a line gives up a protection: say why in the commit.
+app:
+  advance planned prepared: &app-prepared >-
+    is-in-the-plan rollback-is-complete needs-are-met operator-can-answer app-is-as-planned app-keeps-no-data backup-is-fresh
+    backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clusters-are-different csi-secrets-are-there
+    dns-has-one-owner dns-names-are-kept folders-have-no-other-writers gitops-pause-is-tolerated hosts-answer-before-the-move
+    image-names-are-plain namespace-is-the-apps-own nothing-else-mounts-the-volume permissions-suffice same-ceph secret-generator-is-quiet
+    secrets-are-equal secrets-are-there source-is-serving statefulsets-keep-their-claims target-gitops-is-paused target-nodes-are-ready
+    tls-secret-is-there vm-snapshot-exists vm-snapshot-is-fresh
+  advance prepared quiesced: >-
+    is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open backup-is-fresh
+    backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
+    clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept folders-have-no-other-writers
+    hosts-answer-before-the-move image-is-on-the-target image-names-are-plain nothing-else-mounts-the-volume
+    only-nodes-reach-called-services permissions-suffice restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
+    secrets-are-equal source-is-serving statefulsets-keep-their-claims target-gitops-is-paused target-ingress-answers target-nodes-are-ready
+    tls-secret-is-there volsync-is-idle volume-is-retained
+  advance started routed: >-
+    backup-is-fresh backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
+    clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept folders-have-no-other-writers
+    hosts-answer-before-the-move image-is-on-the-target image-names-are-plain nothing-else-mounts-the-volume
+    only-nodes-reach-called-services permissions-suffice restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
+    secrets-are-equal source-is-serving statefulsets-keep-their-claims target-gitops-is-paused target-ingress-answers target-nodes-are-ready
+    tls-secret-is-there volsync-is-idle volume-is-retained
+  advance routed protected: permissions-suffice restic-has-one-writer rollback-is-possible target-gitops-is-paused target-repository-is-its-own
+  advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer dns-has-one-owner permissions-suffice rollback-is-possible
+  advance committed reclaimed: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
+  rollback committed prepared: undos-are-known talos-can-be-changed every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
+  abort committed prepared: rollback-is-safe undos-are-known
+  waive committed prepared: operator-agrees operator-can-answer
+  adopt committed prepared: undos-are-known
+  rollback prepared planned: undos-are-known talos-can-be-changed every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
+  abort planned planned: rollback-is-safe undos-are-known
+  complete reclaimed stays: talos-can-be-changed operator-can-answer
+  resolve reclaimed stays: operator-agrees
+app, all at once:
+  advance planned prepared: *app-prepared
+  advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open
+  advance transferred started: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
+  advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer
+  advance committed reclaimed: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
+  rollback committed prepared: undos-are-known talos-can-be-changed every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
+  abort committed prepared: rollback-is-safe undos-are-known
+  waive committed prepared: operator-agrees operator-can-answer
+  adopt committed prepared: undos-are-known
+  rollback prepared planned: undos-are-known talos-can-be-changed every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
+  abort planned planned: rollback-is-safe undos-are-known
+  complete reclaimed stays: talos-can-be-changed operator-can-answer
+  resolve reclaimed stays: operator-agrees
+node:
+  advance k3s drained: &node-drained >-
+    is-in-the-plan rollback-is-complete needs-are-met operator-can-answer addresses-have-one-owner control-planes-accept-pods
+    disk-for-talos-is-certain drained-pods-come-back etcd-snapshot-is-fresh installer-image-exists k3s-api-is-elsewhere k3s-keeps-quorum
+    k3s-service-can-be-controlled machine-firmware-fits network-fits-talos node-disk-has-no-data permissions-suffice plan-can-finish
+    pods-fit-on-other-nodes proxmox-has-room reboots-are-paused talos-configuration-is-valid talos-etcd-is-healthy talos-iso-exists
+    talos-secrets-fit talosctl-has-the-machines-version vm-can-be-changed vm-id-is-free vm-is-the-machine vm-snapshot-exists
+  advance installed joined: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
+  rollback joined k3s: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
+  abort joined k3s: rollback-is-safe vm-holds-no-data undos-are-known
+  resolve joined stays: operator-agrees
+node, stopped:
+  advance k3s detached: >-
+    is-in-the-plan rollback-is-complete needs-are-met operator-can-answer addresses-have-one-owner control-planes-accept-pods
+    disk-for-talos-is-certain etcd-snapshot-is-fresh installer-image-exists k3s-api-is-elsewhere k3s-service-can-be-controlled
+    machine-firmware-fits network-fits-talos node-disk-has-no-data permissions-suffice proxmox-has-room talos-configuration-is-valid
+    talos-etcd-is-healthy talos-iso-exists talos-secrets-fit talosctl-has-the-machines-version vm-can-be-changed vm-id-is-free
+    vm-is-the-machine vm-snapshot-exists
+  advance installed joined: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
+  rollback joined k3s: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
+  abort joined k3s: rollback-is-safe vm-holds-no-data undos-are-known
+  resolve joined stays: operator-agrees
+node, new:
+  advance absent provisioned: *node-drained
+  advance provisioned installed: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
+  advance installed joined: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
+  rollback joined absent: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
+  abort joined absent: rollback-is-safe vm-holds-no-data undos-are-known
+  resolve joined stays: operator-agrees
+task:
+  advance todo done: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer window-is-open
+  advance done done: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer window-is-open
+  rollback done todo: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
+  abort done todo: rollback-is-safe undos-are-known
+  waive done todo: operator-agrees operator-can-answer
+  abort done done: rollback-is-safe undos-are-known
+  complete done stays: talos-can-be-changed operator-can-answer
+  resolve done stays: operator-agrees
+phase:
+  advance pending open: needs-are-met
+  advance open soaking: done-when-holds
+  advance soaking closed: soak-is-over
+  rollback closed pending: nobody-needs-it operator-agrees
+  reopen closed open: k3s-has-not-ended

@@ -1,0 +1,223 @@
+"""The declarations in kinds/lifecycles/ decide which guards run, and no guard can be removed from them unnoticed."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+
+from portkey_migrate import checks, kinds, recipes
+from portkey_migrate.engine.execution import Execution
+from portkey_migrate.engine.phases import Phases
+from portkey_migrate.engine.preconditions import Preconditions
+from portkey_migrate.engine.triggers import back, forward, phase, without_steps
+from portkey_migrate.engine.triggers.model import Model
+from portkey_migrate.errors import Blocked, Refused
+from portkey_migrate.journal import Journal
+from portkey_migrate.journal.rows import Subject
+from portkey_migrate.kinds import app as app_kind
+from portkey_migrate.kinds.lifecycles import app, node, task
+from portkey_migrate.kinds.lifecycles import phase as phase_lifecycle
+from portkey_migrate.model import App, Need, Phase
+from portkey_migrate.results import block, ok
+from portkey_migrate.state_machines import ADVANCE
+from tests.engine.test_interrupted_moves import APP, PLAN, advance, harness, rollback
+
+__all__ = ["harness"]
+
+LIFECYCLES = {
+    "app": app.ONE_BY_ONE,
+    "app, all at once": app.ALL_AT_ONCE,
+    "node": node.CONVERTED,
+    "node, stopped": node.STOPPED,
+    "node, new": node.NEW,
+    "task": task.TASK,
+    "phase": phase_lifecycle.PHASE,
+}
+#: (lifecycle, trigger, source, dest) → the guards that must stop it.
+REQUIRED = {
+    (name, *arrow.replace("stays", "").split(" ")): guards.split()
+    for name, arrows in yaml.safe_load((Path(__file__).parent / "required_guards.yaml").read_text()).items()
+    for arrow, guards in arrows.items()
+}
+MODELS = {
+    "phase": (phase.AdvancePhase, phase.RollBackPhase, without_steps.Reset, without_steps.Reopen),
+    "": (forward.Advance, back.Rollback, back.Abort, back.Waive, back.Adopt, back.Complete, without_steps.Reset, without_steps.Resolve),
+}
+
+
+class Probe(Model):
+    """A model in which one guard fails, and which only notes its stages."""
+
+    def __init__(self, life, trigger, source, dest, failing):
+        super().__init__(life, Subject("kind", "name", source, 0, ""), dest)
+        self.trigger, self.failing, self.stages = trigger, failing, []
+
+    def run_rule(self, rule):
+        return self.run_check(rule.name)
+
+    def run_check(self, id_):
+        if id_ == self.failing:
+            self.refusals.append(Refused(id_))
+        return True
+
+    def record(self):
+        self.stages.append("record")
+
+    def act(self):
+        self.stages.append("act")
+
+    def commit(self):
+        self.stages.append(f"commit {self.state}")
+
+
+@pytest.mark.parametrize("arrow", REQUIRED, ids=" ".join)
+def test_each_required_guard_stops_its_transition(arrow):
+    name, trigger, source, dest = arrow
+    for guard in REQUIRED[arrow]:
+        probe = Probe(LIFECYCLES[name], trigger, source, dest, guard)
+        refusal = probe.try_to_fire()
+        assert (refusal and refusal.what, probe.stages, probe.state) == (guard, [], source)
+    probe = Probe(LIFECYCLES[name], trigger, source, dest, "")
+    probe.fire()
+    assert probe.stages == ["record", "act", f"commit {dest or source}"]
+
+
+def checks_that_code_runs(repo):
+    """Those that a recipe, a step, the engine or `done-when:` in the example names, and those of tasks."""
+    files = [file for file in (repo / "portkey_migrate").rglob("*.py") if not {"lifecycles", "lab", "report"} & {*file.parts}]
+    named = {text for file in files for text in re.findall(r'"([a-z0-9-]+)"', file.read_text())}
+    done_when = "".join(line for file in (repo / "phases").glob("*.yaml") for line in file.read_text().splitlines() if line.startswith("done-when"))
+    named |= set(re.findall(r"[a-z0-9-]+", done_when))
+    return {id_ for id_, check in checks.registry().items() if id_ in named or check.for_tasks}
+
+
+def test_every_check_is_run_somewhere(repo):
+    on_arrows = {id_ for life in LIFECYCLES.values() for arrow in life.arrows for id_ in arrow.checks}
+    assert set(checks.registry()) == on_arrows | checks_that_code_runs(repo)
+
+
+def test_removal_of_any_guard_would_fail_a_test(repo):
+    """A guard is in required_guards.yaml, or its check would run nowhere without its one line in a declaration."""
+    declarations = "".join(file.read_text() for file in (repo / "portkey_migrate/kinds/lifecycles").glob("*.py"))
+    lines = Counter(re.findall(r'"([a-z0-9-]+)"', declarations))
+    only_there = {id_ for id_ in checks.registry() if lines[id_] == 1} - checks_that_code_runs(repo)
+    unprotected = [
+        f"{name}: {arrow.trigger} {arrow.sources[-1]} {arrow.dest or 'stays'}: {guard}"
+        for name, life in LIFECYCLES.items()
+        for arrow in life.arrows
+        for guard in arrow.guards
+        if guard not in (*REQUIRED.get((name, arrow.trigger, arrow.sources[-1], arrow.dest), ()), *only_there)
+    ]
+    assert unprotected == []
+
+
+def test_all_lifecycles_are_tested():
+    used = {kinds.lifecycle(kind, method) for kind in kinds.registry() for method in ("", *recipes.methods())}
+    assert used == set(LIFECYCLES.values())
+
+
+@pytest.mark.parametrize("name", LIFECYCLES)
+def test_each_rule_has_a_method_in_the_model_of_its_trigger(name):
+    models = {model.trigger: model for model in MODELS.get(name, MODELS[""])}
+    for arrow in LIFECYCLES[name].arrows:
+        assert [rule.name for rule in arrow.rules if not hasattr(models[arrow.trigger], rule.name.replace("-", "_"))] == []
+
+
+@pytest.mark.parametrize("method", [method for method in recipes.methods().values() if method.kind == "app"], ids=lambda method: method.name)
+def test_method_has_an_arrow_to_each_state_and_no_check_during_its_downtime(method):
+    life = kinds.lifecycle_of(method, App("n", method.name, (), 0.0, 0.0))
+    for source in life.states[:-1]:
+        arrow = life.arrow(ADVANCE, source, life.next(source))
+        assert arrow is not None
+        assert not (source in method.outage_states and arrow.checks)
+
+
+def test_skipped_state_leaves_its_guards_on_the_arrow():
+    life = app.ONE_BY_ONE.of(["prepared", "routed", "committed"])
+    assert set(life.checks_before("routed")) == set(app.CUTOVER)
+    assert set(life.checks_before("committed")) == {*app.PROTECTION, *app.RELEASE}
+    assert "soak-is-over" in life.arrow(ADVANCE, "routed", "committed").guards
+
+
+@pytest.mark.parametrize(
+    ("trigger", "source", "dest"), [("advance", "planned", "routed"), ("rollback", "reclaimed", "prepared"), ("to", "planned", "routed")]
+)
+def test_no_trigger_leaves_the_arrows(trigger, source, dest):
+    probe = Probe(app.ONE_BY_ONE, trigger, source, dest, "")
+    with pytest.raises(Refused, match="is not possible from"):
+        probe.fire()
+    assert probe.stages == []
+
+
+# ---- with the engine and a journal ----
+
+
+@pytest.fixture
+def ran(harness, monkeypatch):
+    """All checks apply. Each notes that it ran, and passes unless its id is in `harness.failing`."""
+    ran, harness.failing = [], set()
+
+    def noting(check):
+        def run(_):
+            """It is so."""
+            ran.append(check.id)
+            return block("it is not so") if check.id in harness.failing else ok("it is so")
+
+        return replace(check, run=run, blocks=True, needs_target=False)
+
+    monkeypatch.setattr(checks, "applicable", lambda ids, *_: [noting(checks.registry()[id_]) for id_ in ids])
+    return ran
+
+
+def test_all_checks_run_and_are_recorded_although_the_first_one_fails(harness, ran):
+    harness.failing = {min(app.PREPARATION), "backup-is-fresh", "vm-snapshot-is-fresh"}
+    error = harness.run(advance("prepared"))
+    assert isinstance(error, Blocked)
+    assert error.data["checks"] == sorted(harness.failing)
+    assert ran == sorted(app.PREPARATION)
+    assert [record.check for record in harness.run(lambda engine: engine.subjects.journal.entry_checks("app/x"))] == ran
+    assert harness.run(lambda engine: engine.subjects.journal.transitions("app/x")) == []
+    assert harness.values() == {"old": 0}
+
+
+def test_only_the_declaration_decides_which_checks_run(harness, ran, monkeypatch):
+    first, *others = app.ONE_BY_ONE.arrows
+    monkeypatch.setattr(app_kind, "ONE_BY_ONE", app.ONE_BY_ONE._replace(arrows=(first._replace(checks=("volume-is-retained",)), *others)))
+    harness.failing = {"backup-is-fresh"}
+    assert harness.run(advance("prepared")).state == "prepared"
+    assert ran == ["volume-is-retained"]
+
+
+def test_refusal_names_each_rule_that_fails_and_no_check_runs(harness, ran):
+    harness.plan = replace(PLAN, apps={"x": replace(APP, soak=3600.0), "y": replace(APP, name="y")})
+    harness.run(advance("protected"))
+    ran.clear()
+    harness.plan = replace(harness.plan, apps={**harness.plan.apps, "x": replace(APP, soak=3600.0, needs=(Need("app/y", "prepared"),))})
+    error = harness.run(advance("committed"))
+    assert error.what == "app/x needs app/y prepared; it is planned"
+    assert error.why.startswith("Also: app/x soaks until ")
+    assert ran == []
+
+
+def test_phase_names_each_done_when_check_that_fails(harness, monkeypatch):
+    harness.plan = replace(PLAN, phases=(Phase("1-first", "", (), done_when=("same-ceph", "source-is-frozen")),))
+    monkeypatch.setattr(checks, "by_id", lambda id_: replace(checks.registry()[id_], run=lambda _: block("it is not so")))
+    error = harness.run(lambda engine: Phases(engine).advance())
+    assert (error.what, error.why) == ("phase/1-first: same-ceph: it is not so", "Also: phase/1-first: source-is-frozen: it is not so")
+    assert harness.run(lambda engine: engine.subjects.find("phase/1-first").state) == "open"
+
+
+@pytest.mark.parametrize(("command", "guard"), [(advance("started"), "refuse_unmet_needs"), (rollback("planned"), "refuse_while_needed")])
+def test_trigger_guards_records_acts_and_commits_in_this_order(harness, monkeypatch, command, guard):
+    harness.run(advance("prepared"))
+    stages = []
+    for owner, name in ((Preconditions, guard), (Journal, "begin"), (Execution, "run"), (Journal, "end_transition")):
+        original = getattr(owner, name)
+        monkeypatch.setattr(owner, name, lambda *args, _name=name, _original=original, **values: stages.append(_name) or _original(*args, **values))
+    harness.run(command)
+    assert stages == [guard, "begin", "run", "end_transition"]

@@ -1,6 +1,9 @@
 """What a world's file says about an app. Each folder of the repository is one entry of `apps`, and one Application of Argo CD.
 
 A folder describes one workload of its name, or several in `parts`: the names of the live workloads, each with the same fields.
+
+An app of somebody's own home has its real objects instead: `manifests` for what its GitOps engine or Helm deploys, and `by-hand` for the others.
+They can be in any `namespaces`, also beside other apps, so its workloads and Pods have the label `APP`.
 """
 
 from __future__ import annotations
@@ -12,6 +15,7 @@ Facts = Mapping[str, Any]
 Feature = Literal["host", "service", "secret", "image", "backup"]  # `image`: a volume on Ceph
 #: The label with which the chart tells the workloads of a folder apart.
 CONTROLLER = "app.kubernetes.io/controller"
+APP = "lab.portkey.dev/app"
 
 
 class Entrance(NamedTuple):
@@ -25,7 +29,7 @@ class Entrance(NamedTuple):
 
 def parts(folder: str, values: Facts) -> Facts:
     """The workloads of a folder by name; none if it has only `objects`."""
-    out: Facts = values.get("parts") or ({folder: values} if "image" in values else {})
+    out: Facts = values.get("parts") or ({folder: values} if "image" in values or "manifests" in values else {})
     return out
 
 
@@ -64,10 +68,31 @@ def folders(facts: Facts, app: str) -> list[str]:
     return list(facts.get("together", {}).get(app, (app,)))
 
 
+def namespaces(facts: Facts, *of_folders: str) -> list[str]:
+    """The namespaces of some folders. Unless a folder names them, it has the one of its name."""
+    return list(dict.fromkeys(namespace for name in of_folders for namespace in facts["apps"].get(name, {}).get("namespaces", [name])))
+
+
+def has_claim(facts: Facts, name: str, claim: str) -> bool:
+    """Whether a claim, NAMESPACE/NAME, is one of a folder: of its `claims`, or else in the namespace of its name."""
+    values = facts["apps"].get(name, {})
+    return claim in values["claims"] if "claims" in values else claim.partition("/")[0] == name
+
+
+def folder_of(facts: Facts, pod: Facts) -> str:
+    """The folder to which a Pod belongs. One without the label goes by the claims that it mounts, or else by its namespace."""
+    namespace: str = pod["metadata"]["namespace"]
+    if name := (pod["metadata"].get("labels") or {}).get(APP):
+        return str(name)
+    claims = [
+        f"{namespace}/{one['persistentVolumeClaim']['claimName']}" for one in pod["spec"].get("volumes") or () if "persistentVolumeClaim" in one
+    ]
+    return next((name for claim in claims for name, values in facts["apps"].items() if claim in values.get("claims", ())), namespace)
+
+
 def part_of(facts: Facts, pod: Facts) -> Facts:
     """The description of the workload to which a Pod belongs; empty for Pods of others."""
-    namespace = pod["metadata"]["namespace"]
-    values = facts["apps"].get(namespace, {})
+    values = facts["apps"].get(folder_of(facts, pod), {})
     found: Facts = values if "parts" not in values else values["parts"].get(pod["metadata"].get("labels", {}).get(CONTROLLER, ""), {})
     return found
 

@@ -5,7 +5,7 @@ Fields of an app in the world's file: `host`, `image`, `port`, `replicas`, `stra
 by hand, `share` and, if it is not that of the cluster, its `server`. `files` and `bytes` of a volume decide how long a copy takes. `options` are
 those of Argo CD for its claim.
 Of `answers`, the path `*` stands for all others. `hosts` has more hosts by name, each with `host`, `port` and `users`.
-`lan` has ports by name, for a Service with an address of its own.
+`lan` has ports by name, for a Service with an address of its own. An app with `manifests` has its real objects (`lab/app_facts.py`).
 
 Reproduces facts/traefik#entry-points and facts/simplifications#workloads.
 A volume with `folder` is a hostPath without a claim. `second-volume` has the keys of `volume`.
@@ -13,6 +13,7 @@ A volume with `folder` is a hostPath without a claim. `second-volume` has the ke
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Mapping
 from typing import Any
 
@@ -24,6 +25,8 @@ Facts = Mapping[str, Any]
 
 def manifests(app: str, values: Facts, server: str = "") -> list[Object]:
     """Namespace, claim, Deployment, Service and route. Secrets are created beside them. `server`: that of a volume with a `share`."""
+    if "manifests" in values:
+        return copy.deepcopy(list(values["manifests"]))
     metadata, labels, volume = {"name": app, "namespace": app}, {"app": app}, values.get("volume")
     out: list[Object] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": app}}]
     own_ports = [{"name": name, "port": port, "protocol": "TCP"} for name, port in values.get("lan", {}).items()]

@@ -62,7 +62,7 @@ def written_folders(world: Simulation, cluster: str, pod: Object) -> Iterator[st
 def uses_its_volumes(world: Simulation, pod: Object) -> bool:
     """Whether the volumes are mounted where the programs of the Pod keep their files. Otherwise these are in a container, and end with it."""
     paths = [mount["mountPath"] for container in pod["spec"]["containers"] for mount in container.get("volumeMounts", ())]
-    return all(one["mount"] in paths for one in app_facts.volumes(app_facts.part_of(environment_of(world).facts, pod)))
+    return all(one["mount"] in paths for one in app_facts.volumes(app_facts.part_of(environment_of(world).facts, pod)) if "mount" in one)
 
 
 def written_data(world: Simulation, cluster: str, pod: Object) -> tuple[str, ...]:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from portkey_migrate.lab.app_facts import CONTROLLER
+from portkey_migrate.lab.app_facts import APP, CONTROLLER
 from portkey_migrate.lab.controllers import Object, is_ready
 from portkey_migrate.lab.controllers.volumes import written_data
 from portkey_migrate.lab.environment import environment_of
@@ -68,15 +68,17 @@ class Callers(NamedTuple):
         return folder in (self.folder, self.caller[0])
 
     def answer(self, world: Simulation) -> Answered:
-        folder, workload = self.caller
-        pods = (pod for (namespace, _), pod in world.store.objects[self.cluster]["Pod"].items() if namespace == folder)
-        caller = next((pod for pod in pods if pod["metadata"].get("labels", {}).get(CONTROLLER, folder) == workload and is_ready(pod)), None)
+        caller = next((pod for pod in world.store.objects[self.cluster]["Pod"].values() if self._is_caller(pod) and is_ready(pod)), None)
         if caller is None or not environment_of(world).runs_containers(self.cluster, caller["spec"].get("nodeName", "")):
             return Answered("idle")
         found = call(world, self.cluster, caller, self.to)
         if found is None:
             return Answered(self._answer_of_an_ingress(world, caller))
         return _stored(world, found.cluster, found.pod) if self.writes else Answered(found.cluster)
+
+    def _is_caller(self, pod: Object) -> bool:
+        (folder, workload), labels = self.caller, pod["metadata"].get("labels", {})
+        return bool(labels[APP] == folder if APP in labels else (pod["metadata"]["namespace"], labels.get(CONTROLLER, folder)) == (folder, workload))
 
     def _answer_of_an_ingress(self, world: Simulation, caller: Object) -> str:
         """The Service may lead to an ingress, which needs an Ingress for the name that the caller uses."""

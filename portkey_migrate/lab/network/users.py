@@ -156,7 +156,9 @@ class UserObserver(Controller):
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         namespace = new_or_old(old, new)["metadata"]["name" if kind == "Namespace" else "namespace"]  # its labels can block Pods
-        yield (namespace if namespace in environment_of(world).facts["apps"] else "",), 0.0
+        facts = environment_of(world).facts
+        for folder in [name for name, values in facts["apps"].items() if namespace in values.get("namespaces", (name,))] or [""]:
+            yield (folder,), 0.0
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         del now

@@ -71,8 +71,11 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
     objects_left = leftovers(world)
     # Tasks of the platform copy Secrets into the namespaces of apps that have not moved yet.
     facts = environment_of(world).facts
-    temporary = {one for app in apps if app["state"] in ("planned", "reclaimed") and not machines for one in app_facts.folders(facts, app["name"])}
-    reasons += [f"not removed: {one['object']}" for one in objects_left if one["namespace"] in temporary]
+    temporary, in_use = set[str](), set[str]()
+    for app in apps if not machines else ():
+        namespaces = app_facts.namespaces(facts, *app_facts.folders(facts, app["name"]))
+        (temporary if app["state"] in ("planned", "reclaimed") else in_use).update(namespaces)
+    reasons += [f"not removed: {one['object']}" for one in objects_left if one["namespace"] in temporary - in_use]
     return {
         "verdict": "not-clean" if reasons else "clean",
         "reasons": reasons,
@@ -90,8 +93,9 @@ def _first_write_time(world: Simulation, app: str) -> float:
 
     Earlier events do not count: the world `portkey-as-found` begins with two writers.
     """
-    folders = app_facts.folders(environment_of(world).facts, app)
-    write_times = (float(line["t"]) for line in world.store.ledger if line["token"] and line["changed"] and line["namespace"] in folders)
+    facts = environment_of(world).facts
+    namespaces = app_facts.namespaces(facts, *app_facts.folders(facts, app))
+    write_times = (float(line["t"]) for line in world.store.ledger if line["token"] and line["changed"] and line["namespace"] in namespaces)
     return next(write_times, world.now)
 
 
@@ -232,13 +236,15 @@ def _serves(world: Simulation, app: str) -> str:
         running = {side for side in world.store.objects for one in folders if single_apps(world).runs(world, side, one)}
         return _one_of(running or {single_apps(world).last_run(world, one) for one in folders} - {""})
     sides = {
-        side
-        for side in world.store.objects
-        for one in folders
-        for pod in world.store.list(side, "Pod", one)
-        if is_part_of(pod, one) and is_ready(pod)
+        side for side in world.store.objects for one in folders for pod in _listed(world, side, one, "Pod") if is_part_of(pod, one) and is_ready(pod)
     }
     return _one_of(sides)
+
+
+def _listed(world: Simulation, side: str, folder: str, *kinds: str) -> list[dict[str, Any]]:
+    """The objects of some kinds in the namespaces of a folder."""
+    namespaces = app_facts.namespaces(environment_of(world).facts, folder)
+    return [obj for kind in kinds for namespace in namespaces for obj in world.store.list(side, kind, namespace)]
 
 
 def _one_of(sides: set[str]) -> str:
@@ -262,12 +268,14 @@ def _desired_pods(world: Simulation, side: str, name: str) -> int:
     """Replicas of the app's own workloads, without others in its namespace. Of a CronJob that can start Pods, and of a single app, one."""
     if name in single_apps(world).labels:
         return int(single_apps(world).runs(world, side, name))
-    cronjobs = [one for one in world.store.list(side, "CronJob", name) if is_part_of(one, name) and not one["spec"].get("suspend")]
+    cronjobs = [one for one in _listed(world, side, name, "CronJob") if is_part_of(one, name) and not one["spec"].get("suspend")]
     if any(not start_refusal(world, side, next_pod(cronjob)) for cronjob in cronjobs):
         return 1
-    workloads = [*world.store.list(side, "Deployment", name), *world.store.list(side, "StatefulSet", name)]
+    workloads = _listed(world, side, name, "Deployment", "StatefulSet")
     own = [one for one in workloads if is_part_of(one, name) or one["metadata"].get("ownerReferences")]  # an operator owns those that it has created
-    return sum(int(one["spec"].get("replicas", 1)) for one in own)
+    daemonsets = [one for one in _listed(world, side, name, "DaemonSet") if is_part_of(one, name)]
+    on_nodes = sum(int(one.get("status", {}).get("desiredNumberScheduled", 0)) for one in daemonsets)
+    return sum(int(one["spec"].get("replicas", 1)) for one in own) + on_nodes
 
 
 def _application(world: Simulation, side: str, name: str) -> dict[str, Any] | None:

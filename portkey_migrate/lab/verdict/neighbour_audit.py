@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from portkey_migrate.lab.app_facts import APP
 from portkey_migrate.lab.controllers.admission import next_pod, start_refusal
 from portkey_migrate.lab.worlds.chart import is_part_of
 
@@ -25,6 +26,7 @@ def reasons(world: Simulation) -> Iterator[str]:
 
 
 def _is_running_neighbour(workload: Object) -> bool:
-    """The app after which a namespace is named is judged by its state. An operator owns the workloads that it has created."""
-    is_own = is_part_of(workload, workload["metadata"]["namespace"]) or workload["metadata"].get("ownerReferences")
+    """An app of the world is judged by its state. An operator owns the workloads that it has created."""
+    metadata = workload["metadata"]
+    is_own = is_part_of(workload, metadata["namespace"]) or APP in metadata.get("labels", {}) or metadata.get("ownerReferences")
     return not is_own and workload["spec"].get("replicas") != 0 and not workload["spec"].get("suspend")

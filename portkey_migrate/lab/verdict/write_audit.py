@@ -69,7 +69,7 @@ def two_writer_seconds(world: Simulation, app: str, since: float) -> TwoWriterSe
     start, folders = max(since, _first_write_time(world)), app_facts.folders(environment_of(world).facts, app)
     items: dict[str, list[Image]] = {}
     for image in [*ceph(world).images.values(), *ceph(world).deleted]:
-        if image.item.partition("/")[0] in folders:
+        if any(app_facts.has_claim(environment_of(world).facts, folder, image.item) for folder in folders):
             items.setdefault(image.item, []).append(image)
     same = split = 0.0
     for images in items.values():

@@ -225,7 +225,7 @@ def _clients(facts: Facts) -> Iterator[HostUsers | Callers]:
     for folder, values in facts["apps"].items():
         for workload, part in app_facts.parts(folder, values).items():
             for cluster, one in itertools.product(facts["clusters"], part.get("calls", ())):
-                called, writes = one["to"].rpartition(":")[0].split(".")[1], bool(one.get("writes"))
+                called, writes = one.get("app") or one["to"].rpartition(":")[0].split(".")[1], bool(one.get("writes"))
                 name = f"{workload} on {cluster} to {one['to']}"
                 yield Callers(name, called, (folder, workload), cluster, one["to"], writes, _FIRST_WRITES * writers[called])
                 writers[called] += writes

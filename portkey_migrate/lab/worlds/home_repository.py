@@ -34,10 +34,11 @@ def _folder(app: str, values: Facts) -> list[Object]:
         return manifests(app, values)
     chart = {"chart": app, "version": "0.1.0", "sourceRef": {"kind": "HelmRepository", "name": app}}
     release = {"interval": "30m", "chart": {"spec": chart}, "values": {"replicaCount": values.get("replicas", 1)}}
+    namespace = values.get("namespaces", [app])[0]
     return [
-        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": app}},
-        _object("HelmRepository", app, {"interval": "1h", "url": f"https://charts.home.arpa/{app}"}, app),
-        _object("HelmRelease", app, release, app),
+        *([] if "manifests" in values else [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": app}}]),
+        _object("HelmRepository", app, {"interval": "1h", "url": f"https://charts.home.arpa/{app}"}, namespace),
+        _object("HelmRelease", app, release, namespace),
     ]
 
 
@@ -47,12 +48,12 @@ def kustomization(name: str, path: str, *, suspend: bool = False) -> Object:
     return _object("Kustomization", name, spec)
 
 
-def application(name: str, *, automated: bool) -> Object:
+def application(name: str, namespace: str, *, automated: bool) -> Object:
     """An Application of Argo CD. Without `automated`, nothing is synced before somebody asks for it."""
     spec = {
         "project": "default",
         "source": {"repoURL": "https://git.home.arpa/me/home.git", "targetRevision": BRANCH, "path": f"apps/{name}"},
-        "destination": {"server": "https://kubernetes.default.svc", "namespace": name},
+        "destination": {"server": "https://kubernetes.default.svc", "namespace": namespace},
         "syncPolicy": {"syncOptions": ["CreateNamespace=true"], **({"automated": {"prune": True, "selfHeal": True}} if automated else {})},
     }
     return _object("Application", name, spec, ARGOCD)

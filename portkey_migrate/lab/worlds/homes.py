@@ -8,10 +8,12 @@ Reproduces facts/platform-components#helm and facts/simplifications#workloads.
 
 from __future__ import annotations
 
+import copy
 import json
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.api.rights import ADMINISTRATOR
 from portkey_migrate.lab.commands.charts import Chart
 from portkey_migrate.lab.controllers import Controller
@@ -60,23 +62,25 @@ def deploy(world: Simulation, facts: Facts) -> None:
     """Installs the apps on K3s, each with its Secrets."""
     for app, values in facts["apps"].items():
         server = facts["clusters"][K3S_CLUSTER].get("nfs", {}).get("server", "")
-        objects, deployed = manifests(app, values, server), values.get("deployed", "by-hand")
-        if world.store.get(K3S_CLUSTER, "Namespace", "", app) is None:  # such as `default`
-            make(world, K3S_CLUSTER, objects[0])
+        objects, deployed = [one for one in manifests(app, values, server) if one["kind"] != "Namespace"], values.get("deployed", "by-hand")
+        for obj in (*({"kind": "Namespace", "metadata": {"name": name}} for name in app_facts.namespaces(facts, app)), *values.get("by-hand", ())):
+            # It can exist already: the namespace `default`, or what several apps share.
+            if world.store.get(K3S_CLUSTER, obj["kind"], obj["metadata"].get("namespace", ""), obj["metadata"]["name"]) is None:
+                make(world, K3S_CLUSTER, _with_values(world, obj) if obj["kind"] == "Secret" else copy.deepcopy(obj))
         _create_secrets(world, app, values)
         if deployed in FROM_GIT:
             continue
-        for obj in objects[1:]:
+        for obj in objects:
             make(world, K3S_CLUSTER, by_helm(app, obj) if deployed == "helm" else _by_hand(obj))
         if deployed == "helm":
-            rendered = [by_helm(app, obj) for obj in objects[1:]]
+            rendered = [by_helm(app, obj) for obj in objects]
             chart = Chart(app, "0.1.0", (), tuple(rendered))
-            make(world, K3S_CLUSTER, releases.secret(app, app, 1, "deployed", chart, rendered, world.now))
+            make(world, K3S_CLUSTER, releases.secret(app, app_facts.namespaces(facts, app)[0], 1, "deployed", chart, rendered, world.now))
     for cluster, cluster_facts in facts["clusters"].items():
         for obj in bootstrap(cluster_facts["flux"]["path"]) if cluster_facts.get("flux") else ():
             make(world, cluster, obj)
         for app in cluster_facts.get("applications", ()):
-            make(world, cluster, application(app, automated=cluster == K3S_CLUSTER))
+            make(world, cluster, application(app, app_facts.namespaces(facts, app)[0], automated=cluster == K3S_CLUSTER))
 
 
 def _create_secrets(world: Simulation, app: str, values: Facts) -> None:
@@ -87,6 +91,14 @@ def _create_secrets(world: Simulation, app: str, values: Facts) -> None:
     if values.get("secret"):
         data = {key: secret_value(world, f"{app}-{key}") for key in values["secret"]}
         make(world, K3S_CLUSTER, {"kind": "Secret", "metadata": {**metadata, "name": f"{app}-secret"}, "type": "Opaque", "data": data})
+
+
+def _with_values(world: Simulation, secret: Object) -> Object:
+    """A Secret of which the world's file has only the metadata and the type."""
+    name = secret["metadata"]["name"]
+    if secret.get("type") == "kubernetes.io/tls":
+        return {**copy.deepcopy(secret), "data": {"tls.crt": certificate(world, name), "tls.key": secret_value(world, name)}}
+    return {**copy.deepcopy(secret), "type": "Opaque", "data": {"value": secret_value(world, name)}}
 
 
 def _by_hand(obj: Object) -> Object:

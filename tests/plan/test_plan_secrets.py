@@ -55,6 +55,7 @@ def test_position_of_a_secret_is_reported(faults: Faults) -> None:
         "ghp_" + "a1B2" * 9,
         "AKIA" + "ABCD1234" * 2,
         base64.b64encode(bytes(range(40))).decode(),
+        "hooks/Team/x7Kq2LmP9vRt4WzY8bNc3DfG6hJs",
     ],
 )
 def test_secret_is_recognized_by_its_format(text: str) -> None:
@@ -71,6 +72,8 @@ def test_secret_is_recognized_by_its_format(text: str) -> None:
         "Passwords stay readable in the phone app; saving waits about 3 minutes.",
         "https://192.168.0.2:8006",
         "target-repository-is-its-own-and-so-on-and-so-forth",
+        "PersistentVolumeClaim/media/data-postgres-0",
+        "nas:/volume1/K3s/Media/pvc-0b5ad4d2-3a1c-4c4e-9d7c-1f2e3a4b5c6d",
     ],
 )
 def test_other_text_is_not_taken_for_a_secret(text: str) -> None:

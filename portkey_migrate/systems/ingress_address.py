@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Ref, Side, value_at
 from portkey_migrate.systems.context import Context
@@ -13,8 +16,7 @@ POOL_BLOCKS = "spec.blocks"
 
 def addresses(context: Context, side: Side) -> list[str]:
     """The addresses at which the ingress of a cluster serves."""
-    service = context.get(service_of(side)).object
-    return [str(one["ip"]) for one in value_at(service, "status.loadBalancer.ingress") or [] if one.get("ip")]
+    return published_addresses(context.get(service_of(side)).object)
 
 
 def moving_address(context: Context) -> str:
@@ -31,12 +33,23 @@ def address_of(context: Context, side: Side, product: str) -> str:
     """The address of an ingress controller, whatever the namespace of its Service. "": it has none."""
     if side not in context.systems:
         return ""
-    for service in context.list(side, "Service"):
-        meta = service["metadata"]
-        is_named = product in (meta["name"], (meta.get("labels") or {}).get("app.kubernetes.io/name"))
-        if is_named and value_at(service, "spec.type") == "LoadBalancer":
-            return next((str(one["ip"]) for one in value_at(service, "status.loadBalancer.ingress") or [] if one.get("ip")), "")
-    return ""
+    return next((next(iter(published_addresses(service)), "") for service in controller_services(context, side, product)), "")
+
+
+def controller_services(context: Context, side: Side, product: str) -> list[Mapping[str, Any]]:
+    """The Services of type LoadBalancer of all installations of an ingress controller."""
+
+    def is_named(meta: Mapping[str, Any]) -> bool:
+        return product in (meta["name"], (meta.get("labels") or {}).get("app.kubernetes.io/name"))
+
+    return [
+        service for service in context.list(side, "Service") if is_named(service["metadata"]) and value_at(service, "spec.type") == "LoadBalancer"
+    ]
+
+
+def published_addresses(published: Mapping[str, Any] | None) -> list[str]:
+    """The addresses in the status of a Service or an Ingress."""
+    return [str(place["ip"]) for place in value_at(published, "status.loadBalancer.ingress") or [] if place.get("ip")]
 
 
 def service_of(side: Side) -> Ref:

@@ -10,7 +10,7 @@ from portkey_migrate.model import AppInventory, value_at
 from portkey_migrate.platforms import Ingress
 from portkey_migrate.steps.traffic import ClosedService, CloseRoute, ProbeIngress, ProxyEndpoints, ProxyService, Route
 from portkey_migrate.systems.context import Context, PlannedCall
-from portkey_migrate.systems.ingress_address import address_of, addresses, service_of
+from portkey_migrate.systems.ingress_address import address_of, addresses, controller_services, published_addresses, service_of
 from portkey_migrate.systems.names import nginx_annotation
 
 
@@ -28,9 +28,22 @@ class IngressNginx(Ingress):
         return next(iter(addresses(context, self.side)), "")
 
     def problem(self, kind: str, route: Mapping[str, Any], context: Context) -> str:
-        """Both clusters would change the path, one after the other."""
-        annotation = nginx_annotation("rewrite-target")
-        return f"the annotation rewrite-target of {kind} {route['metadata']['name']} is not supported" if value_at(route, annotation) else ""
+        name = f"{kind} {route['metadata']['name']}"
+        if value_at(route, nginx_annotation("rewrite-target")):  # both clusters would change the path, one after the other
+            return f"the annotation rewrite-target of {name} is not supported"
+        if self._may_be_of_another_controller(route, context):
+            return f"{name} cannot be moved: K3s has several controllers of {self.name}, and only that at {self.address(context)} can forward"
+        return ""
+
+    def _may_be_of_another_controller(self, route: Mapping[str, Any], context: Context) -> bool:
+        """A controller writes its address into the status of the Ingresses that it serves. Without one, the usual Service is assumed."""
+        services = controller_services(context, self.side, self.name)
+        others = {address for service in services for address in published_addresses(service)} - {self.address(context)}
+        if len(services) <= 1 or not others:
+            return False
+        if served := published_addresses(route):
+            return others.issuperset(served)
+        return context.get(service_of(self.side)).object is None
 
     def reads(self) -> Iterable[PlannedCall]:
         return [PlannedCall("get", service_of(self.side))]

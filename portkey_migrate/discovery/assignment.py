@@ -170,7 +170,7 @@ class Assignment:
 
 
 def propose(objects: ClusterObjects) -> Assignment:
-    """The assignment for a cluster without a plan. Every workload is in an app or is platform."""
+    """The assignment for a cluster without a plan. Every workload is in an app or is platform, except a Pod without an owner."""
     cluster = _Cluster(objects)
     groups = Grouping(cluster.index, cluster.references, cluster.deployers, cluster.platform).apps()
     order = {name: sorted(group, key=lambda key: (key.kind == "CronJob", key.name != name, key.name)) for name, group in groups.items()}

@@ -31,7 +31,9 @@ class Grouping:
 
     def __init__(self, index: ObjectIndex, references: References, deployers: Deployers, platform: Collection[ObjectKey]) -> None:
         self._index, self._references, self._deployers, self._platform = index, references, deployers, platform
-        self._groups = {key: [key] for key in index.workloads if key not in platform}  # the members of a group share one list
+        # The members of a group share one list. A Pod without an owner cannot be started again, so it would only refuse its app.
+        self._groups = {key: [key] for key in index.workloads if key not in platform and key.kind != "Pod"}
+        self._in_namespace = _collect((key.namespace, key) for key in index.workloads if key.kind != "Pod")
         self._sources = {key: deployers.source_of(key) for key in index.workloads}
         self._names: dict[ObjectKey, str] = {}  # of the Kustomization, Application or namespace that holds only this app
         self._routes = {key: self._routes_of(key) for key in self._groups}
@@ -136,7 +138,7 @@ class Grouping:
     # ---- what holds one app, and not a collection of apps ----
 
     def _join_sources(self) -> None:
-        for source, keys in _collect((source, key) for key, source in self._sources.items() if source).items():
+        for source, keys in _collect((source, key) for key, source in self._sources.items() if source and key.kind != "Pod").items():
             own = [key for key in keys if key in self._groups]
             if not own or len({key.namespace for key in keys}) > 1:
                 continue
@@ -150,7 +152,7 @@ class Grouping:
 
     def _join_namespaces(self) -> None:
         """Joins what was applied to a namespace by hand, or by a Kustomization or an Application for many apps."""
-        for namespace, keys in self._index.workloads_in.items():
+        for namespace, keys in self._in_namespace.items():
             if is_common_namespace(namespace) or any(key in self._platform for key in keys):
                 continue
             named = [group for group in self._groups_of(keys) if any(has_prefix(key.name, namespace) for key in group)]
@@ -170,7 +172,7 @@ class Grouping:
     def _name(self, group: Sequence[ObjectKey], only: ObjectKey | None = None) -> str:
         """What the owner calls a group: its Kustomization or Application, its namespace, its release, or its first workload."""
         first = only or min(group, key=lambda key: (self._is_store(key), key.kind == "CronJob", not self._routes[key], len(key.name), key))
-        neighbours = self._index.workloads_in[first.namespace]
+        neighbours = self._in_namespace[first.namespace]
         fills_namespace = len(neighbours) <= len(group) and all(self._groups.get(key) is group for key in neighbours)
         release = self._deployers.release_of(first)
         namespace = first.namespace if fills_namespace and not is_common_namespace(first.namespace) else ""

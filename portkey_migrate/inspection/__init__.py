@@ -2,11 +2,12 @@
 
 | file | what it does |
 |---|---|
-| `contents.py` | lists the objects of a cluster, and keeps no values that could be secret |
+| `contents.py` | has the objects of a cluster by kind |
 | `products.py` | recognizes the products of a cluster |
-| `components.py` | knows the components that are part of a platform, and how Helm installs them |
-| `apps.py` | groups workloads to apps |
-| `methods.py` | proposes how an app moves, with the reason |
+| `components.py` | knows how Helm installs the products of a platform |
+| `apps.py` | describes each app that `discovery` has found |
+| `applications.py` | says which Applications of Argo CD can be written without secrets |
+| `overview.py` | lists everything for `migrate inventory` |
 | `machines.py` | describes the machines |
 | `addresses.py` | proposes addresses for Services |
 | `home.py` | all of it together, what differs from the last time, and what its owner should know |

@@ -1,4 +1,4 @@
-"""Components that belong to a platform and not to an app, recognized by their images, and the Helm chart that installs each one on Talos.
+"""The Helm chart that installs a product of the platform on Talos. `discovery/platform_parts.py` recognizes the products.
 
 The charts and their repositories are those that each project documents. Where K3s runs a chart itself, `migrate init` uses the same version.
 """
@@ -8,13 +8,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from portkey_migrate.inspection.contents import Contents, Object, images
+from portkey_migrate.discovery.object_index import Object, pod_template
+from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.discovery.platform_parts import main_image, product_of_image
+from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.model import value_at
 
 
 class Component(NamedTuple):
-    name: str  # of the Helm release, its namespace and the task
-    images: tuple[str, ...]  # parts of the names of its images
+    name: str  # of the product, the Helm release, its namespace and the task
     repository: str = ""  # "": the plan asks the operator to install it
     chart: str = ""  # "": as `name`
     version: str = ""
@@ -31,64 +33,43 @@ _TALOS_PATHS = '[{"node":"DEFAULT_PATH_FOR_NON_LISTED_NODES","paths":["/var/mnt/
 _LOCAL_PATH_CLASS = "storageClass.provisionerName=rancher.io/local-path,storageClass.defaultClass=true"
 #: In the order in which they are installed.
 COMPONENTS = (
-    Component("metrics-server", ("metrics-server",), "https://kubernetes-sigs.github.io/metrics-server/", version="3.12.2",
+    Component("metrics-server", "https://kubernetes-sigs.github.io/metrics-server/", version="3.12.2",
               options=("--set", "args={--kubelet-insecure-tls}"), why="K3s brought it; the kubelets of Talos sign their certificates themselves"),
-    Component("metallb", ("metallb/",), "https://metallb.github.io/metallb", version="0.15.2", privileged=True,
+    Component("metallb", "https://metallb.github.io/metallb", version="0.15.2", privileged=True,
               options=("--set", "speaker.ignoreExcludeLB=true", "--wait"),
               why="gives Services an address, as ServiceLB does on K3s; also from control planes, which Talos excludes by a label"),
-    Component("local-path-provisioner", ("local-path-provisioner",), "https://charts.containeroo.ch", version="0.0.35", privileged=True,
+    Component("local-path-provisioner", "https://charts.containeroo.ch", version="0.0.35", privileged=True,
               options=("--set-json", f"nodePathMap={_TALOS_PATHS}", "--set", _LOCAL_PATH_CLASS),
               why="K3s brought it; Talos allows to write only below /var"),
-    Component("nfs-subdir-external-provisioner", ("nfs-subdir-external-provisioner",),
+    Component("nfs-subdir-external-provisioner",
               "https://kubernetes-sigs.github.io/nfs-subdir-external-provisioner/", version="4.0.18", privileged=True),
-    Component("csi-driver-nfs", ("sig-storage/nfsplugin",), "https://raw.githubusercontent.com/kubernetes-csi/csi-driver-nfs/master/charts",
+    Component("csi-driver-nfs", "https://raw.githubusercontent.com/kubernetes-csi/csi-driver-nfs/master/charts",
               version="4.13.0", privileged=True),
-    Component("longhorn", ("longhornio/longhorn",), "https://charts.longhorn.io", version="1.10.2", privileged=True,
+    Component("longhorn", "https://charts.longhorn.io", version="1.10.2", privileged=True,
               why="needs the Talos extensions iscsi-tools and util-linux-tools"),
-    Component("snapshot-controller", ("snapshot-controller",), manifests=(
+    Component("snapshot-controller", manifests=(
         "https://github.com/kubernetes-csi/external-snapshotter/client/config/crd?ref=v8.2.0",
         "https://github.com/kubernetes-csi/external-snapshotter/deploy/kubernetes/snapshot-controller?ref=v8.2.0",
     ), why="snapshots of volumes, which VolSync needs"),
-    Component("volsync", ("backube/volsync",), "https://backube.github.io/helm-charts/", version="0.14.0"),
-    Component("cert-manager", ("cert-manager-controller",), "https://charts.jetstack.io", version="v1.19.3", options=("--set", "crds.enabled=true"),
+    Component("volsync", "https://backube.github.io/helm-charts/", version="0.14.0"),
+    Component("cert-manager", "https://charts.jetstack.io", version="v1.19.3", options=("--set", "crds.enabled=true"),
               definitions="https://github.com/cert-manager/cert-manager/releases/download/{version}/cert-manager.crds.yaml"),
-    Component("external-secrets", ("external-secrets",), "https://charts.external-secrets.io", version="0.20.4"),
-    Component("sealed-secrets", ("sealed-secrets-controller",), "https://bitnami.github.io/sealed-secrets", version="2.18.5",
+    Component("external-secrets", "https://charts.external-secrets.io", version="0.20.4"),
+    Component("sealed-secrets", "https://bitnami.github.io/sealed-secrets", version="2.18.5",
               options=("--set", "fullnameOverride=sealed-secrets-controller")),
-    Component("traefik", ("traefik:",), "https://traefik.github.io/charts", version="34.2.0", why="K3s brought it"),
-    Component("ingress-nginx", ("ingress-nginx/controller",), "https://kubernetes.github.io/ingress-nginx", version="4.14.3"),
-    Component("argocd", ("argoproj/argocd",), "https://argoproj.github.io/argo-helm", "argo-cd", "9.4.1",
+    Component("traefik", "https://traefik.github.io/charts", version="34.2.0", why="K3s brought it"),
+    Component("ingress-nginx", "https://kubernetes.github.io/ingress-nginx", version="4.14.3"),
+    Component("argocd", "https://argoproj.github.io/argo-helm", "argo-cd", "9.4.1",
               why="without Applications, so it deploys nothing yet"),
-    Component("flux-system", ("fluxcd/",), "https://fluxcd-community.github.io/helm-charts", "flux2", "2.17.2",
+    Component("flux-system", "https://fluxcd-community.github.io/helm-charts", "flux2", "2.17.2",
               why="without a GitRepository, so it deploys nothing yet"),
 )  # fmt: skip
-#: Components whose settings are too different for one command.
-_OTHERS = (
-    "coredns", "kured", "system-upgrade-controller", "klipper-lb", "cilium", "calico", "kube-vip", "rook/ceph", "cephcsi", "ceph/ceph", "csi-",
-    "velero", "kube-state-metrics", "node-exporter", "prometheus-operator", "node-feature-discovery", "device-plugin", "intel-gpu-plugin",
-    "intel-deviceplugin", "mariadb-operator", "cloudnative-pg", "gha-runner-scale-set-controller", "reflector", "reloader", "kyverno",
-    "descheduler", "keda", "klipper-helm", "local-volume", "smbplugin", "trust-manager", "tailscale/k8s-operator", "kubelet-csr-approver", "spegel",
-    "democratic-csi",
-)  # fmt: skip
-
-
-#: Images beside that of a CSI driver or a controller, often before it.
-_SIDECARS = ("/csi-", "/livenessprobe", "/kube-rbac-proxy")
 
 
 def component_of(workload: Object) -> str:
-    """The name of the component that a workload belongs to; "": none. Its first container that is no sidecar of Kubernetes decides."""
-    every = [image.partition("@")[0] for image in images(workload)]
-    image = next((one for one in every if not any(part in one for part in _SIDECARS)), every[0])
-    if "external-dns" in image:
-        return ""
-    found = next((one.name for one in COMPONENTS if any(part in image for part in one.images)), "")
-    return found or next((part.strip("/-") for part in _OTHERS if part in image), "")
-
-
-def is_platform(workload: Object) -> bool:
-    """Whether a workload is part of the platform: by its namespace, or by its image."""
-    return str(workload["metadata"].get("namespace", "")).startswith("kube-") or bool(component_of(workload))
+    """The product that a workload runs; "": none."""
+    pods = pod_template(ObjectKey.of(workload), workload)
+    return product_of_image(main_image(pods)) if pods else ""
 
 
 def components(contents: Contents) -> list[str]:

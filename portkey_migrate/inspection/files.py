@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from portkey_migrate.discovery.custom_kinds import proposed_kinds
+from portkey_migrate.discovery.object_index import CLAIM
 from portkey_migrate.inspection import installs
 from portkey_migrate.inspection.addresses import free_range
+from portkey_migrate.inspection.applications import for_talos
 from portkey_migrate.inspection.apps import FoundApp
 from portkey_migrate.inspection.components import namespace_of
 from portkey_migrate.inspection.example import example_folder
-from portkey_migrate.inspection.home import Home, left_out
+from portkey_migrate.inspection.home import Home, describe, left_out
 from portkey_migrate.inspection.installs import Item
 from portkey_migrate.inspection.machines import Machine, roles
 from portkey_migrate.inspection.phases import Phase, Row, phases
-from portkey_migrate.model import API_VERSION, value_at
-from portkey_migrate.systems.machine_data import leave_behind_lines
+from portkey_migrate.model import API_VERSION, Selector
+from portkey_migrate.systems.machine_data import CLAIMS
 from portkey_migrate.systems.names import ARGOCD
 from portkey_migrate.yaml_writer import decide, entry, value
 
@@ -44,8 +48,7 @@ def migration(home: Home) -> str:
     lines = ["# Written by `migrate init` from what runs on K3s. Change whatever is wrong."]
     lines += [f"schema: {API_VERSION}", entry("name", home.name), entry("timezone", home.timezone, "of all times in this plan"), ""]
     for side, kind, products in (("source", "k3s", source), ("target", "talos", target)):
-        lines += [f"{side}:", f"  kind: {kind}", f"  gitops: {products.gitops}"]
-        lines += [f"  {entry(role, getattr(products, role) or decide(_CHOICES[role]))}" for role in _CHOICES]
+        lines += [f"{side}:", f"  kind: {kind}", f"  gitops: {products.gitops}", f"  ingress: {products.ingress}"]
         if side == "source" and not home.converts_machines and (vms := {machine.name: machine.vm for machine in home.machines if machine.vm}):
             lines += [f"  {entry('vms', vms, 'in Proxmox; each needs a snapshot before data moves')}"]
         if side == "target" and home.converts_machines:
@@ -54,7 +57,10 @@ def migration(home: Home) -> str:
     if home.all_at_once:
         place = decide("a restic repository on another computer, such as rest:http://192.168.1.5:8000/home")
         lines += ["all-at-once: # all apps are down until all machines run Talos", "  outage: 8h", f"  {entry('exports', place)}", ""]
-    if any(app.databases for app in home.apps):
+    if kinds := proposed_kinds(key for app in home.assignment.apps.values() for key in (*app.owned, *app.shared)):
+        lines += ["copy-kinds: # custom resources that move with their apps; remove a kind whose copy would act outside the cluster"]
+        lines += [*(f"  - {value(kind)}" for kind in kinds), ""]
+    if any(proposal.databases for proposal in home.proposals.values()):
         lines += [entry("database-dumps", f"~/{home.name}-database-dumps", "on your machine")]
     if home.converts_machines:
         becomes = roles(home.machines)
@@ -65,21 +71,30 @@ def migration(home: Home) -> str:
             "nodes: # in the order of their conversion",
         ]
         lines += [f"  {_node(machine, becomes[machine.name])}" for machine in home.machines]
-        if home.data_without_app:
-            lines += ["", "# No app takes this data to Talos. Uncomment what may be lost with its machine."]
-            lines += [f"# {line}" for line in leave_behind_lines(home.data_without_app)]
     else:
         lines += [
             *([""] if lines[-1] else []),
             "# The machines of K3s stay as they are:",
             *(f"# {one.name} ({one.address}): {one.description}" for one in home.machines),
         ]
+    lines += _leave_behind(home)
     if missing := list(left_out(home)):
         lines += ["", "# `migrate lint` repeats each line until you delete it.", "doubts:", *(f"  - {value(one)}" for one in missing)]
     return _text(lines)
 
 
-_CHOICES = {"ingress": ("ingress-nginx", "traefik"), "volumes": ("ceph-rbd", "nfs", "local-path")}
+def _leave_behind(home: Home) -> list[str]:
+    """What no app takes along, as comments: giving it up is the operator's decision."""
+    names: dict[str, set[str]] = defaultdict(set)
+    for data in home.data_without_app:
+        names[data.key].add(data.name)
+    for key in home.assignment.unaccounted():
+        if key.kind == CLAIM:
+            names[CLAIMS].add(f"{key.namespace}/{key.name}")
+        else:
+            names["objects"].add(describe(key))
+    lines = [line for key, found in names.items() for line in (f"#   {key}:", *(f"#     - {value(name)}" for name in sorted(found)))]
+    return ["", "# No app takes this to Talos. Uncomment what may be lost with K3s.", "# leave-behind:", *lines] if lines else []
 
 
 _WITHOUT_PROXMOX = (
@@ -118,7 +133,7 @@ def _node(machine: Machine, becomes: str) -> str:
 def apps(home: Home) -> str:
     lines = ["# How each app moves. `migrate` reads from the cluster which workloads, volumes and Secrets an app has."]
     lines += ["# `http` is the path that the app's readiness probe asks; without it `/`. `tell` is for the users of the app.", "defaults:"]
-    lines += ["  outage: 5m # if users are not on Talos by then, `migrate` rolls back", "  soak: 48h", "", "apps:"]
+    lines += ["  outage: 5m # if users are not on Talos by then, `migrate` rolls back", "  soak: 48h", "", "apps:" if home.apps else "apps: {}"]
     for app in home.apps:
         lines += app_entry(home, app)
     return _text(lines)
@@ -129,15 +144,15 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
     proposal = home.proposals[app.name]
     notes = [proposal.reason, f"it calls {', '.join(app.calls)}" if app.calls else "", f"it runs only on {', '.join(app.nodes)}" if app.nodes else ""]
     notes += [f"clients reach it at {', '.join(app.addresses)}, and on Talos at another address"] if app.addresses else []
-    notes += [f"all of {' and '.join(app.namespaces)} moves together" if len(app.namespaces) > 1 or app.namespaces == ("default",) else ""]
-    method = proposal.method if isinstance(proposal.method, str) else decide(proposal.method)
-    lines = ["  " + entry(app.name, None, "; ".join(note for note in notes if note)), "    " + entry("method", method)]
-    if app.members:
-        lines.append("    " + entry("members", app.members, "in the order in which they start"))
+    lines = ["  " + entry(app.name, None, "; ".join(note for note in notes if note)), "    " + entry("method", proposal.method)]
+    if app.select:
+        lines.append("    " + entry("select", [_selector(selector) for selector in app.select]))
+    lines += ["    " + entry(key, setting) for key, setting in proposal.settings.items()]
     if app.installed:
         lines.append("    installed: true # each cluster has its own Prometheus, and on Talos its Alertmanager has 0 replicas")
-    if app.folders:
-        question = f"[{', '.join(app.folders)}] if the app does not need these folders of its K3s node. Otherwise put their files into a volume claim"
+    if proposal.uncopied_folders:
+        advice = "Otherwise put their files into a volume claim"
+        question = f"[{', '.join(proposal.uncopied_folders)}] if the app does not need these folders of its K3s node. {advice}"
         lines.append("    " + entry("leave-behind", decide(question)))
     if (http := _http(app)) != "/":
         lines.append(
@@ -149,6 +164,10 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
     if proposal.tell:
         lines.append("    " + entry("tell", proposal.tell))
     return lines
+
+
+def _selector(selector: Selector) -> dict[str, Any]:
+    return {"namespace": selector.namespace, **({"names": list(selector.names)} if selector.names else {})}
 
 
 def _devices(home: Home, app: FoundApp) -> Iterator[str]:
@@ -236,18 +255,9 @@ def _manifests(home: Home) -> Iterator[tuple[str, str]]:
             "talos/apps.yaml",
             _documents(
                 "The apps of K3s, for Argo CD on Talos. It syncs none of them by itself: `migrate` does when their turn comes.",
-                [_application(one) for one in applications],
+                [for_talos(application) for application in applications],
             ),
         )
-
-
-def _application(one: Any) -> dict[str, Any]:
-    name, spec = one["metadata"]["name"], one["spec"]
-    destination = {"server": "https://kubernetes.default.svc", "namespace": value_at(spec, "destination.namespace") or name}
-    options = {"syncOptions": ["ServerSideApply=true", "CreateNamespace=true"]}
-    sources = {key: spec[key] for key in ("source", "sources") if spec.get(key)}
-    body = {"project": "default", **sources, "destination": destination, "syncPolicy": options}
-    return {"apiVersion": "argoproj.io/v1alpha1", "kind": "Application", "metadata": {"name": name, "namespace": ARGOCD}, "spec": body}
 
 
 def _documents(comment: str, documents: Sequence[dict[str, Any]]) -> str:

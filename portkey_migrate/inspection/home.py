@@ -7,15 +7,22 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
-from portkey_migrate.inspection.apps import FoundApp, find_apps, not_planned
+from portkey_migrate.discovery.assignment import Assignment, propose
+from portkey_migrate.discovery.methods import Proposal, propose_methods
+from portkey_migrate.discovery.mounts import Mount, list_mounts
+from portkey_migrate.discovery.object_index import CLAIM
+from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.inspection.apps import FoundApp, describe_apps
 from portkey_migrate.inspection.components import components
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.machines import Machine, find_machines
-from portkey_migrate.inspection.methods import Proposal, propose
-from portkey_migrate.inspection.products import LOCAL_PATH, NFS, Products, recognize
+from portkey_migrate.inspection.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, recognize
 from portkey_migrate.model import value_at
 from portkey_migrate.systems.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
+from portkey_migrate.systems.names import CEPH_RBD
 from portkey_migrate.systems.nfs import share_of
+
+_ACCOUNT_FOR_THEM = "Before K3s ends, name each in `select` of an app or in `leave-behind`"
 
 
 @dataclass(frozen=True)
@@ -32,8 +39,16 @@ class Home:
     api_addresses: Collection[str] = ()  # the name and the IP addresses with which the kubeconfig reaches K3s
 
     @cached_property
+    def assignment(self) -> Assignment:
+        return propose(self.source.cluster)
+
+    @cached_property
+    def mounts(self) -> list[Mount]:
+        return list_mounts(self.assignment, None)
+
+    @cached_property
     def apps(self) -> list[FoundApp]:
-        return find_apps(self.source)
+        return describe_apps(self.assignment, self.mounts, self.products[0].gitops)
 
     @cached_property
     def machines(self) -> list[Machine]:
@@ -43,9 +58,14 @@ class Home:
     def products(self) -> tuple[Products, Products]:
         """Of the source and of the target. What a new cluster lacks is installed as on K3s."""
         source = recognize(self.source)
-        found = recognize(self.target) if self.target is not None else Products("none", "", "")
-        volumes = found.volumes or (LOCAL_PATH if source.volumes == NFS and self._nfs_ends_with_k3s else source.volumes)
-        return source, Products(found.gitops if found.gitops != "none" else source.gitops, found.ingress or source.ingress, volumes)
+        found = recognize(self.target) if self.target is not None else Products(NONE, NONE, "")
+        gitops, ingress = (there if there != NONE else here for here, there in zip(source[:2], found[:2], strict=True))
+        return source, Products(gitops, ingress, found.volumes or self._storage_for_talos(source.volumes))
+
+    def _storage_for_talos(self, storage: str) -> str:
+        """The storage of K3s, if it can be installed on Talos or outlasts K3s. Otherwise the disks of the nodes take the copies."""
+        is_usable = {"": True, LONGHORN: True, NFS: not self._nfs_ends_with_k3s, CEPH_RBD: not MachineData(self.source).ceph_machines()}
+        return storage if is_usable.get(storage) else LOCAL_PATH
 
     @cached_property
     def _nfs_ends_with_k3s(self) -> bool:
@@ -56,15 +76,14 @@ class Home:
     @cached_property
     def data_without_app(self) -> list[Data]:
         """Data on the machines that get Talos, which no app of the plan takes along and no app's `leave-behind` asks about."""
-        copied = {
-            (CLAIMS, f"{claim.namespace}/{claim.name}") for app in self.apps if self.proposals[app.name].method == "copy" for claim in app.claims
-        }
+        copied = {(CLAIMS, f"{claim.namespace}/{claim.name}") for app in self.apps for claim in app.claims if claim.is_copied}
         known = copied | {(HOST_PATHS, folder) for app in self.apps for folder in app.folders}
         return [data for data in MachineData(self.source).on_machines() if (data.key, data.name) not in known] if self.converts_machines else []
 
     @cached_property
     def proposals(self) -> dict[str, Proposal]:
-        return {app.name: propose(app, *self.products) for app in self.apps}
+        drivers = {str(found.get("provisioner")) for found in self.target.all("StorageClass")} if self.target is not None else None
+        return propose_methods(self.assignment, drivers)
 
     @property
     def converts_machines(self) -> bool:
@@ -114,23 +133,28 @@ def left_out(home: Home) -> Iterator[str]:
         )
     if lost := sorted({data.what for data in home.data_without_app}):
         yield f"No app takes this data to Talos. Move it, or name it in `leave-behind`, before its machine is converted: {_listed(lost)}."
-    used = {(claim.namespace, claim.name) for app in home.apps for claim in app.claims}
-    unused = [
-        f"{one['metadata']['namespace']}/{one['metadata']['name']}"
-        for one in home.source.all("PersistentVolumeClaim")
-        if (one["metadata"]["namespace"], one["metadata"]["name"]) not in used and not one["metadata"]["namespace"].startswith("kube-")
-    ]
-    if unused:
-        yield f"The plan does not contain these volume claims, because no workload that `migrate` knows uses them: {_listed(unused)}."
-    if others := not_planned(home.source):
-        yield f"The plan does not contain these workloads. Move or delete them before K3s ends: {_listed(others)}."
+    unaccounted = home.assignment.unaccounted()
+    if claims := [f"{key.namespace}/{key.name}" for key in unaccounted if key.kind == CLAIM]:
+        yield f"No app mounts these volume claims. {_ACCOUNT_FOR_THEM}: {_listed(claims)}."
+    if pods := [describe(key) for key in unaccounted if key.kind == "Pod"]:
+        yield f"No owner could start these Pods on Talos. Before K3s ends, delete them or name them in `leave-behind`: {_listed(pods)}."
+    if routes := [describe(key) for key in unaccounted if key.kind not in (CLAIM, "Pod")]:
+        yield f"These routes lead to no app. {_ACCOUNT_FOR_THEM}: {_listed(routes)}."
+    others = (key for key in home.assignment.keys("unassigned") if key not in home.assignment.index.owners and key.kind != "PersistentVolume")
+    if names := [describe(key) for key in others if not home.assignment.is_essential(key)]:
+        yield f"No app uses these objects, so they do not move unless `select` of an app names them: {_listed(names)}."
     if home.source.unread:
-        yield f"The plan is made without objects that your kubeconfig's user may not list: {_listed(home.source.unread)}."
+        unread = [f"{kind} ({reason})" for kind, reason in home.source.unread.items()]
+        yield f"The plan is made without the objects of these kinds, which could not be listed: {_listed(unread)}."
 
 
-def _listed(names: Collection[str], limit: int = 6) -> str:
-    every = list(names)
-    return ", ".join(every) if len(every) <= limit else f"{', '.join(every[: limit - 1])} and {len(every) - limit + 1} more"
+def describe(key: ObjectKey) -> str:
+    """An object as `leave-behind` names it."""
+    return "/".join(filter(None, key))
+
+
+def _listed(names: Collection[str]) -> str:
+    return ", ".join(names)
 
 
 def summary(home: Home) -> dict[str, Any]:

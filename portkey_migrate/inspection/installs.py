@@ -3,23 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import filterfalse
 from typing import Any, NamedTuple
 
+from portkey_migrate.discovery.object_index import Object
+from portkey_migrate.discovery.platform_parts import PRODUCTS
 from portkey_migrate.inspection.addresses import gives_addresses
+from portkey_migrate.inspection.applications import can_be_written
 from portkey_migrate.inspection.components import COMPONENTS, STORAGE, Component, namespace_of, settings_from_source, version_on_source
-from portkey_migrate.inspection.contents import Object
 from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.products import LONGHORN
 from portkey_migrate.model import value_at
-from portkey_migrate.plan.secrets import HIDDEN
-from portkey_migrate.systems.names import ARGOCD, CEPH_RBD
+from portkey_migrate.model.ways import REBIND
+from portkey_migrate.systems.names import ARGOCD
 
 _OF_PRODUCT = {ARGOCD: "argocd", "flux": "flux-system", "local-path": "local-path-provisioner"}
 _GITOPS = ("argocd", "flux-system")
 #: Components of K3s for which Talos has its own, or none.
-_NOT_NEEDED = frozenset(
-    {"coredns", "klipper-lb", "klipper-helm", "kured", "system-upgrade-controller", "local-volume", "kube-vip", "calico", "cilium"}
-)
+_NOT_NEEDED = frozenset({"coredns", "klipper-lb", "klipper-helm", "kured", "system-upgrade-controller", "flannel", "kube-vip", "calico", "cilium"})
 _LABELLED = r"--for=jsonpath={.metadata.labels.pod-security\.kubernetes\.io/enforce}=privileged"
 _KUBECTL = ("kubectl", "--context", "{target}")
 #: The values that the operator has given to the Traefik of K3s.
@@ -103,10 +104,11 @@ def tasks(home: Home) -> Iterator[Item]:
     yield from _gitops(home, installs=any(one.name in _GITOPS for one in found))
     for app in home.apps:
         if app.installed:
-            yield Item(
-                {"task": f"{app.name}-is-installed", "ask": f"Does Talos have {app.name}, as K3s has it, but with 0 replicas of Alertmanager?"}
-            )
+            stopped = ", ".join(key.kind if key.kind == "Alertmanager" else key.name for key in app.workloads)
+            yield Item({"task": f"{app.name}-is-installed", "ask": f"Does Talos have {app.name}, as K3s has it, but with 0 replicas of {stopped}?"})
     others = [one for one in home.missing if one not in _NOT_NEEDED and one not in {component.name for component in COMPONENTS}]
+    on_talos = {key.name for key in home.target.cluster} if home.target is not None else set()
+    others += sorted({key.name for key, product in home.assignment.platform.items() if product not in PRODUCTS} - on_talos)
     if others:
         yield Item({"task": "other-components-run", "ask": f"K3s also runs {', '.join(others)}. Does Talos have those that your apps need?"})
 
@@ -142,8 +144,7 @@ def _has_keys(home: Home) -> bool:
 
 
 def _storage(home: Home) -> Iterator[Item]:
-    _, target = home.products
-    if home.target is None and target.volumes == CEPH_RBD:
+    if home.target is None and any(mount.way == REBIND and mount.apps for mount in home.mounts):
         if any(one["metadata"]["name"] == "rook-ceph" for one in home.source.all("Namespace")):
             yield Item({"task": "seed-ceph-access"}, "the Secrets with which K3s reaches Ceph")
         question = "Can Pods on Talos use volumes of your Ceph cluster, through ceph-csi or Rook, with the same StorageClass as on K3s?"
@@ -173,7 +174,7 @@ def _gitops(home: Home, *, installs: bool) -> Iterator[Item]:
                 {"task": "other-apps-are-listed", "ask": question}, "not in talos/apps.yaml, because their inline settings can contain secrets"
             )
         return
-    names = {app.name for app in home.apps}
+    names = {name for app in home.assignment.apps.values() for name in (app.name, *(key.name for key in app.deployed_by))} - {"flux-system"}
     there = home.target.all("Kustomization", "Application") if home.target is not None else ()
     active = sorted(one["metadata"]["name"] for one in there if one["metadata"]["name"] in names and _is_active(one))
     if active:
@@ -185,11 +186,10 @@ def _gitops(home: Home, *, installs: bool) -> Iterator[Item]:
 
 
 def applications_of_apps(home: Home) -> tuple[list[Object], list[Object]]:
-    """The Applications of K3s that deploy apps, and not parts of the platform: those that were read completely, and the others."""
-    namespaces = {namespace for app in home.apps for namespace in app.namespaces}
-    found = [one for one in home.source.all("Application") if value_at(one, "spec.destination.namespace") in namespaces]
-    complete = [one for one in found if (value_at(one, "spec.source") or value_at(one, "spec.sources")) and HIDDEN not in str(one["spec"])]
-    return complete, [one for one in found if one not in complete]
+    """The Applications of K3s that deploy apps, and not parts of the platform: those that can be written, and the others."""
+    deployers = sorted({key for app in home.assignment.apps.values() for key in app.deployed_by if key.kind == "Application"})
+    found = [home.assignment.objects[key] for key in deployers]
+    return [*filter(can_be_written, found)], [*filterfalse(can_be_written, found)]
 
 
 def _is_active(deployer: Object) -> bool:

@@ -33,10 +33,10 @@ def phases(home: Home) -> list[Phase]:
     """The phases that this home needs."""
     singles = [app for app in home.apps if home.proposals[app.name].method == "singleton"]
     without = [app for app in home.apps if home.proposals[app.name].method == "stateless"]
-    data = [app for app in home.apps if app not in singles and app not in without]
+    data = _by_size(home, [app for app in home.apps if home.proposals[app.name].method not in ("singleton", "stateless")])
     machines = [machine.name for machine in home.machines] if home.converts_machines else []
     if home.all_at_once:
-        return _all_at_once(home, machines, [*without, *_by_size(data), *singles])
+        return _all_at_once(home, machines, [*without, *data, *singles])
     room = f" If they do not all fit on {machines[0]}, convert another machine in between." if machines else ""
     # With two control planes, etcd of Talos stops when either is lost. So the second and the third one join shortly after each other.
     middle, last = (machines[1:-1], machines[-1:]) if len(machines) > CONTROL_PLANES else ([], machines[1:])
@@ -45,7 +45,7 @@ def phases(home: Home) -> list[Phase]:
         Phase("bootstrap-talos", f"Talos runs on {machines[0]}, still without apps", list(_bootstrap(home, machines[0]))) if machines else None,
         Phase("platform", "Talos has what the apps need", list(installs.tasks(home))),
         Phase("apps-without-data", "The apps without data run on Talos", _rows(without), "They move without downtime."),
-        Phase("apps-with-data", "All data is on Talos", [*_one_by_one(_by_size(data)), *_rows(singles)], f"Each app is down for some minutes.{room}"),
+        Phase("apps-with-data", "All data is on Talos", [*_one_by_one(data), *_rows(singles)], f"Each app is down for some minutes.{room}"),
         Phase("machines", f"K3s runs on {machines[-1]} only", _joined(middle), "K3s has fewer servers. Keep this phase short.") if middle else None,
         Phase("end-of-k3s", "Nobody uses K3s any more", list(_end(home, last)), "Until the names lead to Talos, all requests go through K3s."),
     ]  # fmt: skip
@@ -151,15 +151,14 @@ def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
 # ---- apps ----
 
 
-def _by_size(apps: Sequence[FoundApp]) -> list[FoundApp]:
+def _by_size(home: Home, apps: Sequence[FoundApp]) -> list[FoundApp]:
     """Small apps first, databases last, and an app after those that it calls."""
-    left = sorted(apps, key=lambda app: (bool(app.databases), bool(app.nodes), sum(quantity(claim.size) for claim in app.claims), app.name))
-    out: list[FoundApp] = []
-    while left:
-        names = {app.name for app in left}
-        following = next((app for app in left if not names.intersection(app.calls)), left[0])  # some apps call each other
-        left.remove(following)
-        out.append(following)
+    sizes = {app.name: sum(quantity(claim.size) for claim in app.claims) for app in apps}
+    left = sorted(apps, key=lambda app: (bool(home.proposals[app.name].databases), bool(app.nodes), sizes[app.name], app.name))
+    waiting, out = {app.name: app for app in left}, list[FoundApp]()
+    while waiting:
+        ready = (app for app in waiting.values() if waiting.keys().isdisjoint(app.calls))
+        out.append(waiting.pop((next(ready, None) or next(iter(waiting.values()))).name))  # some apps call each other
     return out
 
 

@@ -61,7 +61,7 @@ def simulate(app: FoundApp, home: Home) -> SimulatedApp:
     out.facts["answers"] = {"*": f"<title>{app.name}</title>"}
     plain = out.facts.get("route") == "IngressRoute" and not out.facts.get("tls")
     out.facts["users"] = {"period": 1.0, "path": path, **({"writes": True} if claims else {}), **({"port": 80} if plain else {})}
-    left_out = [f"{one.kind} {one.name}" for one in app.workloads if one is not workload]
+    left_out = [f"{one.kind} {one.name}" for one in app.workloads if (one.kind, one.name) != (workload.kind, workload.name)]
     left_out += [f"volume {one.name}" for one in claims[1:]] + [f"host {one.name}" for one in app.hosts if one is not entrance]
     left_out += ["its node selector"] if app.nodes else []
     out.simplified += [f"{app.name} is simulated without {', '.join(left_out)}."] if left_out else []
@@ -71,21 +71,22 @@ def simulate(app: FoundApp, home: Home) -> SimulatedApp:
 
 def _main_workload(app: FoundApp, home: Home) -> Workload:
     """The workload behind the first host name. All data of the app must belong to it."""
-    if len(app.namespaces) > 1 or app.members or any(one.kind not in BUILT_IN for one in app.workloads):
-        raise NotSimulated("it has several namespaces, or an operator runs it")
-    if app.single:
-        raise NotSimulated(f"only one cluster may run it: {app.single}")
+    if app.select or any(one.kind not in BUILT_IN for one in app.workloads):
+        raise NotSimulated("it does not have a namespace of its own name, or an operator runs it")
+    if home.proposals[app.name].method == "singleton":
+        raise NotSimulated(f"only one cluster may run it: {home.proposals[app.name].reason}")
+    workloads = [Workload(key.kind, key.namespace, home.assignment.objects[key]) for key in app.workloads]
     if app.folders or (app.shares and not app.claims):
         raise NotSimulated("its Pods mount a folder without a volume claim")
     if home.proposals[app.name].method == "database":
         raise NotSimulated("its database is moved with a dump")
     if not _entrances(app):
         raise NotSimulated("no host name leads to it, or it does not speak HTTP")
-    with_data = [one for one in app.workloads if list(claims_of(one))]
+    with_data = [one for one in workloads if list(claims_of(one))]
     if len(with_data) > 1:
         raise NotSimulated(f"several of its workloads have data: {', '.join(one.name for one in with_data)}")
     services = home.source.list("source", "Service", app.namespaces[0])
-    served = [one for one in app.workloads if one.kind != "CronJob" and any(selects(service, one) for service in services)]
+    served = [one for one in workloads if one.kind != "CronJob" and any(selects(service, one) for service in services)]
     if with_data and with_data[0] not in served:
         raise NotSimulated(f"the workload with its data, {with_data[0].name}, serves no requests")
     if not served:

@@ -13,9 +13,11 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from zoneinfo import ZoneInfo
 
+from portkey_migrate.discovery.assignment import assign
+from portkey_migrate.discovery.objects import read_objects
 from portkey_migrate.errors import PlanInvalid, Usage, WrongCluster
 from portkey_migrate.inspection import example
-from portkey_migrate.inspection.contents import KINDS_OF_TARGET, read
+from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.files import app_entry, files
 from portkey_migrate.inspection.home import Home, changes, summary, warnings
 from portkey_migrate.inspection.phases import TALOS_RUNS
@@ -23,6 +25,7 @@ from portkey_migrate.inspection.simulation import simulation
 from portkey_migrate.journal import state_files
 from portkey_migrate.model import API_VERSION, Cluster, Plan, Ref, value_at
 from portkey_migrate.plan import document
+from portkey_migrate.plan.drafts import draft_app, texts_at
 from portkey_migrate.plan.entries import NAME
 from portkey_migrate.session.connections import Connections, environment
 from portkey_migrate.session.plan_files import load_plan
@@ -94,7 +97,7 @@ def write_example(folder: Path, *, all_at_once: bool = False) -> Result:
 
 def _connect(name: str, folder: Path, options: Options) -> Connections:
     """Connections without a plan. Without a context for K3s, the current one is used: nothing is changed, and its version is checked."""
-    nothing = Plan(name, "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, frozenset(), "", str(folder))
+    nothing = _empty_plan(name, folder)
     connections = environment(options, nothing)
     settings = connections.settings
     if not settings.names.get("source") and not (settings.values.get("source") or {}).get("context"):
@@ -103,9 +106,13 @@ def _connect(name: str, folder: Path, options: Options) -> Connections:
     return connections
 
 
+def _empty_plan(name: str, folder: Path) -> Plan:
+    return Plan(name, "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, frozenset(), "", str(folder))
+
+
 def _read(name: str, connections: Connections) -> Home:
-    source = read(connections.kube("source"))
-    target = read(connections.kube("target"), KINDS_OF_TARGET) if connections.settings.names_target else None
+    source = Contents.of(read_objects(connections.kube("source")))
+    target = Contents.of(read_objects(connections.kube("target"))) if connections.settings.names_target else None
     names = {str(one["metadata"]["name"]) for one in source.all("Node")}
     vms = _vms(connections, names) if connections.settings.values.get("proxmox") else {}
     api = connections.kube("source").ask("addresses")
@@ -207,10 +214,8 @@ def _load_seen(state: Path) -> dict[str, Any] | None:
 
 def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
     """What differs from the plan, and from what was there when it was written. The plan is not changed."""
-    now, seen, planned = summary(home), _load_seen(state), _planned_apps(folder)
-    found = {name for app in home.apps for name in (app.name, *(one.name for one in app.workloads))}
-    in_plan = {name for names in planned.values() for name in names}
-    before = {name: {} for name, names in planned.items() if not names & found} | {name: one for name, one in now["apps"].items() if name in in_plan}
+    now, seen, (in_plan, gone) = summary(home), _load_seen(state), _planned_apps(home, folder)
+    before = {name: {} for name in gone} | {name: one for name, one in now["apps"].items() if name in in_plan}
     machines = now["machines"]
     if seen is not None:
         before |= {name: one for name, one in seen["apps"].items() if name in before}
@@ -227,16 +232,21 @@ def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
     )  # fmt: skip
 
 
-def _planned_apps(folder: Path) -> dict[str, set[str]]:
-    """The apps of the plan, each with the names that it can have on K3s: its own, and those of its members."""
-    apps = _values(folder / "phases" / "apps.yaml").get("apps")
-    if not isinstance(apps, dict):
+def _planned_apps(home: Home, folder: Path) -> tuple[set[str], set[str]]:
+    """The apps of K3s that the plan covers or leaves behind, under any name, and the apps of the plan that select nothing."""
+    entries = _values(folder / "phases" / "apps.yaml").get("apps")
+    if not isinstance(entries, dict):
         raise Usage("the apps of the plan cannot be read from phases/apps.yaml", hint="migrate lint")
-    out = {}
-    for name, one in apps.items():
-        members = one.get("members") if isinstance(one, dict) else None
-        out[name] = {name, *(text for member in (members if isinstance(members, list) else ()) for text in (str(member), f"{name}-{member}"))}
-    return out
+    settings = _values(folder / "phases" / "migration.yaml")
+    plan = replace(
+        _empty_plan(home.name, folder),
+        source=Cluster("k3s", products={"gitops": str(value_at(settings, "source.gitops") or home.products[0].gitops)}),
+        apps={name: draft_app(name, entry) for name, entry in entries.items()},
+        leave_behind={"objects": texts_at(settings, "leave-behind.objects")},
+    )
+    planned = assign(home.source.cluster, plan)
+    covered = {app.name for app in home.apps if any(planned.places[key].assignment != "unassigned" for key in app.workloads)}
+    return covered, {name for name, app in planned.apps.items() if not app.workloads}
 
 
 def _values(file: Path) -> dict[str, Any]:

@@ -75,6 +75,11 @@ def test_app_at_zero_replicas_keeps_the_claims_of_its_pods():
     assert [key.name for key in assignment.unaccounted()] == ["data-other-0"]
 
 
+def test_pod_that_somebody_has_started_by_hand_joins_no_app():
+    assignment = proposed([*website("wiki", "wiki"), workload("Pod/wiki/debug")])
+    assert (workloads_by_app(assignment), list(map(str, assignment.unaccounted()))) == ({"wiki": ["wiki"]}, ["Pod/wiki/debug"])
+
+
 def test_apps_of_one_name_get_different_names():
     manifests = [part for namespace in ("work", "home") for name in ("wiki", "blog") for part in website(namespace, name)]
     assert list(proposed(manifests).apps) == ["blog-home", "blog-work", "wiki-home", "wiki-work"]

@@ -79,7 +79,7 @@ def test_each_object_is_assigned_exactly_once(seed):
     manifests = random_cluster(chance)
     proposal = proposed(manifests)
     assert_each_object_has_one_place(proposal, manifests)
-    assert {proposal.places[key].assignment for key in proposal.index.workloads} <= {"app", "platform"}
+    assert {proposal.places[key].assignment for key in proposal.index.workloads if key.kind != "Pod"} <= {"app", "platform"}
     assert_each_object_has_one_place(assigned(manifests, random_apps(chance), leave_behind={"claims": ("media/films",)}), manifests)
     assert proposed(chance.sample(manifests, len(manifests))).places == proposal.places
 

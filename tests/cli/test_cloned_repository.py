@@ -36,6 +36,7 @@ REFUSED_COMMANDS = [
     ("rollback", "all"),
     ("rollback", "app", "alpha", "--dry-run"),
     ("resolve", "1.1", "--as", "done", "--confirm", "1.1"),
+    ("inventory",),
     ("preflight",),
     ("preflight", "app", "alpha"),
     ("roles",),

@@ -56,8 +56,9 @@ def test_data_without_an_app_stops_the_downtime_before_it_begins(case, tmp_path_
     for claim in ("forgotten/persistentvolumeclaims/archive", "notes/persistentvolumeclaims/notes"):
         wait_for("a volume", lambda claim=claim: case.source.get(f"/api/v1/namespaces/{claim}")["status"]["phase"] == "Bound")
     alone = Case(tmp_path_factory.mktemp("alone"), installed, case.site, case.source)
-    lost = "/var/games/world of Deployment forgotten/game, claim forgotten/archive"
+    lost = "before its machine is converted: claim forgotten/archive."
     assert lost in alone.migrate("init --source-context attic --strategy all-at-once")
+    assert "forgotten: # on Talos, a claim replaces /var/games/world" in (alone.folder / "phases" / "apps.yaml").read_text()
 
     plan = alone.folder / "phases" / "migration.yaml"
     answers = {
@@ -70,7 +71,7 @@ def test_data_without_an_app_stops_the_downtime_before_it_begins(case, tmp_path_
         r'\{ decide: "([^"]*)" \}', lambda found: next((answers[word] for word in answers if word in found[1]), "192.168.1.1"), plan.read_text()
     )
     plan.write_text(text)
-    refusal = "data on attic would not reach Talos: /var/games/world of Deployment forgotten/game; claim forgotten/archive"
+    refusal = "data on attic would not reach Talos: claim forgotten/archive"
     assert refusal in alone.migrate("preflight", status=3)
     begun = alone.migrate("advance task begin-downtime", status=3, answer=lambda question: "y" if question.endswith("[y/N]") else "home")
     assert f"data-on-machines-is-in-the-plan: {refusal}" in begun

@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from portkey_migrate import plan as plans
-from portkey_migrate.errors import NotServed, Unreachable
-from portkey_migrate.inspection.contents import KINDS_OF_TARGET, Contents, read
+from portkey_migrate.discovery.objects import ClusterObjects
+from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.home import Home
 from portkey_migrate.lab import worlds
+from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.model import Plan
 from portkey_migrate.session.plan_files import names
@@ -27,25 +27,14 @@ ANSWERS = {
 }  # fmt: skip
 
 
-class Cluster:
-    """A cluster of the lab without a connection, for reading only."""
-
-    def __init__(self, world: Simulation, side: str) -> None:
-        self.world, self.side, self.calls = world, side, 0
-
-    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
-        self.calls += 1
-        if not self.world.store.serves(self.side, kind):
-            raise NotServed(f"no {kind}")
-        return self.world.store.list(self.side, kind, namespace), ""
-
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        raise Unreachable(f"{question} is not simulated", why=str(values))
+def contents_of(world: Simulation, side: str) -> Contents:
+    """The objects of a cluster of the lab, without a connection."""
+    served = (kind for kind in KINDS if world.store.serves(side, kind))
+    return Contents.of(ClusterObjects.from_manifests(found for kind in served for found in world.store.list(side, kind)))
 
 
 def clusters_of(world: Simulation) -> tuple[Contents, Contents | None]:
-    clusters: list[Any] = [Cluster(world, side) for side in ("source", "target")]
-    source, target = read(clusters[0]), read(clusters[1], KINDS_OF_TARGET)
+    source, target = (contents_of(world, side) for side in ("source", "target"))
     return source, target if target.all("Node") else None
 
 

@@ -19,6 +19,7 @@ from portkey_migrate.cli import main
 from portkey_migrate.errors import Usage, WrongCluster
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.home import Home, changes
+from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.rehearsal import lab_session
 from portkey_migrate.report.init import InitPage
 from portkey_migrate.report.pages import Command
@@ -29,7 +30,7 @@ from tests.inspection.conftest import load
 from tests.inspection.test_written_plans import write
 from tests.lab_operator import canary, lab_operator
 
-MAX_CALLS = 25  # for each cluster
+MAX_CALLS = len(KINDS) + 5  # for each cluster: one for each kind, and a few for the list of kinds
 
 
 @pytest.mark.world("fork", "subprocess", "sleep")
@@ -76,9 +77,11 @@ def test_later_run_compares_with_the_plan_and_changes_nothing(tmp_path: Path) ->
         assert without["changes"] == ["new app notes", "app diary is gone"]
 
 
-def test_app_is_found_in_the_plan_as_the_member_of_another(home_of: Callable[[str], Home], tmp_path: Path) -> None:
+def test_app_is_found_in_the_plan_as_a_part_of_another(home_of: Callable[[str], Home], tmp_path: Path) -> None:
     (tmp_path / "phases").mkdir()
-    (tmp_path / "phases" / "apps.yaml").write_text("apps: {writing: {members: [notes, feeds]}, blog: {}, photos: {method: {decide: [copy]}}}")
+    (tmp_path / "phases" / "apps.yaml").write_text(
+        "apps: {writing: {select: [{namespace: notes}, {namespace: feeds}]}, blog: {}, photos: {method: {decide: [copy]}}}"
+    )
     result = inspect._compare(home_of("attic"), tmp_path, tmp_path / "state", "")
     assert (result.changes, result.entries, result.compares_apps_only) == ([], [], True)
 
@@ -155,7 +158,7 @@ def test_cluster_that_is_not_k3s_is_refused(tmp_path: Path, monkeypatch: pytest.
         def context(self, side: str) -> Any:
             return type("Context", (), {"name": "admin@talos"})
 
-    talos = {"metadata": {"name": "cellar"}, "status": {"nodeInfo": {"kubeletVersion": "v1.35.0"}}}
+    talos = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "cellar"}, "status": {"nodeInfo": {"kubeletVersion": "v1.35.0"}}}
     monkeypatch.setattr(inspect, "_connect", lambda *_: Connections())
     monkeypatch.setattr(inspect, "_read", lambda *_: Home("home", "UTC", Contents({"Node": [talos]})))
     with pytest.raises(WrongCluster, match="admin@talos is not K3s") as error:

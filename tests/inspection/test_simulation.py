@@ -90,7 +90,7 @@ def test_tasks_that_create_talos_are_left_out(home_of: HomeOf) -> None:
     assert len(addresses) == len(set(addresses))
 
 
-def test_lab_builds_a_home_with_an_agent_and_an_app_in_the_default_namespace(home_of: HomeOf, tmp_path: Path) -> None:
+def test_lab_builds_a_home_with_an_agent_and_names_the_app_that_it_lacks(home_of: HomeOf, tmp_path: Path) -> None:
     def change(objects: dict[str, Any]) -> None:
         objects["Node/rack3"]["metadata"]["labels"] = {}
         for kind in ("Deployment", "Service", "Ingress", "PersistentVolumeClaim"):
@@ -102,5 +102,6 @@ def test_lab_builds_a_home_with_an_agent_and_an_app_in_the_default_namespace(hom
     (tmp_path / "home.yaml").write_text(yaml.safe_dump(content))
     world = worlds.make(str(tmp_path / "home.yaml"), 1)
     pods = {one["metadata"]["namespace"]: one["status"]["phase"] for one in world.store.list("source", "Pod")}
-    assert (pods["default"], pods["media"]) == ("Running", "Running")
-    assert request(world, "10.1.0.200", "wiki.rack.example", "/any/path").status == 200
+    assert pods["media"] == "Running"
+    assert request(world, "10.1.0.200", content["apps"]["media"]["host"], "/any/path").status == 200
+    assert "namespace of its own name" in content["not-simulated"]["app/wiki"]

@@ -13,14 +13,15 @@ import yaml
 
 from portkey_migrate.errors import PlanInvalid
 from portkey_migrate.inspection.addresses import free_range
-from portkey_migrate.inspection.contents import Contents, cleaned
+from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.files import files
 from portkey_migrate.inspection.home import Home, warnings
 from portkey_migrate.inspection.installs import wanted
+from portkey_migrate.model import Selector
 from portkey_migrate.plan.document import UNDECIDED
-from portkey_migrate.plan.secrets import HIDDEN
 from portkey_migrate.session.plan_files import load_plan
 from portkey_migrate.systems import helm
+from tests.assignment.manifests import manifest, workload
 from tests.inspection.conftest import answer, load
 
 HomeOf = Callable[[str], Home]
@@ -78,25 +79,31 @@ def test_plan_of_portkey_moves_its_apps_as_the_shipped_plan_does(home_of: HomeOf
     assert found["mosquitto"].path_of("mqtt.themainfreak.com") == ""
 
 
-def test_data_that_does_not_move_and_workloads_without_a_plan_are_named(home_of: HomeOf, tmp_path: Path) -> None:
+def test_workloads_that_are_off_and_daemon_sets_are_in_the_plan(home_of: HomeOf, tmp_path: Path) -> None:
+    """The folder of a DaemonSet exists on each node, so it cannot be copied into one claim."""
     attic = home_of("attic")
     objects: Any = copy.deepcopy(attic.source.objects)
-    deployments = {one["metadata"]["name"]: one for one in objects["Deployment"]}
-    deployments["notes"]["spec"]["template"]["spec"].setdefault("volumes", []).append({"name": "a", "hostPath": {"path": "/srv/notes"}})
-    deployments["feeds"]["spec"]["replicas"] = 0
-    old = copy.deepcopy(deployments["blog"])
-    old["metadata"]["name"], old["spec"]["replicas"] = "blog-old", 0
-    objects["Deployment"].append(old)
-    radio = {**copy.deepcopy(deployments["blog"]), "metadata": {"name": "radio", "namespace": "radio"}}
+    next(one for one in objects["Deployment"] if one["metadata"]["name"] == "feeds")["spec"]["replicas"] = 0
+    radio = workload("DaemonSet/default/radio", pods={"volumes": [{"name": "a", "hostPath": {"path": "/srv/radio"}}]})
     objects["DaemonSet"] = [*objects.get("DaemonSet", ()), radio]
-    home = replace(attic, source=Contents(objects))
-    assert "Deployment blog/blog-old (switched off), Deployment feeds/feeds (switched off), DaemonSet radio/radio" in " ".join(warnings(home))
-    folder = write(home, tmp_path)
+    folder = write(replace(attic, source=Contents(objects)), tmp_path)
     with pytest.raises(PlanInvalid, match="the plan has 1 fault"):
         load(folder)
     answer(folder)
     apps = load(folder).apps
-    assert (apps["notes"].leave_behind, apps["blog"].members, "feeds" in apps) == (("/srv/notes",), ("blog",), False)
+    assert (apps["radio"].leave_behind, apps["radio"].select, apps["feeds"].select) == (("/srv/radio",), (Selector("default", names=("radio",)),), ())
+
+
+def test_long_names_of_objects_and_folders_are_not_taken_for_secrets(home_of: HomeOf, tmp_path: Path) -> None:
+    share = {"name": "a", "nfs": {"server": "10.9.0.2", "path": "/volume1/K3s/Media/pvc-0b5ad4d2-3a1c-4c4e-9d7c-1f2e3a4b5c6d"}}
+    writers = [workload(f"Deployment/default/{name}", pods={"volumes": [share]}) for name in ("films", "books")]
+    for writer in writers:
+        writer["spec"]["template"]["spec"]["containers"][0]["volumeMounts"] = [{"name": "a"}]
+    route = manifest("HTTPRoute.gateway.networking.k8s.io/observability/dashboard-of-printer-2")
+    more = {"Deployment": [*home_of("attic").source.all("Deployment"), *writers], "Ingress": [manifest("Ingress/observability/printer-dashboard-2")]}
+    plan = load(write(changed(home_of("attic"), lambda objects: objects.update(more, HTTPRoute=[route])), tmp_path))
+    assert "Ingress/observability/printer-dashboard-2" in plan.doubts[0]
+    assert plan.apps["films"].concurrent_shares == (f"10.9.0.2:{share['nfs']['path']}",)
 
 
 def test_home_with_the_parts_of_k3s_gets_them_on_talos(home_of: HomeOf, tmp_path: Path) -> None:
@@ -197,7 +204,7 @@ def test_metallb_is_not_installed_beside_other_addresses(home_of: HomeOf) -> Non
     rack = home_of("rack")
     assert rack.target is not None
     nothing = dict.fromkeys(("Service", "Deployment", "IPAddressPool"), ())
-    pool = {"metadata": {"name": "home"}, "spec": {"blocks": [{"cidr": "10.1.0.224/28"}]}}
+    pool = manifest("CiliumLoadBalancerIPPool//home", {"blocks": [{"cidr": "10.1.0.224/28"}]})
     for pools, expected in (((), True), ((pool,), False)):
         target = Contents({**rack.target.objects, **nothing, "CiliumLoadBalancerIPPool": pools})
         assert ("metallb" in {one.name for one in wanted(replace(rack, target=target))}) == expected
@@ -212,7 +219,7 @@ def test_applications_are_listed_on_talos_as_on_k3s(home_of: HomeOf, tmp_path: P
             if one["metadata"]["name"] == "speedtest":
                 one["spec"]["source"]["helm"] = helm
             if one["metadata"]["name"] == "pairdrop":
-                one["spec"]["source"]["helm"] = {"valuesObject": HIDDEN}
+                one["spec"]["source"]["helm"] = {"valuesObject": {"password": "hunter2"}}
 
     folder = write(changed(home_of("portkey-start-apps"), change), tmp_path)
     listed = {one["metadata"]["name"]: one["spec"] for one in yaml.safe_load_all((folder / "talos" / "apps.yaml").read_text())}
@@ -282,8 +289,8 @@ def test_cluster_of_the_operator_is_prepared_for_local_path_and_metallb(home_of,
 
 
 def test_values_of_the_traefik_of_k3s_are_asked_for_and_not_copied(home_of, tmp_path):
-    config = {"metadata": {"name": "traefik", "namespace": "kube-system"}, "spec": {"valuesContent": "token: hunter2"}}
-    folder = write(changed(home_of("attic"), lambda objects: objects.update(HelmChartConfig=[cleaned("HelmChartConfig", config, {})])), tmp_path)
+    config = manifest("HelmChartConfig/kube-system/traefik", {"valuesContent": "token: hunter2"})
+    folder = write(changed(home_of("attic"), lambda objects: objects.update(HelmChartConfig=[config])), tmp_path)
     plan = load(folder)
     assert order_of(plan).index("traefik-has-its-values") < order_of(plan).index("download-charts")
     assert "{plan}/talos/traefik.yaml" in plan.tasks["install-traefik"].commands.run[0]

@@ -98,7 +98,7 @@ def test_preflight_warns_early_if_machines_are_converted_one_by_one(tmp_path):
 
 def test_init_copies_what_a_machine_of_k3s_serves(world):
     home = replace(home_of(world), all_at_once=True)
-    assert [home.proposals[app][:2] for app in ("notes", "photos")] == [("copy", "its NFS server ends with K3s")] * 2
+    assert [home.proposals[app][:2] for app in ("notes", "photos")] == [("copy", "its file server ends with K3s")] * 2
     assert home.products[1].volumes == "local-path"
     assert "nfs-subdir-external-provisioner" not in [component.name for component in wanted(home)]
     assert f'# leave-behind:\n#   nfs:\n#     - "{SHARE}"\n' in files(home)["phases/migration.yaml"]

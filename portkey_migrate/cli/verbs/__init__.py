@@ -8,6 +8,7 @@ PURPOSES: dict[str, dict[str, str]] = {
     "Prepare": {
         "init": "Reads your clusters and writes a plan for you to review.",
         "lint": "Checks the plan in phases/ for faults and warnings.",
+        "inventory": "Shows where each object of K3s belongs, and what is blocked.",
         "doctor": "Checks this machine and its access to the clusters.",
         "roles": "Prints the permissions that this plan needs.",
         "pin": "Shows or replaces the two clusters of this migration.",

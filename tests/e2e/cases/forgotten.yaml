@@ -1,4 +1,4 @@
-# Data that no running app has: the claim of a finished Pod, and a folder of a Deployment at 0 replicas.
+# The claim of a finished Pod, which no app has, and an app at 0 replicas with a folder of its node.
 apiVersion: v1
 kind: Namespace
 metadata: {name: forgotten}

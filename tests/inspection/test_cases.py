@@ -1,0 +1,179 @@
+"""Layouts that are common in home clusters. `migrate init` plans each one, and each app then moves or is refused by the name of its obstacle."""
+
+from contextlib import nullcontext
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+import yaml
+
+from portkey_migrate import recipes
+from portkey_migrate.discovery.assignment import assign
+from portkey_migrate.discovery.inventory import read_inventory
+from portkey_migrate.discovery.objects import ClusterObjects, ObjectKey
+from portkey_migrate.errors import Blocked
+from portkey_migrate.inspection.contents import Contents
+from portkey_migrate.inspection.home import Home, warnings
+from portkey_migrate.inspection.overview import overview
+from portkey_migrate.model import Observation
+from portkey_migrate.session.plan_files import load_plan
+from portkey_migrate.systems.context import Context
+from tests.assignment.manifests import manifest, workload
+from tests.inspection.conftest import answer
+from tests.inspection.test_written_plans import write
+from tests.inventories import all_objects
+
+CASES = Path(__file__).parent / "cases"
+WITHOUT_NGINX = ("no-ingress-controller", "route-without-host", "two-ingress-controllers")
+BYSTANDER = [manifest("Namespace//bystander"), workload("Deployment/bystander/bystander")]
+#: The method of each app that can move.
+MOVES = {
+    "app-in-kube-system": {"ldap": "copy"},
+    "application-with-unknown-kind": {"login": "stateless"},
+    "ceph-inside-k3s": {"papers": "copy"},
+    "daemonset-app": {"tunnel": "singleton"},
+    "exporter-as-database": {"recipes": "copy"},
+    "flux-with-volsync": {"budget": "copy"},
+    "image-by-tag": {"diary": "handover"},
+    "nas-share-is-copied": {"video": "copy"},
+    "no-ingress-controller": {"dns": "stateless"},
+    "one-kustomization-for-all": {"notes": "stateless", "todo": "stateless"},
+    "platform-as-app": {},
+    "prometheus-history": {},
+    "shared-namespace": {"books": "stateless", "films": "stateless"},
+    "shared-nfs-folder": {"music": "shared", "tagger": "shared"},
+    "unknown-storage-driver": {"feeds": "copy"},
+    "warning-is-cut-off": {"old": "stateless"},
+}
+#: The app that cannot move, and how its refusal begins.
+REFUSALS = {
+    "cloudnative-pg": ("shop", "Cluster.postgresql.cnpg.io shop/db is run by an operator"),
+    "gateway-api": ("wiki", "HTTPRoute wiki cannot be moved"),
+    "host-with-two-services": ("chat", "Ingress chat has 2 backends"),
+    "preflight-before-talos": ("page", "Service page has externalTrafficPolicy Local"),
+    "rewrite-target": ("site", "the annotation rewrite-target of Ingress site"),
+    "route-without-host": ("sso", "IngressRoute outpost serves *"),
+    "traffic-policy-local": ("torrent", "Service torrent has externalTrafficPolicy Local"),
+    "two-ingress-controllers": ("blog", "Ingress blog cannot be moved: K3s has several controllers"),
+}
+
+
+@dataclass
+class K3s:
+    """A cluster that answers reads from its manifests."""
+
+    objects: ClusterObjects
+
+    def read(self, ref):
+        return Observation(self.objects.get(ObjectKey(ref.kind, ref.namespace, ref.name)))
+
+    def list(self, kind, namespace=""):
+        return self.objects.list(kind, namespace), "1"
+
+    def ask(self, question):
+        assert question == "all-objects"
+        return all_objects(found for _, found in self.objects.items())
+
+
+class Case:
+    """A cluster, and the plan that `migrate init` writes for it."""
+
+    def __init__(self, name, folder):
+        files = ["_nodes", *([] if name in WITHOUT_NGINX else ["_nginx"]), name]
+        manifests = [found for file in files for found in yaml.safe_load_all((CASES / f"{file}.yaml").read_text())]
+        self.objects = ClusterObjects.from_manifests([*manifests, *BYSTANDER])
+        self.home = Home("home", "UTC", Contents.of(self.objects))
+        answer(write(self.home, folder))
+        self.plan = load_plan(folder)
+        self.assignment = assign(self.objects, self.plan)
+
+    def inventory(self, name):
+        app = self.plan.apps[name]
+        context = Context(f"app/{name}", "", None, {"source": K3s(self.objects)}, None, None, app=app, plan=self.plan)
+        return read_inventory(app, context, recipes.methods()[app.method].guarantee.data)
+
+    def steps(self, name):
+        forward = recipes.methods()[self.plan.apps[name].method].forward(self.plan.apps[name], self.inventory(name))
+        return [item.name for items in forward.values() for item in items if hasattr(item, "desired")]
+
+    def ways(self):
+        return {volume.get("claim") or volume["nfs"]: volume["way"] for volume in overview(self.assignment, self.plan, {})["volumes"]}
+
+
+def test_each_case_has_an_expectation():
+    assert {file.stem for file in CASES.glob("[a-z]*.yaml")} == {*MOVES, *REFUSALS}
+
+
+@pytest.mark.parametrize("name", MOVES)
+def test_plan_has_exactly_these_apps_and_steps_for_each_of_their_workloads(name, tmp_path):
+    case = Case(name, tmp_path)
+    assert {app.name: app.method for app in case.plan.apps.values()} == {**MOVES[name], "bystander": "stateless"}
+    for app in case.home.apps:
+        assert case.assignment.apps[app.name].workloads == app.workloads
+        steps = case.steps(app.name)
+        assert all(any(step.endswith(f"/{key.name}") for step in steps) for key in app.workloads), steps
+
+
+@pytest.mark.parametrize("name", REFUSALS)
+def test_only_the_app_with_the_obstacle_is_refused(name, tmp_path):
+    case, (app, message) = Case(name, tmp_path), REFUSALS[name]
+    assert case.plan.apps.keys() == {app, "bystander"}
+    with pytest.raises(Blocked) as refused:
+        case.inventory(app)
+    assert refused.value.what.startswith(f"{app}: {message}")
+    assert case.steps("bystander")
+
+
+@pytest.mark.parametrize(
+    ("name", "ways"),
+    [
+        ("app-in-kube-system", {"kube-system/ldap": "copy"}),
+        ("ceph-inside-k3s", {"papers/data": "copy"}),
+        ("cloudnative-pg", {"shop/db-1": "operator"}),
+        ("image-by-tag", {"diary/data": "rebind"}),
+        ("nas-share-is-copied", {"video/config": "copy", "video/films": "remount", "video/shows": "remount"}),
+        ("shared-nfs-folder", {"192.168.1.5:/tank": "remount", "192.168.1.5:/tank/music": "remount"}),
+        ("unknown-storage-driver", {"feeds/data": "copy"}),
+    ],
+)
+def test_each_volume_has_its_way(name, ways, tmp_path):
+    assert Case(name, tmp_path).ways() == ways
+
+
+@pytest.mark.parametrize(("address", "is_refused"), [("192.168.1.201", False), ("192.168.1.202", True)])
+def test_ingress_moves_only_with_the_controller_that_forwards(address, is_refused, tmp_path):
+    case = Case("two-ingress-controllers", tmp_path)
+    case.objects.get(ObjectKey("Ingress", "blog", "blog"))["status"] = {"loadBalancer": {"ingress": [{"ip": address}]}}
+    with pytest.raises(Blocked, match="several controllers") if is_refused else nullcontext():
+        assert case.inventory("blog").source_address == address
+
+
+def test_ceph_that_ends_with_k3s_is_not_set_up_for_talos(tmp_path):
+    tasks = Case("ceph-inside-k3s", tmp_path).plan.tasks
+    assert ("install-local-path-provisioner" in tasks, "seed-ceph-access" in tasks) == (True, False)
+
+
+def test_only_the_server_of_a_database_is_dumped(tmp_path):
+    assert [database.container for database in Case("exporter-as-database", tmp_path).inventory("recipes").databases] == ["main"]
+
+
+def test_backup_moves_with_an_app_that_flux_deploys(tmp_path):
+    assert Case("flux-with-volsync", tmp_path).inventory("budget").backups == ("budget/budget",)
+
+
+def test_custom_resource_of_an_application_belongs_to_its_app(tmp_path):
+    case = Case("application-with-unknown-kind", tmp_path)
+    assert "Issuer.cert-manager.io/login/login" in case.inventory("login").owned
+
+
+@pytest.mark.parametrize(
+    ("name", "claims"), [("warning-is-cut-off", [f"old/data{n}" for n in range(7)]), ("prometheus-history", ["metrics/history"])]
+)
+def test_each_claim_that_does_not_move_is_named_and_left_to_the_operator(name, claims, tmp_path):
+    case = Case(name, tmp_path)
+    assert [f"{key.namespace}/{key.name}" for key in case.assignment.unaccounted()] == claims
+    for texts in (list(warnings(case.home)), case.plan.doubts):
+        assert any(text.endswith(f"{', '.join(claims)}.") for text in texts)
+    file = tmp_path / "phases" / "migration.yaml"
+    file.write_text(file.read_text().replace("\n# leave-behind:", "\nleave-behind:").replace("\n#   ", "\n  "))
+    assert assign(case.objects, load_plan(tmp_path)).unaccounted() == []

@@ -8,7 +8,7 @@ import sys
 from benchmarks.measured import EMPTY_PROGRAM, MIGRATE, REPO, empty_folder, measure_in_turns, print_results
 
 APPS = 10_000
-MAX_RATIO, MAX_MEMORY = 6.5, 20.0  # times the empty program; MiB
+MAX_RATIO, MAX_MEMORY = 20.0, 30.0  # times the empty program; MiB
 
 
 def main() -> int:

@@ -30,8 +30,19 @@ def utc(command: Command) -> Command:
     return click.option("--utc", is_flag=True, help="Show times in UTC instead of local time.")(command)
 
 
+def _show_log(context: click.Context, _: click.Parameter, verbose: bool) -> None:  # noqa: FBT001 (the signature of click's callbacks)
+    """The levels of the libraries' loggers stay as they are: proxmoxer and urllib3 would print what they send."""
+    if verbose and not context.resilient_parsing:
+        from portkey_migrate.cli import printing
+        from portkey_migrate.systems import log
+
+        context.with_resource(log.to_screen(printing.log_line))
+
+
 def clusters(command: Command) -> Command:
-    """How to connect to the two clusters. These options override the settings file."""
+    """How to connect to the two clusters, and `--verbose`. These options override the settings file."""
+    help_ = "Also show each step and request on stderr."
+    command = click.option("--verbose", is_flag=True, expose_value=False, callback=_show_log, help=help_)(command)
     for name, help_ in (
         ("--target-context", "The kubeconfig context of the Talos cluster."),
         ("--source-context", "The kubeconfig context of the K3s cluster."),

@@ -9,6 +9,7 @@ from typing import Any
 
 from portkey_migrate.cli.wait_line import WaitLine
 from portkey_migrate.report import formats
+from portkey_migrate.report.escaping import shown
 from portkey_migrate.report.pages import Lines, Page
 from portkey_migrate.report.terminal import terminal_of
 from portkey_migrate.report.wrapping import fold
@@ -87,6 +88,13 @@ def progress(lines: Iterable[str]) -> None:
     terminal = terminal_of(sys.stderr)
     width = terminal.width if sys.stderr.isatty() else 0
     sys.stderr.write("".join(terminal.print(part.rstrip()) + "\n" for line in lines for part in fold(line, width, _INDENT)))
+    sys.stderr.flush()
+
+
+def log_line(line: str) -> None:
+    """Prints a line of the log on stderr. It is not folded, so that `grep` finds all of it."""
+    _WAIT.clear()
+    sys.stderr.write(terminal_of(sys.stderr).print(shown(line)) + "\n")
     sys.stderr.flush()
 
 

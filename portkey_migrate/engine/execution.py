@@ -26,6 +26,7 @@ from portkey_migrate.errors import (
 )  # fmt: skip
 from portkey_migrate.journal.rows import Subject, Transition
 from portkey_migrate.recipes import Method
+from portkey_migrate.systems import log
 from portkey_migrate.systems.context import Context
 
 #: The errors with which a step ends its transition.
@@ -74,7 +75,8 @@ class Execution:
         if method.outage_states:
             say = OutageEvents(say, self.subjects.ports.clock, journal.transitions(subject.id), self.subjects.entry(subject).outage)
         has_ended = self._leaves_out_target(transition, subject, context)
-        TransitionRunner(transition, context, journal, self.subjects.ports.operator, say, hooks, has_ended, self.subjects.shared_steps).run()
+        with log.bound(transition=transition.id):
+            TransitionRunner(transition, context, journal, self.subjects.ports.operator, say, hooks, has_ended, self.subjects.shared_steps).run()
 
     def _leaves_out_target(self, transition: Transition, subject: Subject, context: Context) -> bool:
         """Whether a rollback only cleans up after a cluster that has ended. One that returns an app to K3s never leaves out a row by itself."""

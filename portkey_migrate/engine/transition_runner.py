@@ -37,6 +37,7 @@ from portkey_migrate.items import Check, Confirm, Item, Question, Undo, step_of
 from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.steps import Step
+from portkey_migrate.systems import log
 from portkey_migrate.systems.names import MADE_BY_FIELD, MARK_FIELD, has_annotations
 from portkey_migrate.tasks import OwnCommand
 
@@ -155,6 +156,10 @@ class TransitionRunner:
         raise error
 
     def _run_row(self, row: Row, item: Item) -> None:
+        with log.bound(step=row.name, attempt=row.attempt):
+            self._complete_row(row, item)
+
+    def _complete_row(self, row: Row, item: Item) -> None:
         began = self.context.clock.monotonic()
         change: Change | None = None
         if isinstance(item, Step) and self._is_on_missing_cluster(item):
@@ -280,7 +285,8 @@ class TransitionRunner:
         for later in takewhile(lambda other: other.item.get("effect") == effect, self.journal.rows(row.transition)[row.n :]):
             start = items.from_data(later.item)
             if later.done_at is None and later.n not in self._sent_ahead and isinstance(start, (Step, Undo)) and step_of(start).starts_together:
-                self._sent_ahead[later.n] = self._apply(later, start)
+                with log.bound(step=later.name, attempt=later.attempt):
+                    self._sent_ahead[later.n] = self._apply(later, start)
                 self._remember(start, self._sent_ahead[later.n])
         return applied
 
@@ -389,6 +395,7 @@ class TransitionRunner:
         self._record_outage_start(item)
         row = self.journal.attempt(row, change, undo, under, doubt_until)
         self.hooks.before_attempt_is_sent()
+        log.attempt(self.context.clock, row.attempt, call=sending.call, object=str(sending.ref))
         token = f"{row.transition}.{row.n}#{row.attempt}"
         try:
             uid = self.context.systems[sending.ref.system].send(sending, seen, token)

@@ -18,6 +18,7 @@ from portkey_migrate.model import Change, Plan
 from portkey_migrate.ports import Ports, System
 from portkey_migrate.recipes import bootstrap
 from portkey_migrate.session.prompts import Options, Prompter
+from portkey_migrate.systems.logged_ports import logged
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube import Kube
@@ -283,11 +284,11 @@ def environment(options: Options, plan: Plan) -> Connections:
         answers = replace(options, prompt=lab.hears(options.prompt)) if options.prompt is not None else options
         ports = Ports(lab.clock, lab.tasks, lab.transport, lab.run, ids, Prompter(answers, lab.prompt), lab.committed)
         own = Path(socket).with_name("settings.yaml")  # not in state/: settings can name commands, and a cloned repository may contain that folder
-        return Connections(lab.world, ports, load_settings(plan.name, options, file=own), plan, talos_is_off=options.talos_is_off)
+        return Connections(lab.world, logged(ports), load_settings(plan.name, options, file=own), plan, talos_is_off=options.talos_is_off)
     from portkey_migrate.systems.real import RealClock, RealIds, RealRun, RealTasks, RealTransport
 
     ports = Ports(RealClock(), RealTasks(), RealTransport(), RealRun(), RealIds(), Prompter(options, None))
-    return Connections("real", ports, load_settings(plan.name, options), plan, talos_is_off=options.talos_is_off)
+    return Connections("real", logged(ports), load_settings(plan.name, options), plan, talos_is_off=options.talos_is_off)
 
 
 def _registry(ports: Ports) -> System:

@@ -1,4 +1,4 @@
-"""Writes the progress of a command to `state/log.jsonl`."""
+"""Writes the log of a command to `state/log.jsonl`."""
 
 from __future__ import annotations
 
@@ -11,20 +11,18 @@ from typing import Any
 from portkey_migrate.engine.transition_runner import EventHandler
 from portkey_migrate.journal import state_files
 from portkey_migrate.ports import Clock
+from portkey_migrate.systems import log
 
 
 @contextmanager
 def log_progress(state: Path, say: EventHandler, clock: Clock) -> Iterator[EventHandler]:
-    """Returns a function that passes each event to `say` and writes it to the file."""
-    import structlog
-
+    """Returns a function that passes each event to `say` and logs it. Until the block ends, requests are logged in the file, too."""
     file = os.fdopen(state_files.opened(state / "log.jsonl", os.O_WRONLY | os.O_APPEND | os.O_CREAT), "a", encoding="utf-8")
-    log = structlog.wrap_logger(structlog.WriteLogger(file), processors=[structlog.processors.JSONRenderer(default=str)])
 
     def report(event: Mapping[str, Any]) -> None:
         say(event)
         if event.get("event") != "wait":
-            log.msg(at=clock.now().isoformat(), **event)
+            log.write(clock, **event)
 
-    with file:
+    with file, log.to_file(file):
         yield report

@@ -30,7 +30,7 @@ PLACES: dict[str, tuple[str, ...]] = {
     "sqlite3": ("journal/",),
     "sqlmodel": ("journal/",),
     "starlette": ("web/",),
-    "structlog": ("session/log.py",),
+    "structlog": ("systems/log.py",),
     "transitions": ("state_machines.py",),
     "urllib3": ("systems/kube/",),
     "uvicorn": ("web/",),

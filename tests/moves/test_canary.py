@@ -20,10 +20,10 @@ def test_move_and_rollback_write_no_secret(tmp_path: Path) -> None:
     with lab_operator(tmp_path) as operator:
         secret = canary("portkey")
         for argv in (
-            ["preflight", "app", "speedtest"],
+            ["preflight", "app", "speedtest", "--verbose"],
             ["plan", "app", "speedtest", "-o", "json"],
             ["advance", "app", "speedtest", "-y", "--confirm", "portkey"],
-            ["advance", "app", "speedtest", "-y"],
+            ["advance", "app", "speedtest", "-y", "--verbose"],
             ["status", "-o", "json"],
             ["report", "-o", "markdown"],
             ["history", "-o", "json"],

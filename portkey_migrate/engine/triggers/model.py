@@ -10,6 +10,7 @@ from portkey_migrate import state_machines
 from portkey_migrate.errors import Interrupted, MigrateError, UnknownName
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.state_machines import Lifecycle, Rule
+from portkey_migrate.systems import log
 
 
 @dataclass
@@ -34,8 +35,9 @@ class Model:
 
     def try_to_fire(self) -> MigrateError | None:
         """Returns the refusal if a guard blocks. An error of a later stage is raised."""
-        if state_machines.fire(self.life, self, self.trigger, self.dest):
-            return None
+        with log.bound(subject=self.subject.id, trigger=self.trigger):
+            if state_machines.fire(self.life, self, self.trigger, self.dest):
+                return None
         first = self.refusals[0]
         others = dict.fromkeys(refusal.what for refusal in self.refusals if refusal.what != first.what)
         first.why = ". ".join(filter(None, (first.why, *(f"Also: {what}" for what in others))))

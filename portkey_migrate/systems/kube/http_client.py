@@ -26,6 +26,7 @@ from urllib3.util.ssl_match_hostname import CertificateError
 from portkey_migrate import __version__
 from portkey_migrate.errors import NoKubeconfig
 from portkey_migrate.ports import Clock, Transport
+from portkey_migrate.systems import log
 from portkey_migrate.systems.kube.access import Access
 
 CONNECT = 5.0  # seconds to open a connection
@@ -92,7 +93,7 @@ class HttpClient:
         """`unverified`: also accepts a server whose identity is not verified by TLS."""
         self.access = Access(kubeconfig, context, clock, unverified=unverified)
         self._configuration = _configured(self.access)
-        self._transport = transport
+        self._transport, self._clock, self._context = transport, clock, context
         self._thread = threading.local()
         self.host = self.access.server
         if self._configuration.proxy and urlsplit(self.host).scheme != "https":
@@ -162,21 +163,25 @@ class HttpClient:
         authorization = self.access.credentials().authorization
         calls, watches = self._pools()
         # A watch that ends early closes its connection. It has its own pool, so that the next call needs no new TLS handshake during a downtime.
-        return (calls if preload_content else watches).urlopen(
-            method,
-            quote(f"{self._path}{path}", safe=_UNQUOTED) + (f"?{urlencode(query)}" if query else ""),
-            None if body is None else json.dumps(body).encode(),
-            {
-                "Accept": "application/json",
-                "User-Agent": f"portkey-migrate/{__version__}",
-                **headers,
-                **({"authorization": authorization} if authorization else {}),
-            },
-            retries=False,
-            redirect=False,
-            timeout=urllib3.Timeout(connect=CONNECT, read=timeout),
-            preload_content=preload_content,
-        )
+        verb = method if preload_content else "WATCH"
+        with log.request(self._clock, "kubernetes", context=self._context, method=verb, path=path.partition("?")[0]) as logged_values:
+            response = (calls if preload_content else watches).urlopen(
+                method,
+                quote(f"{self._path}{path}", safe=_UNQUOTED) + (f"?{urlencode(query)}" if query else ""),
+                None if body is None else json.dumps(body).encode(),
+                {
+                    "Accept": "application/json",
+                    "User-Agent": f"portkey-migrate/{__version__}",
+                    **headers,
+                    **({"authorization": authorization} if authorization else {}),
+                },
+                retries=False,
+                redirect=False,
+                timeout=urllib3.Timeout(connect=CONNECT, read=timeout),
+                preload_content=preload_content,
+            )
+            logged_values["status"] = response.status
+            return response
 
     def _pools(self) -> tuple[Any, ...]:
         """This thread's connections, for calls and for watches. A renewed client certificate needs new ones."""

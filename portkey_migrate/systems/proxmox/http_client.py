@@ -20,6 +20,7 @@ from portkey_migrate import __version__
 from portkey_migrate.errors import Conflict, NoReply, SendRefused, Unreachable, Usage
 from portkey_migrate.model import Ref
 from portkey_migrate.ports import Clock, Transport
+from portkey_migrate.systems import log
 from portkey_migrate.systems.kube.http_client import CONNECT, pool_over
 
 with warnings.catch_warnings():  # proxmoxer ignores urllib3's warnings for the whole process when it is imported
@@ -124,7 +125,7 @@ class HttpClient:
             session.max_redirects = 0  # the API has no redirects, and a redirect would send the token to another server
             session.trust_env = False  # ignores the proxy settings and the .netrc of this machine
             session.headers["User-Agent"] = f"portkey-migrate/{__version__}"
-            session.mount("https://", _Pinned(self._transport, self._fingerprint))
+            session.mount("https://", _Pinned(self._transport, self._fingerprint, self._clock))
             self._thread.session = session
             self._thread.api = api = ProxmoxResource(base_url=backend.get_base_url(), session=session, serializer=backend.get_serializer())
         return api
@@ -147,9 +148,16 @@ class HttpClient:
 class _Pinned(HTTPAdapter):
     """Uses the connections of `transport`. On the real network, it compares the certificate with the fingerprint."""
 
-    def __init__(self, transport: Transport, fingerprint: str) -> None:
-        self._pool, self._fingerprint = pool_over(transport), fingerprint
+    def __init__(self, transport: Transport, fingerprint: str, clock: Clock) -> None:
+        self._pool, self._fingerprint, self._clock = pool_over(transport), fingerprint, clock
         super().__init__(max_retries=0)
+
+    def send(self, request: requests.PreparedRequest, *args: Any, **kwargs: Any) -> requests.Response:
+        """Logs the request here, because the logger of proxmoxer would print its data."""
+        with log.request(self._clock, "proxmox", method=request.method, path=request.path_url.partition("?")[0]) as logged_values:
+            response = super().send(request, *args, **kwargs)
+            logged_values["status"] = response.status_code
+            return response
 
     def init_poolmanager(self, *args: Any, **kwargs: Any) -> None:
         if self._fingerprint:

@@ -1,0 +1,88 @@
+"""The log says what each thread works on, and leaves out what can hold a secret."""
+
+from __future__ import annotations
+
+import io
+import json
+import threading
+
+import pytest
+
+from portkey_migrate.ports import CommandResult, HttpReply
+from portkey_migrate.systems import log
+from portkey_migrate.systems.logged_ports import LoggedRun, LoggedTransport
+from portkey_migrate.systems.real import RealTasks
+from tests.engine.toy_system import ToyClock
+
+SECRET = "canary-5f1c"
+
+
+@pytest.fixture
+def file():
+    with log.to_file(file := io.StringIO()):
+        yield file
+
+
+def lines_of(file):
+    return [json.loads(line) for line in file.getvalue().splitlines()]
+
+
+def test_threads_keep_their_own_subject_and_attempt(file):
+    both_are_bound, clock = threading.Barrier(2), ToyClock()
+
+    def move(subject, attempt):
+        with log.bound(subject=subject, attempt=0):
+            log.attempt(clock, attempt)
+            both_are_bound.wait()
+            with log.request(clock, "kubernetes", path=subject):
+                pass
+
+    assert RealTasks().run_all([("a", lambda: move("app/a", 1)), ("b", lambda: move("app/b", 2))]) == [None, None]
+    requests = {(line["path"], line["subject"], line["attempt"]) for line in lines_of(file) if line["event"] == "request"}
+    assert requests == {("app/a", "app/a", 1), ("app/b", "app/b", 2)}
+
+
+def test_nothing_stays_bound_after_a_step(file):
+    with log.bound(step="scale", attempt=0):
+        log.attempt(ToyClock(), 1)
+    log.write(ToyClock(), "note")
+    assert set(lines_of(file)[-1]) == {"event", "at"}
+
+
+def test_failed_request_is_logged_with_the_type_of_its_error_only(file):
+    with pytest.raises(ValueError, match=SECRET), log.request(ToyClock(), "proxmox"):
+        raise ValueError(SECRET)
+    assert lines_of(file)[0]["error"] == "ValueError"
+    assert SECRET not in file.getvalue()
+
+
+def test_program_is_logged_without_its_arguments_input_and_output(file):
+    run = LoggedRun(lambda *_: CommandResult(3, SECRET, SECRET), ToyClock())
+    assert run(["/usr/bin/sshpass", "-p", SECRET], 1.0, SECRET).stdout == SECRET
+    assert [(line["program"], line["status"]) for line in lines_of(file)] == [("sshpass", 3)]
+    assert SECRET not in file.getvalue()
+
+
+def test_request_to_an_app_is_logged_without_its_query_and_headers(file):
+    class Replies:
+        def fetch(self, *_):
+            return HttpReply(200, {"set-cookie": SECRET}, SECRET.encode())
+
+        get = fetch
+
+    transport = LoggedTransport(Replies(), ToyClock())
+    transport.fetch("192.0.2.1", "app.example", f"/health?key={SECRET}", 1.0)
+    transport.get(f"https://user:{SECRET}@registry.example/token?key={SECRET}", {"Authorization": SECRET}, 1.0)
+    assert [line["path"] for line in lines_of(file)] == ["/health", "/token"]
+    assert SECRET not in file.getvalue()
+
+
+def test_full_disk_does_not_fail_a_request():
+    class FullDisk(io.StringIO):
+        def write(self, _):
+            raise OSError("No space left on device")
+
+    shown = []
+    with log.to_screen(shown.append), log.to_file(FullDisk()), log.request(ToyClock(), "kubernetes") as values:
+        values["status"] = 200
+    assert shown[0].endswith(" request system=kubernetes status=200 took=0.0")

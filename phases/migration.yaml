@@ -8,7 +8,6 @@ source:
   kind: k3s
   gitops: argocd
   ingress: ingress-nginx
-  volumes: ceph-rbd
   vip: 192.168.0.100
   pods: 10.0.1.0/8 # as configured today; lint warns about it
   services: 10.43.0.0/16
@@ -17,7 +16,6 @@ target:
   kind: talos
   gitops: argocd
   ingress: ingress-nginx
-  volumes: ceph-rbd
   uid: pending # the journal stores it when you confirm the clusters
   vip: 192.168.0.99 # must differ from the address of K3s
   pods: 10.44.0.0/16 # must differ from K3s; it cannot be changed after the bootstrap

@@ -12,6 +12,7 @@ from portkey_migrate.quoting import shell_word
 from portkey_migrate.results import CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.systems.context import Context, is_ready
 from portkey_migrate.systems.names import MADE_BY_FIELD
+from portkey_migrate.systems.nfs import share_of, shares_of_pod
 from portkey_migrate.systems.workloads import WORKLOADS, is_off, pod_spec, wanted_pods
 
 #: Reading the inventory refuses `hostPath`.
@@ -48,11 +49,13 @@ def app_is_as_planned(context: Context) -> CheckResult:
 
 @check(data=NO_DATA, scenario="stateless-with-volume", reads=("source",), sources="facts/kubernetes#reclaim-policy")
 def app_keeps_no_data(context: Context) -> CheckResult:
-    """No member has a volume that outlives its Pod: this method does not move data."""
+    """No member has a volume that outlives its Pod, apart from shares that it only reads: this method does not move data."""
     volumes_found = []
     for member in inventory_of(context).members:
         workload = context.get(member.ref("source")).object or {}
-        volumes = pod_spec(member.kind, workload).get("volumes") or []
+        spec = pod_spec(member.kind, workload)
+        only_read = {share for share, _ in shares_of_pod(spec, {})} - {share for share, writes in shares_of_pod(spec, {}) if writes}
+        volumes = [volume for volume in spec.get("volumes") or [] if share_of(volume) not in only_read]
         volumes_found += [f"{member.name}: {volume['name']} ({kind})" for volume in volumes for kind in _KEEPS if volume.get(kind)]
         volumes_found += [
             f"{member.name}: {value_at(claim, 'metadata.name')} (volumeClaimTemplate)"

@@ -15,7 +15,6 @@ from portkey_migrate.quoting import listed
 from portkey_migrate.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
-from portkey_migrate.systems.names import LOCAL_PATH
 
 _SHOWN = 8
 _RESOLVER_TIMEOUT = 20.0
@@ -85,8 +84,9 @@ def _resolve(context: Context, host: str) -> Collection[str] | None:
 def _judge(context: Context, found: Sequence[Data], machines: Collection[str], apps: dict[str, Inventory | None]) -> CheckResult:
     """`apps`: the inventories of the apps whose data counts as moved."""
     copied = set(_copied_volumes(apps.values()))
+    folders = set(_copied_folders(apps.values()))
     named = set(_left_behind(context.plan, apps))
-    uncopied = [data for data in found if data.volume not in copied]
+    uncopied = [data for data in found if data.volume not in copied and (data.name, data.user) not in folders]
     lost = [data for data in uncopied if (data.key, data.name) not in named]
     values: dict[str, Any] = {"value": len(lost), "threshold": 0, "cluster": "source"}
     if lost:
@@ -103,10 +103,18 @@ def _judge(context: Context, found: Sequence[Data], machines: Collection[str], a
 
 
 def _copied_volumes(inventories: Iterable[Inventory | None]) -> Iterator[str]:
-    """The PersistentVolumes whose files are copied or exported. With any other method, Talos uses the same storage as K3s."""
+    """The PersistentVolumes whose files are copied or exported. For the others, Talos uses the same storage as K3s."""
     for inventory in inventories:
-        if isinstance(inventory, AppInventory) and inventory.platforms.get("source", {}).get("volumes") == LOCAL_PATH:
-            yield from (volume.volume for volume in inventory.volumes)
+        if isinstance(inventory, AppInventory):
+            yield from (volume.volume for volume in inventory.copied)
+
+
+def _copied_folders(inventories: Iterable[Inventory | None]) -> Iterator[tuple[str, str]]:
+    """The folders of nodes that are copied or exported, each with the workloads for which it is."""
+    for inventory in inventories:
+        if isinstance(inventory, AppInventory):
+            members = [f"{member.kind} {member.namespace}/{member.name}" for member in inventory.members]
+            yield from ((volume.folder, member) for volume in inventory.folders for member in members)
 
 
 def _left_behind(plan: Plan | None, apps: Iterable[str]) -> Iterator[tuple[str, str]]:
@@ -116,5 +124,5 @@ def _left_behind(plan: Plan | None, apps: Iterable[str]) -> Iterator[tuple[str, 
 
 
 def _advice(lost: Sequence[Data]) -> list[str]:
-    advice = ["move it to another computer, or into a claim of a running app with `method: copy`.", "To give it up, add to phases/migration.yaml:"]
+    advice = ["move it to another computer, or into an app with `method: copy`.", "To give it up, add to phases/migration.yaml:"]
     return [*advice, *leave_behind_lines(lost)]

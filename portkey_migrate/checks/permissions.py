@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from portkey_migrate.checks import check, shares
+from portkey_migrate.checks import check, shares, storage
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.checks.namespace import RUNS
 from portkey_migrate.model import Node
+from portkey_migrate.model.ways import REBIND
 from portkey_migrate.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.systems.calls import READ
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import CEPH_RBD
 from portkey_migrate.systems.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.systems.vm_privileges import missing, paths_of, privileges_for
 from portkey_migrate.systems.workloads import OPERATED
@@ -65,7 +65,7 @@ def optional_permissions(context: Context) -> list[Permission]:
 
 def uses_rbd(context: Context) -> bool:
     """Whether the app has RBD volumes."""
-    return context.uses("source", CEPH_RBD) and context.inventory is not None and bool(context.inventory.images)
+    return context.inventory is not None and bool(context.inventory.images)
 
 
 def removes_blocklist_entries(context: Context) -> bool:
@@ -110,6 +110,10 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
         if inventory.volumes or inventory.shares:
             yield from (Permission("list", side, kind) for kind in _OF_STORAGE)
             yield Permission("list", side, "Lease", LEASE_NAMESPACE)
+        if any(inventory.way_of(volume) == REBIND for volume in inventory.volumes):
+            yield Permission("get", side, "ConfigMap", storage.MONITORS[0])
+        if inventory.reused and side == "target":
+            yield Permission("get", side, "CSIDriver")
         if inventory.shares:
             yield from (Permission("list", side, kind) for kind in shares.READ)
     for namespace in inventory.namespaces:

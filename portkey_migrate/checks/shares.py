@@ -1,4 +1,4 @@
-"""Checks of the NFS folders that an app writes to. A file server does not refuse a second writer, so nobody else may write there."""
+"""Checks of the shares that an app writes to. A file server does not refuse a second writer, so the plan has to allow each one."""
 
 from __future__ import annotations
 
@@ -26,32 +26,37 @@ READ = (*BUILT_IN, "Pod")
     sources="facts/kubernetes#nfs-volumes",
 )
 def folders_have_no_other_writers(context: Context) -> CheckResult:
-    """No other workload of either cluster can write to the app's NFS folders. Others may read them."""
+    """No other workload of either cluster can write to the app's shares, unless the plan allows it. Others may read them."""
     inventory = inventory_of(context)
     if not inventory.shares:
         return skip("the app writes to no NFS folder", cluster="both")
     users = list(_other_users(context))
-    writers, readers = (sorted({name for name, writes in users if writes is wanted}) for wanted in (True, False))
+    contested = sorted({share for _, share, writes in users if writes and share not in inventory.concurrent_shares})
+    writers = sorted({name for name, share, writes in users if writes and share in contested})
+    permitted, readers = (sorted({name for name, _, writes in users if writes is wanted}) for wanted in (True, False))
     values = {"value": len(writers), "threshold": 0, "cluster": "both"}
     if writers:
-        fix = "add them to the members of the app, wait until their Pods have ended, or mount the folder there with readOnly: true"
-        return block(f"{', '.join(writers)} can also write to {', '.join(inventory.shares)}", fix, **values)
-    result = f"only the app writes to {', '.join(inventory.shares)}{f'; read by {listed(readers)}' if readers else ''}"
+        fix = [
+            "add them to the members of the app, wait until their Pods have ended, or mount the folder there with readOnly: true",
+            f"if they may write side by side: phases/apps.yaml: concurrent-shares: [{', '.join(contested)}]",
+        ]
+        return block(f"{', '.join(writers)} can also write to {', '.join(contested)}", fix, **values)
+    who = f"the plan lets the app and {listed(permitted)} write" if permitted else "only the app writes"
+    result = f"{who} to {', '.join(inventory.shares)}{f'; read by {listed(readers)}' if readers else ''}"
     if context.app is not None and not context.app.snapshot.run:
         why = f"{result}. No snapshot is taken, so only your own backups have earlier versions of the files"
         return warn(why, "set `snapshot` for the app in phases/apps.yaml", **values)
     return ok(result, **values)
 
 
-def _other_users(context: Context) -> Iterator[tuple[str, bool]]:
-    """The other workloads and single Pods that use one of the folders, and whether they can write to it."""
+def _other_users(context: Context) -> Iterator[tuple[str, str, bool]]:
+    """The other workloads and single Pods that use one of the folders, that folder, and whether they can write to it."""
     inventory = inventory_of(context)
     for side in context.sides:
         claims = _claimed_shares(context, side)
         for kind, namespace, name, pods in _running(context, side):
             for share, writes in shares_of_pod(pods, {claim: one for (place, claim), one in claims.items() if place == namespace}):
-                if any(overlap(share, mine) for mine in inventory.shares):
-                    yield f"{kind} {namespace}/{name} on the {side}", writes
+                yield from ((f"{kind} {namespace}/{name} on the {side}", mine, writes) for mine in inventory.shares if overlap(share, mine))
 
 
 def _running(context: Context, side: str) -> Iterator[tuple[str, str, str, Mapping[str, Any]]]:

@@ -10,14 +10,25 @@ from portkey_migrate.checks import SAME_VOLUME, check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Ref, Volume, value_at
+from portkey_migrate.model.ways import REBIND
 from portkey_migrate.quoting import PLAIN_NAME_RULE, is_plain, shell_word
 from portkey_migrate.results import CheckResult, block, ok, skip
 from portkey_migrate.systems.context import Context, is_finished
-from portkey_migrate.systems.names import CEPH_RBD, MADE_BY_FIELD
+from portkey_migrate.systems.names import MADE_BY_FIELD
 from portkey_migrate.systems.node_liveness import claims_of
 
 _POLICY = "spec.persistentVolumeReclaimPolicy"
 MONITORS = ("rook-ceph", "rook-ceph-mon-endpoints")
+
+
+def _with_claims(context: Context) -> list[Volume]:
+    """The volumes that had a claim on K3s before the move."""
+    return [volume for volume in inventory_of(context).volumes if not volume.folder]
+
+
+def _on_ceph(context: Context) -> list[Volume]:
+    inventory = inventory_of(context)
+    return [volume for volume in inventory.volumes if inventory.way_of(volume) == REBIND]
 
 
 def _pv(context: Context, side: str, volume: Volume) -> Mapping[str, Any] | None:
@@ -28,7 +39,7 @@ def _pv(context: Context, side: str, volume: Volume) -> Mapping[str, Any] | None
 def volume_is_retained(context: Context) -> CheckResult:
     """Each PersistentVolume of the app has the reclaim policy Retain, so deleting a claim does not delete the image."""
     not_retained = []
-    for volume in inventory_of(context).volumes:
+    for volume in inventory_of(context).reused:
         for side in ("source", "target"):
             policy = value_at(_pv(context, side, volume) or {}, _POLICY)
             if policy != "Retain":
@@ -57,7 +68,7 @@ def volume_is_retained(context: Context) -> CheckResult:
 def target_claim_leaves_its_volume(context: Context) -> CheckResult:
     """The volume of the app's claim on the target has the reclaim policy Retain, so deleting the claim does not delete the image."""
     inventory = inventory_of(context)
-    for volume in inventory.volumes:
+    for volume in inventory.reused:
         claim = context.get(Ref("target", "PersistentVolumeClaim", volume.namespace, volume.claim)).object
         name = str(value_at(claim or {}, "spec.volumeName") or volume.volume)
         persistent_volume = context.get(Ref("target", "PersistentVolume", "", name)).object
@@ -72,8 +83,7 @@ def target_claim_leaves_its_volume(context: Context) -> CheckResult:
 @check(scenario="claim-deleted", when="moving", reads=("source",), sources="facts/kubernetes#reclaim-policy")
 def volume_is_in_use(context: Context) -> CheckResult:
     """The app's claims on the source exist and are not being deleted. Otherwise the policy Delete would delete their images."""
-    inventory = inventory_of(context)
-    for volume in inventory.volumes:
+    for volume in _with_claims(context):
         claim = context.get(Ref("source", "PersistentVolumeClaim", volume.namespace, volume.claim))
         if claim.object is None or claim.deleting or value_at(claim.object, "spec.volumeName") != volume.volume:
             problem = "is being deleted" if claim.deleting else "was deleted"
@@ -88,7 +98,8 @@ def claim_is_bound(context: Context) -> CheckResult:
     if not inventory.volumes and not inventory.shares:
         fix = "use the method stateless, or singleton if only one cluster may run the app (phases/apps.yaml: method)"
         return block("the app has no volume", fix, value=0, threshold=1, cluster="source")
-    for volume in inventory.volumes:
+    volumes = _with_claims(context)
+    for volume in volumes:
         claim = context.get(Ref("source", "PersistentVolumeClaim", volume.namespace, volume.claim))
         holder = value_at(_pv(context, "source", volume) or {}, "spec.claimRef.uid")
         phase = value_at(claim.object or {}, "status.phase")
@@ -96,13 +107,10 @@ def claim_is_bound(context: Context) -> CheckResult:
             wrong.append(
                 f"{volume.claim}: {phase or 'does not exist'}, volume {volume.volume} is bound to {f'claim uid {holder}' if holder else 'no claim'}"
             )
-    values = {"value": len(inventory.volumes) - len(wrong), "threshold": len(inventory.volumes), "cluster": "source"}
+    values = {"value": len(volumes) - len(wrong), "threshold": len(volumes), "cluster": "source"}
     if wrong:
         return block("; ".join(wrong), [f"kubectl describe pvc -n {shell_word(namespace)}" for namespace in inventory.namespaces], **values)
-    places = [
-        f"{volume.claim} is bound to {f'{volume.pool}/{volume.image}' if volume.image else volume.volume}, {volume.size}"
-        for volume in inventory.volumes
-    ]
+    places = [f"{volume.claim} is bound to {f'{volume.pool}/{volume.image}' if volume.image else volume.volume}, {volume.size}" for volume in volumes]
     return ok(", ".join(places) or f"no claim; the app writes to {', '.join(inventory.shares)}", **values)
 
 
@@ -116,7 +124,6 @@ def name_problem(volume: Volume) -> str:
 
 @check(
     data=SAME_VOLUME,
-    product=CEPH_RBD,
     scenario="image-name-not-plain",
     reads=("source",),
     sources="docs/decisions/0023",
@@ -142,7 +149,7 @@ def image_names_are_plain(context: Context) -> CheckResult:
 def claim_name_is_free(context: Context) -> CheckResult:
     """The names of the claim and the volume are free on the target, or this move created both."""
     inventory, taken, ours = inventory_of(context), [], 0
-    for volume in inventory.volumes:
+    for volume in inventory.reused:
         claim = context.get(Ref("target", "PersistentVolumeClaim", volume.namespace, volume.claim)).object
         persistent_volume = _pv(context, "target", volume)
         if claim is not None and value_at(claim, "spec.volumeName") != volume.volume:
@@ -162,30 +169,33 @@ def claim_name_is_free(context: Context) -> CheckResult:
 
 @check(
     data=SAME_VOLUME,
-    product=CEPH_RBD,
     scenario="other-ceph",
     reads=("source", "target", "ceph"),
     sources="facts/ceph#one-image-two-clusters",
 )
 def same_ceph(context: Context) -> CheckResult:
-    """Both clusters use the same Ceph: StorageClass, cluster id, pool and monitors are equal, and the image exists."""
+    """Both clusters use the same Ceph: StorageClass, cluster id, pool or file system, and monitors are equal, and the image exists."""
     problems, images = [], []
-    if not inventory_of(context).images:
-        return skip("the app has no RBD image", cluster="both")
-    for volume in inventory_of(context).images:
+    if not _on_ceph(context):
+        return skip("the app has no volume on Ceph", cluster="both")
+    for volume in _on_ceph(context):
         classes = [context.get(Ref(side, "StorageClass", "", volume.storage_class)).object for side in ("source", "target")]
         if classes[1] is None:
             problems.append(f"StorageClass {volume.storage_class} is not on the target")
             continue
         csi = value_at(_pv(context, "source", volume) or {}, "spec.csi") or {}
-        expected = {"provisioner": csi.get("driver"), "clusterID": value_at(csi, "volumeAttributes.clusterID"), "pool": volume.pool}
-        actual = {"provisioner": classes[1].get("provisioner"), **{key: value_at(classes[1], f"parameters.{key}") for key in ("clusterID", "pool")}}
+        keys = ("clusterID", "pool" if volume.image else "fsName")
+        expected = {"provisioner": csi.get("driver"), **{key: value_at(csi, f"volumeAttributes.{key}") for key in keys}}
+        actual = {"provisioner": classes[1].get("provisioner"), **{key: value_at(classes[1], f"parameters.{key}") for key in keys}}
         name = volume.storage_class
         problems += [
             f"{key} of StorageClass {name} on the target is {actual[key]}, the volume has {expected[key]}"
             for key in expected
             if actual[key] != expected[key]
         ]
+        if not volume.image:
+            images.append(volume.volume)
+            continue
         try:
             image = context.ask("ceph", "image", pool=volume.pool, image=volume.image)
         except Unreachable as error:
@@ -201,6 +211,23 @@ def same_ceph(context: Context) -> CheckResult:
     return ok(f"{', '.join(images)} has the same StorageClass, cluster id and pool on both clusters", **values)
 
 
+@check(
+    data=SAME_VOLUME,
+    real_case="test_volumes.py::test_share_is_mounted_again_while_a_claim_and_a_folder_are_copied",
+    sources="facts/kubernetes#shares-of-csi-drivers",
+)
+def storage_drivers_are_on_target(context: Context) -> CheckResult:
+    """Talos has the CSI driver of each volume that it binds or mounts again."""
+    needed = {str(value_at(_pv(context, "source", volume), "spec.csi.driver") or ""): volume for volume in inventory_of(context).reused}
+    provisioners = {found.get("provisioner") for found in context.list("target", "StorageClass")}
+    for driver in sorted(needed.keys() - {"", *provisioners}):
+        if context.get(Ref("target", "CSIDriver", "", driver)).object is None:
+            claim = f"{needed[driver].namespace}/{needed[driver].claim}"
+            fix = f"install it on Talos, or copy the files: phases/apps.yaml: method: copy, volumes: {{{claim}: copy}}"
+            return block(f"Talos has no CSI driver {driver}, which claim {claim} needs", fix, cluster="target")
+    return ok(f"Talos has {', '.join(sorted(filter(None, needed)))}" if any(needed) else "no volume needs a CSI driver", cluster="target")
+
+
 def _monitors(context: Context, side: str) -> set[str]:
     """The addresses of the monitors that Rook uses. Empty if they are not known."""
     namespace, name = MONITORS
@@ -210,14 +237,13 @@ def _monitors(context: Context, side: str) -> set[str]:
 
 @check(
     data=SAME_VOLUME,
-    product=CEPH_RBD,
     scenario="csi-secret-missing",
     reads=("target",),
     sources="facts/ceph#driver-secrets",
 )
 def csi_secrets_are_there(context: Context) -> CheckResult:
-    """The Secrets that the CSI driver needs to map the image exist on the target."""
-    names = sorted({name for volume in inventory_of(context).volumes for name in volume.csi_secrets})
+    """The Secrets that the CSI driver needs to mount the volumes exist on the target."""
+    names = sorted({name for volume in inventory_of(context).reused for name in volume.csi_secrets})
     missing = []
     for name in names:
         namespace, _, secret = name.partition("/")
@@ -225,7 +251,8 @@ def csi_secrets_are_there(context: Context) -> CheckResult:
             missing.append(name)
     values = {"value": len(names) - len(missing), "threshold": len(names), "cluster": "target"}
     if missing:
-        return block(f"not on the target: {', '.join(missing)}", "create them with Rook's import-external-cluster.sh", **values)
+        fix = "create them with Rook's import-external-cluster.sh" if _on_ceph(context) else "create them on Talos as they are on K3s"
+        return block(f"not on the target: {', '.join(missing)}", fix, **values)
     return ok(f"{len(names)} of {len(names)} Secrets exist", **values)
 
 
@@ -243,7 +270,7 @@ def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
 def _foreign_pods(context: Context) -> Iterator[str]:
     inventory = inventory_of(context)
     for side, namespace in product(("source", "target"), inventory.namespaces):
-        claims = {volume.claim for volume in inventory.volumes if volume.namespace == namespace}
+        claims = {volume.claim for volume in inventory.reused if volume.namespace == namespace}
         own = {pod["metadata"]["name"] for member in inventory.members for pod in context.pods(member.ref(side)) if member.namespace == namespace}
         for pod in context.list(side, "Pod", namespace) if claims else ():
             name = pod["metadata"]["name"]

@@ -61,7 +61,6 @@ def page() -> str:
         ),
         _table("GitOps engines", clusters.format("gitops"), "product | what happens", _products(products["gitops"])),
         _table("Ingress controllers", clusters.format("ingress"), "product | what happens", _products(products["ingress"])),
-        _table("Storage for volumes", clusters.format("volumes"), "product | what happens", _products(products["volumes"])),
     ]
     if later := notbuilt.NOT_BUILT_PRODUCTS.difference(*products.values()):
         parts.append(f"Products that are not built yet: {', '.join(f'`{name}`' for name in sorted(later))}.")

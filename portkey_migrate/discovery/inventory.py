@@ -17,20 +17,18 @@ from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.reading import read_assignment, require_all_kinds
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.secrets import required_secrets
-from portkey_migrate.discovery.volumes import read_data, refuse_node_folders
+from portkey_migrate.discovery.volumes import read_data
 from portkey_migrate.discovery.workloads import Workload, claims_of, members_of, read_workloads
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, AppInventory, Database
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import ARGOCD, LOCAL_PATH
+from portkey_migrate.systems.names import ARGOCD
 from portkey_migrate.systems.workloads import is_off
 
 
 def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     """The objects of an app. Raises `Blocked` if its method cannot move them. `data`: what the method guarantees about data."""
     products = context.plan.platforms if context.plan is not None else {}
-    if data == "copied":
-        products = {side: {**products.get(side, {}), "volumes": LOCAL_PATH} for side in ("source", "target")}  # each cluster has volumes of its own
     source, target = platforms.clusters_of(products)
     try:
         require_all_kinds(context)
@@ -38,7 +36,6 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         refuse(app, f"its objects are not known: {error.what}", error.why)
     assignment = read_assignment(context, app)
     assigned, workloads = assignment.apps[app.name], read_workloads(app, assignment)
-    refuse_node_folders(app, workloads)
     hosts = read_hosts(app, assignment, workloads, context, source.ingress)
     called, calls = read_calls(app, assignment, workloads, context)
     tls = {(host.namespace, host.tls_secret) for host in hosts}
@@ -57,7 +54,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         deployed_by=tuple(str(key) for key in assigned.deployed_by if key.kind in source.gitops.deployer_kinds),
         owned=tuple(map(str, assigned.owned)),
         shared=tuple(map(str, assigned.shared)),
-        **(read_data(app, workloads, context, (source.volumes, target.volumes), copied=data == "copied") if data != "none" else {}),
+        **read_data(app, assignment, workloads, context, data),
     )
     if hosts and not inventory.source_address:
         refuse(app, f"{hosts[0].kind} {hosts[0].ingress} cannot be moved: the source's ingress ({source.ingress.name}) has no address")

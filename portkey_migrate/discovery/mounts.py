@@ -10,9 +10,9 @@ from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.object_index import CLAIM, Object
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.ways import HOST_PATH, NFS, SMB, Ways, storage_of
-from portkey_migrate.model import App, Plan, value_at
+from portkey_migrate.model import Plan, value_at
 from portkey_migrate.model.ways import COPY, EXPORT, LEFT_BEHIND, OPERATOR, REMOUNT, VolumeSettings
-from portkey_migrate.systems.machine_data import HOST_PATHS, data_folders, only_node
+from portkey_migrate.systems.machine_data import data_folders, folders_left_behind, only_node
 from portkey_migrate.systems.nfs import is_smb, share_of
 from portkey_migrate.systems.workloads import WORKLOADS
 
@@ -97,8 +97,3 @@ def _folders(assignment: Assignment, plan: Plan | None) -> Iterator[Mount]:
                 users.setdefault(place, {})[name] = None
     for (key, folder, way, storage), apps in sorted(users.items()):
         yield Mount(key, folder, way, tuple(apps), storage)
-
-
-def folders_left_behind(app: App, plan: Plan | None) -> set[str]:
-    """The folders of nodes that the plan gives up: for this app, or for all."""
-    return {folder.rstrip("/") for folder in (*app.leave_behind, *(plan.leave_behind.get(HOST_PATHS, ()) if plan is not None else ()))}

@@ -1,54 +1,128 @@
-"""The data of an app: its volumes, NFS folders, databases and backups."""
+"""The data of an app: its volumes with their ways, its shares, databases and backups."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
-from portkey_migrate import platforms
+from portkey_migrate.checks.storage import name_problem
+from portkey_migrate.discovery.assignment import Assignment
+from portkey_migrate.discovery.mounts import AssignedObjects, volume_of
+from portkey_migrate.discovery.node_folders import read_node_folders
+from portkey_migrate.discovery.object_index import CLAIM
+from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.refusal import refuse
+from portkey_migrate.discovery.ways import Ways, rbd_image_of, storage_of, way_without_copy
 from portkey_migrate.discovery.workloads import Workload, claims_of
-from portkey_migrate.errors import Blocked
-from portkey_migrate.model import App, Database, Ref, Volume, value_at
+from portkey_migrate.model import AT_ONCE, App, Database, Volume, value_at
+from portkey_migrate.model.ways import COPY, EXPORT, REBIND, VolumeSettings
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.databases import engine_of
-from portkey_migrate.systems.nfs import share_of, shares_of_pod
+from portkey_migrate.systems.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.systems.volsync import replication_sources
-from portkey_migrate.systems.workloads import (
-    node_folders,
-)
 
 
-def refuse_node_folders(app: App, workloads: Sequence[Workload]) -> None:
-    """No method moves a folder that a Pod mounts from its node. Talos would start the app without it."""
-    for workload in workloads:
-        for folder in node_folders(workload.pods):
-            if folder not in app.leave_behind:
-                fix = f"move its files to a volume claim, or if the app does not need them: phases/apps.yaml: leave-behind: [{folder}]"
-                refuse(app, f"{workload.name} uses the folder {folder} of its K3s node, and `migrate` does not copy such folders", fix)
-
-
-def read_data(
-    app: App, workloads: Sequence[Workload], context: Context, storage: tuple[platforms.Volumes, platforms.Volumes], *, copied: bool
-) -> dict[str, Any]:
-    """The volumes of an app, its NFS folders and its ReplicationSources."""
-    source, target = storage
-    if not source.storage and not copied:
-        refuse(app, f"its volumes are on the disks of K3s' nodes ({source.name}), which Talos cannot use", "phases/apps.yaml: method: copy")
-    if source.storage != target.storage:
-        refuse(app, f"the target ({target.name}) cannot use the volumes of the source ({source.name})")
-    claims = list(dict.fromkeys((one.namespace, claim) for one in workloads for claim in claims_of(one)))
-    backups = [one for place in dict.fromkeys(one.namespace for one in workloads) for one in replication_sources(context, "source", place)]
-    names = [claim for _, claim in claims]
+def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context, data: str) -> dict[str, Any]:
+    """The fields of an inventory that describe data. `data`: what the app's method guarantees, which has to be what its weakest volume does."""
+    ways, copies = context.remembered("ways of volumes", lambda: Ways(AssignedObjects(assignment))), data == "copied"
+    folders = read_node_folders(app, workloads, context.plan, ways, copies=copies)
+    if data == "none":
+        return {}
+    mounted = ((workload.namespace, claim) for workload in workloads for claim in claims_of(workload))
+    claims = list(dict.fromkeys([*mounted, *((claim.namespace, claim.name) for claim in assignment.apps[app.name].claims)]))
+    names = [*(claim for _, claim in claims), *(folder.claim for folder in folders)]
     if twice := sorted({name for name in names if names.count(name) > 1}):
         refuse(app, f"it has several claims named {', '.join(twice)}, which is not supported")
-    volumes = [_volume(app, Ref("source", "PersistentVolumeClaim", *claim), context, source) for claim in claims]
+    volumes = [*(_volume(app, ObjectKey(CLAIM, *claim), assignment, ways, copies=copies) for claim in claims), *folders]
+    _refuse_unused_settings(app, volumes)
+    if copies and volumes and not any(volume.way == COPY for volume in volumes):
+        _refuse_copy_of_nothing(app, volumes)
+    shares = tuple(sorted({share for workload in workloads for share, writes in _shares(workload, volumes) if writes}))
+    namespaces = dict.fromkeys(workload.namespace for workload in workloads)
+    backups = [backup for namespace in namespaces for backup in replication_sources(context, "source", namespace)]
+    exports = app.method.endswith(AT_ONCE)
     return {
-        "volumes": tuple(volume for volume, _ in volumes),
-        "shares": tuple(sorted({share for one in workloads for share, writes in _shares(one, volumes) if writes})),
-        "databases": tuple(one for workload in workloads for one in _databases(workload)),
+        "volumes": tuple(replace(volume, way=EXPORT) if exports and volume.way == COPY else volume for volume in volumes),
+        "shares": shares,
+        "concurrent_shares": _concurrent_shares(app, shares, volumes),
+        "databases": tuple(database for workload in workloads for database in _databases(workload)),
         "backups": tuple(backup for claim in claims for backup in _backups(app, claim, names, backups)),
     }
+
+
+def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, copies: bool) -> Volume:
+    """The volume of a claim, with its way."""
+    name, there = f"{claim.namespace}/{claim.name}", assignment.objects.get(claim)
+    if there is None or value_at(there, "status.phase") != "Bound":
+        problem = "does not exist" if there is None else f"is {value_at(there, 'status.phase')}, not Bound"
+        fix = "" if there is None else f"if no Pod of the app needs it: phases/apps.yaml: leave-behind: [{claim}]"
+        refuse(app, f"claim {name} {problem}", fix, check="claim-is-bound")
+    found = volume_of(assignment, claim)
+    settings = app.volumes.get(name, VolumeSettings())
+    way = ways.planned(found, copies=copies, stated=settings.way)
+    if way == COPY:
+        _refuse_wrong_copy(app, name, found, ways, copies=copies, is_stated=bool(settings.way))
+    elif way != way_without_copy(found):
+        fix = f"phases/apps.yaml: volumes: {{{name}: {way_without_copy(found) or COPY}}}"
+        refuse(app, f"claim {name} is on {storage_of(found)}, so its way cannot be {way}", fix)
+    elif settings.storage_class or settings.size:
+        refuse(app, f"claim {name} is not copied, so it keeps its storage class and its size", "remove them from `volumes` in phases/apps.yaml")
+    csi = value_at(found, "spec.csi") or {}
+    pool, image = rbd_image_of(found) if way == REBIND else ("", "")
+    volume = Volume(
+        namespace=claim.namespace,
+        claim=claim.name,
+        volume=str(value_at(found, "metadata.name")),
+        size=str(value_at(found, "spec.capacity.storage") or ""),
+        storage_class=str(value_at(found, "spec.storageClassName") or ""),
+        pool=pool,
+        image=image,
+        csi_secrets=tuple(sorted({f"{csi[key]['namespace']}/{csi[key]['name']}" for key in csi if key.endswith("SecretRef")})),
+        way=way,
+        share=share_of(found),
+        target_class=settings.storage_class,
+        target_size=settings.size,
+    )
+    if image and (problem := name_problem(volume)):
+        refuse(app, problem, check="image-names-are-plain")
+    return volume
+
+
+def _refuse_wrong_copy(app: App, claim: str, volume: Mapping[str, Any], ways: Ways, *, copies: bool, is_stated: bool) -> None:
+    if not copies:
+        why = "the plan copies it" if is_stated else f"Talos cannot use its volume on {storage_of(volume)}"
+        refuse(app, f"claim {claim} needs a method that copies: {why}", "phases/apps.yaml: method: copy", check="claim-is-bound")
+    if value_at(volume, "spec.volumeMode") == "Block":
+        refuse(app, f"claim {claim} is a block device, and only files can be copied", check="claim-is-bound")
+    if not is_stated and (others := ways.claims_with_the_same_files(volume)):
+        fix = f"serve the folder from a machine outside K3s, or for a separate copy: phases/apps.yaml: volumes: {{{claim}: copy}}"
+        refuse(app, f"claim {claim} has the same files as {', '.join(others)}, and a copy would separate them", fix)
+
+
+def _refuse_copy_of_nothing(app: App, volumes: Sequence[Volume]) -> None:
+    """The screens would warn of copies and of lost writes that do not happen."""
+    method = "handover" if any(volume.way == REBIND for volume in volumes) else "shared"
+    fix = f"phases/apps.yaml: method: {method}, or to copy one: volumes: {{{volumes[0].namespace}/{volumes[0].claim}: copy}}"
+    refuse(app, "its method is copy, but none of its volumes is copied: Talos can use them where they are", fix)
+
+
+def _refuse_unused_settings(app: App, volumes: Sequence[Volume]) -> None:
+    """A misspelled name would leave the volume with the way of the method."""
+    names = [volume.folder or f"{volume.namespace}/{volume.claim}" for volume in volumes]
+    if unknown := sorted(app.volumes.keys() - set(names)):
+        refuse(app, f"the plan names the volume {unknown[0]}, but the app has {', '.join(names) or 'none'}", "correct `volumes` in phases/apps.yaml")
+
+
+def _concurrent_shares(app: App, shares: Sequence[str], volumes: Sequence[Volume]) -> tuple[str, ...]:
+    """The shares of the app to which the plan lets others write."""
+    fix = "correct `concurrent-shares` in phases/apps.yaml"
+    for stated in app.concurrent_shares:
+        if not any(overlap(stated, share) for share in shares):
+            refuse(app, f"the plan names the share {stated}, but the app writes to {', '.join(shares) or 'none'}", fix)
+        if any(volume.way == COPY and volume.share and overlap(stated, volume.share) for volume in volumes):
+            refuse(app, f"the share {stated} is copied, so the app would no longer see what others write there", fix)
+    return tuple(share for share in shares if any(overlap(stated, share) for stated in app.concurrent_shares))
 
 
 def _databases(workload: Workload) -> Iterator[Database]:
@@ -59,21 +133,8 @@ def _databases(workload: Workload) -> Iterator[Database]:
             yield Database(workload.namespace, workload.name, str(container["name"]), engine)
 
 
-def _shares(workload: Workload, volumes: Sequence[tuple[Volume, str]]) -> Iterator[tuple[str, bool]]:
-    return shares_of_pod(workload.pods, {volume.claim: share for volume, share in volumes if volume.namespace == workload.namespace})
-
-
-def _volume(app: App, claim: Ref, context: Context, storage: platforms.Volumes) -> tuple[Volume, str]:
-    """The volume of a claim, and its NFS folder if it has one."""
-    there = context.get(claim).object
-    if there is None or value_at(there, "status.phase") != "Bound":
-        problem = "does not exist" if there is None else f"is {value_at(there, 'status.phase')}, not Bound"
-        refuse(app, f"claim {claim.namespace}/{claim.name} {problem}", check="claim-is-bound")
-    volume = context.get(Ref("source", "PersistentVolume", "", str(value_at(there, "spec.volumeName")))).object or {}
-    try:
-        return storage.read(claim, volume), share_of(volume)
-    except Blocked as error:
-        refuse(app, error.what, error.why, error.data["check"])
+def _shares(workload: Workload, volumes: Sequence[Volume]) -> Iterator[tuple[str, bool]]:
+    return shares_of_pod(workload.pods, {volume.claim: volume.share for volume in volumes if volume.namespace == workload.namespace})
 
 
 def _backups(app: App, claim: tuple[str, str], names: Sequence[str], sources: Sequence[Mapping[str, Any]]) -> Iterator[str]:

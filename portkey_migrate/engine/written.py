@@ -5,15 +5,14 @@ What cannot be measured is named, and never counted as 0. No failure here preven
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from portkey_migrate import platforms
 from portkey_migrate.checks.databases import COUNTED, count_rows
 from portkey_migrate.engine.rollback_rows import is_switchover
 from portkey_migrate.errors import MigrateError
 from portkey_migrate.journal.rows import CheckRecord, Subject
-from portkey_migrate.model import AppInventory
+from portkey_migrate.model import AppInventory, Ref
 from portkey_migrate.results import CheckResult, ok, skip
 from portkey_migrate.systems.context import Context
 
@@ -58,13 +57,21 @@ def _volumes(context: Context, inventory: AppInventory) -> Iterator[Part]:
     if not inventory.images:
         return
     restore_points = [change.ref for change in context.changes.values() if change.ref.kind == "Snapshot"]
-    source, _ = platforms.clusters_of(inventory.platforms)
     try:
-        count = source.volumes.written_since(inventory, restore_points, context)
+        count = _written_to_images(context, inventory, restore_points)
     except (MigrateError, KeyError) as error:
         yield Part(f"volumes ({error})")
         return
     yield Part("volumes (no snapshot)") if count is None else Part(f"at most about {size(count)}", {"bytes": count})
+
+
+def _written_to_images(context: Context, inventory: AppInventory, restore_points: Sequence[Ref]) -> int | None:
+    """What `rbd diff` reports for the app's images since their snapshots. None: an image has none."""
+    snapshots = {image: snapshot for image, _, snapshot in (ref.name.partition("@") for ref in restore_points)}
+    if any(volume.image not in snapshots for volume in inventory.images):
+        return None
+    changes = (context.ask("ceph", "changed", pool=volume.pool, image=volume.image, since=snapshots[volume.image]) for volume in inventory.images)
+    return sum(int(change["bytes"]) for change in changes)
 
 
 def _databases(context: Context, inventory: AppInventory) -> Iterator[Part]:
@@ -90,7 +97,7 @@ def _databases(context: Context, inventory: AppInventory) -> Iterator[Part]:
 def _shares(inventory: AppInventory) -> Iterator[Part]:
     if inventory.shares:
         yield Part("files on NFS")
-    elif len(inventory.images) < len(inventory.volumes):
+    if inventory.copied or (not inventory.shares and len(inventory.images) < len(inventory.volumes)):
         yield Part("volumes outside of Ceph")
 
 

@@ -105,6 +105,8 @@ def entry_checks(method: Any, life: Lifecycle, state: str, context: Context | No
 
     An app is checked without Talos as long as that does not exist.
     """
-    found = checks.applicable(life.checks_before(state), method.guarantee.data, context.products if context is not None else None)
+    reuses = context is not None and context.inventory is not None and context.inventory.reused  # also beside a volume that is copied
+    data = checks.SAME_VOLUME[0] if reuses else method.guarantee.data
+    found = checks.applicable(life.checks_before(state), data, context.products if context is not None else None)
     lacks_target = state in method.before_target or (context is not None and context.app is not None and not context.has_target)
     return [check for check in found if not (lacks_target and "target" in check.reads and check.needs_target)]

@@ -10,6 +10,7 @@ from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.kinds import Kind
 from portkey_migrate.kinds.lifecycles.app import ALL_AT_ONCE, ONE_BY_ONE
 from portkey_migrate.model import AT_ONCE, App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume
+from portkey_migrate.model.ways import COPY, REBIND
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.steps.object_rules import USUAL_KINDS
 from portkey_migrate.systems.context import Context
@@ -52,7 +53,8 @@ class Apps(Kind[AppInventory]):
         app = AppInventory((name,), members, (host,), (secret,), "", "", called=(service,), calls=(service,), objects=objects)
         if data == "none":
             return app
-        volumes, databases = (Volume(name, name, name, "", "", image=name),), (Database(name, name, name, "postgres"),)
+        volumes = (Volume(name, name, name, "", "", way=COPY) if data == "copied" else Volume(name, name, name, "", "", image=name, way=REBIND),)
+        databases = (Database(name, name, name, "postgres"),)
         return replace(app, volumes=volumes, backups=(f"{name}/{name}",), shares=(f"{name}:/{name}",), databases=databases)
 
 

@@ -226,6 +226,6 @@ Inventory = AppInventory | NodeInventory | CopiedObjects
 
 
 def products(platforms: Mapping[str, Mapping[str, str]]) -> str:
-    """The products of both clusters as text: `argocd, ingress-nginx and ceph-rbd on both clusters`."""
+    """The products of both clusters as text: `argocd and ingress-nginx on both clusters`."""
     source, target = (" and ".join(", ".join(platforms.get(side, {}).values()).rsplit(", ", 1)) for side in ("source", "target"))
     return f"{source} on both clusters" if source == target else f"{source} on K3s; {target} on Talos"

@@ -157,7 +157,7 @@ class Entry(BaseModel):
 
 
 #: The keys of a cluster that name its products.
-PRODUCTS = ("gitops", "ingress", "volumes")
+PRODUCTS = ("gitops", "ingress")
 
 
 class ClusterEntry(Entry):
@@ -174,10 +174,10 @@ class ClusterEntry(Entry):
 
     gitops: Name = Field("argocd", description="The GitOps engine that deploys the apps.")
     ingress: Name = Field("ingress-nginx", description="The ingress controller that the users reach.")
-    volumes: Name = Field("ceph-rbd", description="The storage for the volumes of the apps.")
+    volumes: Text | None = Field(None, description="Has no effect: each volume has its own way.", json_schema_extra={"deprecated": True})
 
     def facts(self) -> dict[str, str]:
-        return {key: value for key, value in self.model_dump(exclude={"kind", "uid", "machines", "vms", *PRODUCTS}).items() if value is not None}
+        return self.model_dump(exclude={"kind", "uid", "machines", "vms", "volumes", *PRODUCTS}, exclude_none=True)
 
 
 class SourceEntry(ClusterEntry):

@@ -1,4 +1,4 @@
-"""Platforms: the GitOps engine, the ingress controller and the storage of each cluster. One file for each product.
+"""Platforms: the GitOps engine and the ingress controller of each cluster. One file for each product.
 
 A recipe asks a platform for steps, for example to pause GitOps, and so reads the same for every product. The plan names the products of each
 cluster, and each transition records them. Only `migrate init` detects them: an Argo CD that does not answer would look like a cluster without GitOps.
@@ -15,10 +15,10 @@ from typing import Any, ClassVar
 
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.items import Item
-from portkey_migrate.model import AppInventory, Ref, Side, Volume, value_at
+from portkey_migrate.model import AppInventory, Ref, Side
 from portkey_migrate.model.inventory import SharedDeployer
 from portkey_migrate.systems.context import Context, PlannedCall
-from portkey_migrate.systems.names import ARGOCD, CEPH_RBD
+from portkey_migrate.systems.names import ARGOCD
 
 
 @dataclass(frozen=True)
@@ -106,107 +106,17 @@ class Ingress(Product):
         raise NotImplementedError
 
 
-class Volumes(Product):
-    """The storage for apps whose volumes both clusters use, one after the other. No data is copied."""
-
-    #: A cluster can use the volumes of another one whose product has the same value. "": no other cluster can use them.
-    storage: ClassVar[str]
-
-    def read(self, claim: Ref, volume: Mapping[str, Any]) -> Volume:
-        """Describes the volume of a bound claim. Raises `Blocked` if it cannot be moved. `volume`: the PersistentVolume."""
-        raise NotImplementedError
-
-    def _volume(self, claim: Ref, volume: Mapping[str, Any], **more: Any) -> Volume:
-        """The description of a volume, with `more` that only this product knows."""
-        csi = value_at(volume, "spec.csi") or {}
-        secrets = [csi[key] for key in sorted(csi) if key.endswith("SecretRef")]
-        return Volume(
-            namespace=claim.namespace,
-            claim=claim.name,
-            volume=str(value_at(volume, "metadata.name")),
-            size=str(value_at(volume, "spec.capacity.storage") or ""),
-            storage_class=str(value_at(volume, "spec.storageClassName") or ""),
-            csi_secrets=tuple(sorted({f"{one['namespace']}/{one['name']}" for one in secrets})),
-            **more,
-        )
-
-    def retain(self, inventory: AppInventory) -> list[Item]:
-        """Protects the data on this cluster from being deleted with its claim."""
-        raise NotImplementedError
-
-    def release(self, inventory: AppInventory) -> list[Item]:
-        """Undoes `retain`."""
-        raise NotImplementedError
-
-    def create_claims(self, inventory: AppInventory) -> list[Item]:
-        """Gives this cluster the volumes of the other one: a PersistentVolume and a claim for each. Nothing may use them before a Pod starts."""
-        raise NotImplementedError
-
-    def delete_claims(self, inventory: AppInventory) -> list[Item]:
-        """Undoes `create_claims`. The data must stay."""
-        raise NotImplementedError
-
-    def record_writer(self, inventory: AppInventory) -> list[Item]:
-        """Checks that only the app writes, and records what `block_writer` needs. It runs before the app is stopped."""
-        raise NotImplementedError
-
-    def block_writer(self, inventory: AppInventory) -> list[Item]:
-        """Blocks a client on this cluster whose node does not respond, because it could write again later."""
-        raise NotImplementedError
-
-    def no_writer(self, inventory: AppInventory) -> tuple[str, ...]:
-        """The checks that prove that no client on this cluster writes any more. They run before the other cluster starts the app."""
-        raise NotImplementedError
-
-    def check_one_writer(self, inventory: AppInventory) -> list[Item]:
-        """Checks that only the app on this cluster writes."""
-        raise NotImplementedError
-
-    def restore_point(self, inventory: AppInventory, tag: str) -> list[Item]:
-        """Saves the data that this cluster has written, while the app is stopped."""
-        raise NotImplementedError
-
-    def copy_ahead(self, inventory: AppInventory, copy: str) -> list[Item]:
-        """Copies what the app has written so far to the other cluster, while it runs. `copy`: a name for this pass."""
-        return []
-
-    def stop_copies(self, inventory: AppInventory, *copies: str) -> list[Item]:
-        """Stops passes that were interrupted from reading the volumes on this cluster."""
-        return []
-
-    def end_copies(self, inventory: AppInventory, *copies: str) -> list[Item]:
-        """Removes what is left of interrupted passes, on both clusters."""
-        return []
-
-    def export(self, inventory: AppInventory, copy: str) -> list[Item]:
-        """Saves the data outside this cluster, which ends before the other one exists. `copy`: `first` while the app runs, then `last`."""
-        return self.restore_point(inventory, "t0") if copy == "last" else []
-
-    def end_exports(self, inventory: AppInventory, copy: str) -> list[Item]:
-        """Removes what is left of exports on this cluster. `copy`: as in `export`, or `all`."""
-        return []
-
-    def restore(self, inventory: AppInventory) -> list[Item]:
-        """Gives this cluster the data of the other one, which has ended."""
-        return [] if inventory.installed else self.create_claims(inventory)
-
-    def written_since(self, inventory: AppInventory, restore_points: Iterable[Ref], context: Context) -> int | None:
-        """The bytes that were written to the app's images since the restore points. None: they cannot be measured."""
-        return None
-
-
 @dataclass(frozen=True)
 class Cluster:
     """The products of one cluster."""
 
     gitops: GitOps
     ingress: Ingress
-    volumes: Volumes
 
 
-_BASES: Mapping[str, type[Product]] = {"gitops": GitOps, "ingress": Ingress, "volumes": Volumes}
+_BASES: Mapping[str, type[Product]] = {"gitops": GitOps, "ingress": Ingress}
 #: The products of a cluster whose entry in the plan does not name them.
-DEFAULTS = {"gitops": ARGOCD, "ingress": "ingress-nginx", "volumes": CEPH_RBD}
+DEFAULTS = {"gitops": ARGOCD, "ingress": "ingress-nginx"}
 
 
 @cache
@@ -233,7 +143,7 @@ def clusters_of(platforms: Mapping[str, Mapping[str, str]]) -> tuple[Cluster, Cl
 
 
 def _cluster(side: Side, named: Mapping[str, str]) -> Cluster:
-    chosen = {**DEFAULTS, **named}
+    chosen = {role: named.get(role, default) for role, default in DEFAULTS.items()}  # earlier releases also recorded `volumes`
     if unknown := sorted(name for role, name in chosen.items() if name not in registry().get(role, {})):
         raise UnknownName(f"this version does not know {' and '.join(unknown)}, which the {side} cluster has")
     return Cluster(**{role: registry()[role][name](side) for role, name in chosen.items()})
@@ -257,7 +167,7 @@ def names(platforms: Mapping[str, Mapping[str, str]]) -> dict[str, frozenset[str
 def reads(inventory: AppInventory) -> list[PlannedCall]:
     """What the checks and steps of both clusters' products read for an app."""
     clusters = clusters_of(inventory.platforms)
-    products = [product for one in clusters for product in (one.gitops, one.ingress, *([one.volumes] if inventory.volumes else []))]
+    products = [product for one in clusters for product in (one.gitops, one.ingress)]
     return [call for product in products for call in product.reads()]
 
 

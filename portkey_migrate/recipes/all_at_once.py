@@ -11,7 +11,7 @@ from dataclasses import replace
 from portkey_migrate import platforms
 from portkey_migrate.items import Check, Recipe, undo
 from portkey_migrate.model import AT_ONCE, App, AppInventory
-from portkey_migrate.recipes import Method, copy, database, handover, shared, singleton, stateless
+from portkey_migrate.recipes import Method, copy, database, handover, shared, singleton, stateless, volumes
 from portkey_migrate.recipes.all_at_once_tasks import BEGIN
 from portkey_migrate.recipes.stop_and_start import (
     OUTAGE_STATES,
@@ -36,7 +36,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
     namespaces = inventory.namespaces
     is_counted = bool(inventory.databases or app.count)
     return {
-        "prepared": [*source.volumes.retain(inventory), *back_up(inventory), *source.volumes.export(inventory, "first")],
+        "prepared": [*volumes.prepare_source(inventory), *back_up(inventory), *volumes.export(inventory, "first")],
         "quiesced": [
             *source.gitops.pause(inventory),
             *source.gitops.check_paused(),
@@ -47,14 +47,15 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("source-is-quiet"),
             Check("node-is-responsive"),
         ],
-        "transferred": [*source.volumes.export(inventory, "last"), *snapshot_of_files(app, inventory)],
+        "transferred": [*volumes.export(inventory, "last"), *snapshot_of_files(app, inventory)],
         "started": [
             *by_hand(app, "talos"),
             *([MapUsbDevice(*app.usb)] if app.usb else []),
             *(step for namespace in inventory.target_namespaces for step in (MakeNamespace(namespace), Fence("target", namespace, on=True))),
             *([] if inventory.installed else copy_secrets(inventory)),
-            *target.volumes.restore(inventory),
+            *volumes.restore(inventory),
             *([] if inventory.installed else target.gitops.create_app(inventory)),
+            *volumes.mount_claims(inventory),
             *scale("target", inventory, up=False),
             *(Fence("target", namespace, on=False) for namespace in inventory.target_namespaces),
             *scale("target", inventory, up=True, switchover=True),
@@ -63,7 +64,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "routed": [Check("app-answers-on-new-address" if inventory.hosts else "app-runs-on-target")],
         "protected": [*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else [],
         "committed": [
-            *([] if inventory.installed else target.gitops.resume(inventory)),
+            *([] if inventory.installed else volumes.before_resume(inventory, target.gitops.resume(inventory))),
             *(RemoveTemporary("ResourceQuota", namespace, FENCE) for namespace in inventory.target_namespaces),
         ],
     }
@@ -80,9 +81,9 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *([Check("source-answers")] if inventory.hosts else []),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
             *undo(source.gitops.pause(inventory)),
-            *source.volumes.end_exports(inventory, "last"),
+            *volumes.end_exports(inventory, "last"),
         ],
-        "planned": [*source.volumes.end_exports(inventory, "all"), *undo(back_up(inventory)), *source.volumes.release(inventory)],
+        "planned": [*volumes.end_exports(inventory, "all"), *undo(back_up(inventory)), *volumes.release_source(inventory)],
     }
 
 

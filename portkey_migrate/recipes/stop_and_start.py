@@ -10,6 +10,7 @@ from portkey_migrate import platforms
 from portkey_migrate.durations import as_in_a_plan
 from portkey_migrate.items import Check, Confirm, Item, Question, Recipe, Undo, undo
 from portkey_migrate.model import App, AppInventory
+from portkey_migrate.recipes import volumes
 from portkey_migrate.steps.calls import lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
 from portkey_migrate.steps.command import SnapshotFiles
 from portkey_migrate.steps.database import DumpDatabase
@@ -27,11 +28,9 @@ OUTAGE_STATES = ("quiesced", "transferred", "started")
 
 def _start_target(inventory: AppInventory) -> list[Scale | Suspend]:
     """Checks before every attempt that the source does not write. After a crash an earlier result may be out of date."""
-    source, _ = platforms.clusters_of(inventory.platforms)
     # Once the app writes on the target, that copy is the newest. This can be before the route changes: callers on Talos do not need the route.
-    is_copied = bool(inventory.volumes) and not source.volumes.storage
-    is_switchover = is_copied and (not inventory.hosts or bool(inventory.called))
-    return scale("target", inventory, up=True, required_checks=source.volumes.no_writer(inventory), switchover=is_switchover)
+    is_switchover = bool(inventory.copied) and (not inventory.hosts or bool(inventory.called))
+    return scale("target", inventory, up=True, required_checks=volumes.no_writer(inventory, "source"), switchover=is_switchover)
 
 
 def keeps_claims(inventory: AppInventory) -> tuple[str, ...]:
@@ -80,7 +79,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *target.ingress.probe(inventory),
             *source.ingress.probe(inventory),
             *([Check("target-ingress-answers")] if inventory.hosts else []),
-            *source.volumes.copy_ahead(inventory, "first"),
+            *volumes.copy(inventory, "source", "first"),
         ],
         "quiesced": [
             *source.gitops.pause(inventory),
@@ -88,8 +87,8 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *platforms.check_paused(source, target),
             *back_up(inventory),
             *count_and_dump(app, inventory),
-            *source.volumes.copy_ahead(inventory, "again"),
-            *source.volumes.record_writer(inventory),
+            *volumes.copy(inventory, "source", "again"),
+            *volumes.record_writer(inventory),
             Confirm(
                 # `engine/estimates.py` replaces the braces when the operator is asked.
                 f"{app.name}: expected downtime: {{down}}. Limit: {as_in_a_plan(app.outage)}. If a step fails before the switchover, `migrate` "
@@ -103,15 +102,15 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *scale("source", inventory, up=False),
             Check("source-is-quiet"),
             Check("node-is-responsive"),
-            *source.volumes.block_writer(inventory),
+            *volumes.block_writer(inventory),
         ],
-        "transferred": [*source.volumes.restore_point(inventory, "t0"), *snapshot_of_files(app, inventory), *by_hand(app, "talos")],
+        "transferred": [*volumes.hand_over(inventory, "source"), *snapshot_of_files(app, inventory), *by_hand(app, "talos")],
         "started": [
-            *(Check(check) for check in source.volumes.no_writer(inventory)),
+            *(Check(check) for check in volumes.no_writer(inventory, "source")),
             *stop_leading_to_source(inventory),
             *(Fence("target", namespace, on=False) for namespace in namespaces),
             *_start_target(inventory),
-            *target.volumes.check_one_writer(inventory),
+            *volumes.check_one_writer(inventory, "target"),
             *([Check("database-is-complete")] if is_counted else []),
             *([Check("app-answers-on-target")] if inventory.hosts else []),
         ],
@@ -121,7 +120,10 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
         ],
         "protected": [*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else [],
-        "committed": [*([] if inventory.installed else target.gitops.resume(inventory)), *target.volumes.check_one_writer(inventory)],
+        "committed": [
+            *([] if inventory.installed else volumes.before_resume(inventory, target.gitops.resume(inventory))),
+            *volumes.check_one_writer(inventory, "target"),
+        ],
     }
 
 
@@ -131,19 +133,19 @@ def back(app: App, inventory: AppInventory) -> Recipe:
     return {
         "prepared": [
             *([] if inventory.installed else _pause_target_again(inventory)),
-            *target.volumes.copy_ahead(inventory, "again"),
+            *volumes.copy(inventory, "target", "again"),
             *source.ingress.close(inventory),
             *undo(lead_to_target(inventory)),
             *undo(Fence("target", namespace, on=False) for namespace in namespaces),
             *undo(_start_target(inventory), required_checks=keeps_claims(inventory)),
-            *(Check(check) for check in target.volumes.no_writer(inventory)),
-            *target.volumes.restore_point(inventory, "rb"),
-            *source.volumes.stop_copies(inventory, "again", "last"),
-            *undo(source.volumes.block_writer(inventory), required_checks=SOURCE_HAS_ENDED),
+            *(Check(check) for check in volumes.no_writer(inventory, "target")),
+            *volumes.hand_over(inventory, "target"),
+            *volumes.stop_copies(inventory, "again", "last"),
+            *undo(volumes.block_writer(inventory), required_checks=SOURCE_HAS_ENDED),
             *undo((Fence("source", namespace, on=True) for namespace in namespaces), required_checks=SOURCE_HAS_ENDED),
             *by_hand(app, "k3s"),
             *start_source(inventory),
-            *source.volumes.check_one_writer(inventory),
+            *volumes.check_one_writer(inventory, "source"),
             *undo(stop_leading_to_source(inventory)),
             *lead_back_to_source(inventory),
             *([Check("source-answers")] if inventory.hosts else []),
@@ -153,10 +155,10 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(_backups(inventory)),
             # Sync stays paused on the target, where the app remains prepared for the next move.
             *undo(source.gitops.pause(inventory)),
-            *source.volumes.end_copies(inventory, "again", "last"),  # last, because it needs Talos
+            *volumes.end_copies(inventory, "again", "last"),  # last, because it needs Talos
         ],
         "planned": [
-            *source.volumes.end_copies(inventory, "first"),
+            *volumes.end_copies(inventory, "first"),
             *undo(source.ingress.probe(inventory)),
             *undo(target.ingress.probe(inventory)),
             *undo(source.ingress.prepare_closing(inventory)),
@@ -174,12 +176,13 @@ def back(app: App, inventory: AppInventory) -> Recipe:
 
 def _create(inventory: AppInventory) -> list[Item]:
     """Creates the objects of the app on the target."""
-    source, target = platforms.clusters_of(inventory.platforms)
+    _, target = platforms.clusters_of(inventory.platforms)
     return [
         *copy_secrets(inventory),
-        *source.volumes.retain(inventory),
-        *target.volumes.create_claims(inventory),
+        *volumes.prepare_source(inventory),
+        *volumes.create_claims(inventory),
         *target.gitops.create_app(inventory),
+        *volumes.mount_claims(inventory),
         # Without data, the versions may differ.
         *([Check("images-are-equal")] if inventory.volumes or inventory.shares else []),
     ]
@@ -192,11 +195,11 @@ def _pause_target_again(inventory: AppInventory) -> list[Item]:
 
 def _delete(inventory: AppInventory) -> list[Item]:
     """Undoes `_create`."""
-    source, target = platforms.clusters_of(inventory.platforms)
+    _, target = platforms.clusters_of(inventory.platforms)
     return [
         *undo(target.gitops.create_app(inventory)),
-        *target.volumes.delete_claims(inventory),
-        *source.volumes.release(inventory),
+        *volumes.delete_claims(inventory),
+        *volumes.release_source(inventory),
         *undo(copy_secrets(inventory)),
     ]
 

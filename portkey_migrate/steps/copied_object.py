@@ -13,7 +13,9 @@ from portkey_migrate.steps.namespace import CopySecret
 from portkey_migrate.steps.object_rules import carried_metadata, cleaned, rule_of
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.images import running_digests
+from portkey_migrate.systems.machine_data import folders_left_behind
 from portkey_migrate.systems.names import ARGOCD, MADE_BY_FIELD
+from portkey_migrate.systems.volume_place import with_claims
 from portkey_migrate.systems.workloads import WORKLOADS
 
 _ANNOTATIONS = "metadata.annotations."
@@ -95,8 +97,9 @@ class CopyObject(Step):
         out = cleaned(self.object_kind, original)
         if self.ingress_class:
             out["spec.ingressClassName"] = self.ingress_class
-        if self.object_kind in WORKLOADS and context.app is not None and context.app.leave_behind:
-            out = _without_folders(out, f"{WORKLOADS[self.object_kind].template}.spec.volumes", context.app.leave_behind)
+        if self.object_kind in WORKLOADS and context.app is not None and (path := f"{WORKLOADS[self.object_kind].template}.spec.volumes") in out:
+            out = _without_folders(out, path, sorted(folders_left_behind(context.app, context.plan)))
+            out[path] = with_claims(out[path], self.namespace, context.inventory)
         if self.object_kind in WORKLOADS and context.inventory is not None and pins_images(context.inventory):
             out |= self._pinned_images(out, context)
         return {**out, **self._stopped}

@@ -220,7 +220,7 @@ class EndReceiver(EndCopy):
 
 @dataclass(frozen=True)
 class MakeEmptyClaim(MakeClaim):
-    """Creates a claim of the same size as on the source. It gets a new volume when the first Pod uses it."""
+    """Creates a claim like that on the source, with the class and size that the plan names. Its first Pod gives it a volume."""
 
     kind: ClassVar[str] = "empty-claim"
 
@@ -235,8 +235,18 @@ class MakeEmptyClaim(MakeClaim):
         if original is None:
             raise Blocked(f"claim {ref.namespace}/{self.claim} is not on the source", check="claim-is-bound")
         spec = {key: value for key, value in original["spec"].items() if key not in ("volumeName", "selector", "dataSource", "dataSourceRef")}
-        if spec.get("storageClassName") not in {one["metadata"]["name"] for one in context.list("target", "StorageClass")}:
+        copied = context.inventory.copied if context.inventory is not None else ()
+        volume = next(volume for volume in copied if (volume.namespace, volume.claim) == (ref.namespace, ref.name))
+        classes = sorted(found["metadata"]["name"] for found in context.list("target", "StorageClass"))
+        if volume.target_class and volume.target_class not in classes:
+            what = f"the plan names the StorageClass {volume.target_class} for claim {ref.namespace}/{self.claim}, which Talos does not have"
+            raise Blocked(what, why=f"Talos has: {', '.join(classes) or 'none'}")
+        if volume.target_class:
+            spec["storageClassName"] = volume.target_class
+        elif volume.folder or spec.get("storageClassName") not in classes:
             spec.pop("storageClassName", None)  # the default class of the target
+        if volume.target_size:
+            spec["resources"] = {"requests": {"storage": volume.target_size}}
         return {MADE_BY_FIELD: context.key, **flatten(spec, "spec")}
 
     def verify(self, change: Change, context: Context) -> CheckResult:

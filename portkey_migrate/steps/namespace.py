@@ -13,6 +13,7 @@ from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import FENCE, MADE_BY_FIELD, lineage_of, quota_key
 from portkey_migrate.systems.pod_security import ENFORCE, needs_privileged
+from portkey_migrate.systems.volume_place import with_claims
 from portkey_migrate.systems.workloads import pod_spec
 
 #: Labels and annotations that decide which Pods may run. Others are specific to a cluster and are not copied.
@@ -53,8 +54,9 @@ class MakeNamespace(Step):
         return out
 
     def _needs_privileged(self, context: Context) -> bool:
-        members = context.inventory.members if context.inventory is not None else ()
-        return any(needs_privileged(pod_spec(one.kind, context.get(one.ref("source")).object)) for one in members if one.namespace == self.namespace)
+        members = [member for member in (context.inventory.members if context.inventory is not None else ()) if member.namespace == self.namespace]
+        specs = (pod_spec(member.kind, context.get(member.ref("source")).object) for member in members)
+        return any(needs_privileged({**spec, "volumes": with_claims(spec.get("volumes") or (), self.namespace, context.inventory)}) for spec in specs)
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ from functools import cached_property
 from ipaddress import ip_address
 from typing import Any, NamedTuple, Protocol
 
-from portkey_migrate.model import value_at
+from portkey_migrate.model import App, Plan, value_at
 from portkey_migrate.systems.drained_pods import matches_expression
 from portkey_migrate.systems.nfs import share_of
 from portkey_migrate.systems.workloads import node_folders
@@ -263,6 +263,11 @@ def single_files(pod_spec: Object) -> list[str]:
     """Those of `data_folders` that the Pod declares to be files."""
     volumes = [volume for volume in pod_spec.get("volumes") or () if value_at(volume, "hostPath.type") in ("File", "FileOrCreate")]
     return data_folders({"volumes": volumes})
+
+
+def folders_left_behind(app: App, plan: Plan | None) -> set[str]:
+    """The folders of nodes that the plan gives up: for this app, or for all."""
+    return {folder.rstrip("/") for folder in (*app.leave_behind, *(plan.leave_behind.get(HOST_PATHS, ()) if plan is not None else ()))}
 
 
 def leave_behind_lines(found: Sequence[Data]) -> list[str]:

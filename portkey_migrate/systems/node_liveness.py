@@ -13,7 +13,6 @@ from typing import Any, NamedTuple
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.results import CheckResult, not_yet, ok, unknown
 from portkey_migrate.systems.context import RETRY_AFTER, Context, is_finished
-from portkey_migrate.systems.names import CEPH_RBD
 
 LEASE_NAMESPACE = "kube-node-lease"
 SILENCE_LIMIT = 20.0  # seconds, twice the interval of both reports: then a silent node is put on the blocklist, if the plan says so
@@ -130,7 +129,6 @@ def allow_silent_node(context: Context, answer: CheckResult) -> CheckResult:
         or context.app.silent_node != "blocklist"
         or not context.inventory
         or not context.inventory.images
-        or not context.uses("source", CEPH_RBD)
     ):
         return answer
     if writers_are_blocked(context):

@@ -134,23 +134,6 @@ class CheckedNginx(IngressNginx):
         return [Check("target-ingress-answers"), *super().switch(found)]
 '''
 
-VOLUMES = '''"""Ceph RBD, with a second look at the image before the other cluster starts the app."""
-
-from __future__ import annotations
-
-from portkey_migrate.model import AppInventory
-from portkey_migrate.platforms.volumes.ceph_rbd import CephRbd
-
-
-class CheckedCephRbd(CephRbd):
-    """Both clusters are compared again before each start."""
-
-    name = "ceph-rbd-checked"
-
-    def no_writer(self, inventory: AppInventory) -> tuple[str, ...]:
-        return ("same-ceph", *super().no_writer(inventory))
-'''
-
 #: An engine that has nothing in common with Argo CD.
 MANUAL = Path(__file__).with_name("examples") / "manual.py"
 #: The source without Argo CD: its API does not know Applications, and people have applied the manifests.
@@ -186,10 +169,10 @@ class Addition:
 
 def product(role: str, name: str, text: str, *, side: str = "source", subjects: tuple[str, ...] = SPEEDTEST, world: str = PORTKEY) -> Addition:
     """One cluster has the new product, the other one does not."""
-    usual = {"gitops": "argocd", "ingress": "ingress-nginx", "volumes": "ceph-rbd"}
+    usual = {"gitops": "argocd", "ingress": "ingress-nginx"}
     source, target = ({**usual, role: name} if one == side else usual for one in ("source", "target"))
-    both = "{gitops}, {ingress} and {volumes} on K3s; ".format(**source) + "{gitops}, {ingress} and {volumes} on Talos".format(**target)
-    cluster = f"  kind: {'k3s' if side == 'source' else 'talos'}\n  gitops: {{gitops}}\n  ingress: {{ingress}}\n  volumes: {{volumes}}\n"
+    both = "{gitops} and {ingress} on K3s; ".format(**source) + "{gitops} and {ingress} on Talos".format(**target)
+    cluster = f"  kind: {'k3s' if side == 'source' else 'talos'}\n  gitops: {{gitops}}\n  ingress: {{ingress}}\n"
     plan = {
         "migration.yaml": (cluster.format(**usual), cluster.format(**{**usual, role: name})),
         "apps.yaml": ("    window: Sat 14:00-18:00\n    http: /alive\n", "    http: /alive\n"),  # vaultwarden may move at any time
@@ -222,7 +205,6 @@ ADDITIONS = {
     ),
     "gitops engine": product("gitops", "argocd-checked", GITOPS),
     "ingress controller": product("ingress", "nginx-checked", INGRESS),
-    "storage": product("volumes", "ceph-rbd-checked", VOLUMES, subjects=VAULTWARDEN),
     "K3s without Argo CD": product("gitops", "manual", MANUAL.read_text(), subjects=SPEEDTEST + VAULTWARDEN, world=WITHOUT_ARGOCD_ON_K3S),
     "Talos without Argo CD": product(
         "gitops", "manual", MANUAL.read_text(), side="target", subjects=SPEEDTEST + VAULTWARDEN, world=WITHOUT_ARGOCD_ON_TALOS

@@ -1,14 +1,22 @@
 """Each volume has a way of its own, and `migrate init` proposes the method of the weakest one."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from portkey_migrate.discovery.assignment import propose
 from portkey_migrate.discovery.methods import propose_methods
 from portkey_migrate.discovery.mounts import list_mounts
 from portkey_migrate.discovery.objects import ClusterObjects
+from portkey_migrate.discovery.volumes import read_data
+from portkey_migrate.discovery.workloads import read_workloads
+from portkey_migrate.errors import Blocked
+from portkey_migrate.model import App
+from portkey_migrate.model.ways import VolumeSettings
 from portkey_migrate.systems.databases import engine_of
 
 NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "attic"}, "status": {"addresses": [{"address": "192.168.1.10"}]}}
+BOUND = {"apiVersion": "v1", "status": {"phase": "Bound"}}
 LONGHORN = {"csi": {"driver": "driver.longhorn.io", "volumeAttributes": {"share": "true"}}}
 RBD = {"csi": {"driver": "rook-ceph.rbd.csi.ceph.com", "volumeAttributes": {"pool": "pool", "imageName": "csi-vol-1"}}}
 CEPHFS = {"csi": {"driver": "rook-ceph.cephfs.csi.ceph.com", "volumeAttributes": {"fsName": "files"}}}
@@ -30,8 +38,8 @@ def app_with_claims(name, **sources):
     for claim, source in sources.items():
         place, volume = {"namespace": name, "name": claim}, f"{name}-{claim}"
         objects += [
-            {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": place, "spec": {"volumeName": volume}},
-            {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": volume}, "spec": {"claimRef": place, **source}},
+            {**BOUND, "kind": "PersistentVolumeClaim", "metadata": place, "spec": {"volumeName": volume}},
+            {**BOUND, "kind": "PersistentVolume", "metadata": {"name": volume}, "spec": {"claimRef": place, **source}},
         ]
     return objects
 
@@ -123,3 +131,44 @@ def test_operator_decides_about_folders_that_cannot_be_copied():
 )
 def test_only_a_server_counts_as_a_database(image, engine):
     assert engine_of(image) == engine
+
+
+def recorded(objects, method, **settings):
+    """What a move of the app `video` records about its data."""
+    assignment, app = assigned(*objects), App("video", method, (), 0.0, 0.0, **settings)
+    context = SimpleNamespace(plan=None, remembered=lambda _, compute: compute(), list=lambda *_: ())
+    return read_data(app, assignment, read_workloads(app, assignment), context, {"copy": "copied", "stateless": "none"}.get(method, "same-volume"))
+
+
+OWN_NFS = {"nfs": {"server": "192.168.1.10", "path": "/srv"}}
+WORLD = {"hostPath": {"path": "/srv/world"}}
+
+
+def test_method_copy_copies_all_but_shares_unless_the_plan_corrects_it():
+    objects = app_with_claims("video", config=LONGHORN, films=NFS, shows=SMB, index=RBD)
+    volumes = recorded(objects, "copy")["volumes"]
+    assert [(volume.way, volume.image) for volume in volumes] == [("copy", ""), ("remount", ""), ("remount", ""), ("copy", "")]
+    corrected = {"video/films": VolumeSettings("copy", "longhorn"), "video/index": VolumeSettings("rebind")}
+    _, films, _, index = recorded(objects, "copy", volumes=corrected)["volumes"]
+    assert (films.way, films.target_class, index.way, index.image) == ("copy", "longhorn", "rebind", "csi-vol-1")
+
+
+@pytest.mark.parametrize(
+    ("objects", "method", "settings", "refusal"),
+    [
+        (app_with_claims("video", films=NFS), "copy", {}, "none of its volumes is copied"),
+        (app_with_claims("video", config=LONGHORN, films=NFS), "shared", {}, "Talos cannot use its volume on longhorn"),
+        (app_with_claims("video", config=LONGHORN), "copy", {"volumes": {"video/config": VolumeSettings("rebind")}}, "its way cannot be rebind"),
+        (app_with_claims("video", config=LONGHORN), "copy", {"volumes": {"video/confg": VolumeSettings("copy")}}, "but the app has video/config"),
+        (app_with_claims("video", a=OWN_NFS, b=OWN_NFS) + app_with_claims("other", c=OWN_NFS), "copy", {}, "same files as other/c, video/b"),
+        (app_with_claims("video", a=OWN_NFS), "copy", {"concurrent_shares": ("192.168.1.10:/srv",)}, "is copied, so the app would no longer see"),
+        (app_with_claims("video", films=NFS), "shared", {"concurrent_shares": ("nas:/films",)}, "but the app writes to 192.168.1.5:/films"),
+        ([workload("video", WORLD)], "stateless", {}, "which its method does not copy"),
+        ([workload("video", WORLD, kind="DaemonSet")], "copy", {}, "a DaemonSet has one on each node"),
+        ([workload("video", WORLD), {**NODE, "metadata": {"name": "shed"}}], "copy", {}, "it can be on any of attic, shed"),
+        ([workload("video", WORLD, {"hostPath": {"path": "/srv"}})], "copy", {}, "Deployment video/video mounts /srv"),
+    ],
+)
+def test_move_that_would_lose_or_separate_data_is_refused(objects, method, settings, refusal):
+    with pytest.raises(Blocked, match=refusal):
+        recorded(objects, method, **settings)

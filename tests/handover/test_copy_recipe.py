@@ -10,11 +10,10 @@ from portkey_migrate.model import App, AppInventory, CalledService, Change, Ref
 from portkey_migrate.recipes import applicable
 from portkey_migrate.recipes.copy import METHOD
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.names import LOCAL_PATH
 
-from .conftest import APP, INVENTORY
+from .conftest import APP, INVENTORY, VOLUME
 
-COPIED = replace(INVENTORY, backups=(), platforms={side: {"volumes": LOCAL_PATH} for side in ("source", "target")})
+COPIED = replace(INVENTORY, backups=(), volumes=(replace(VOLUME, pool="", image="", way="copy"),))
 
 
 def rollback_after(last: str, inventory: AppInventory = COPIED, app: App = APP) -> list[str]:

@@ -126,6 +126,7 @@ FAULTS: list[tuple[str, Fault]] = [
     ("claim-name-is-free", lambda c: c.target.get("PersistentVolumeClaim")["metadata"].pop("annotations")),
     ("claim-name-is-free", lambda c: c.target.get("PersistentVolume", "pvc-1", "")["metadata"].pop("annotations")),
     ("csi-secrets-are-there", _remove("target", "Secret", "rook-csi-rbd-node", "rook-ceph")),
+    ("storage-drivers-are-on-target", _remove("target", "StorageClass", "ceph-block", "")),
     ("volume-has-no-writer", _watchers("192.168.0.11:0/4711")),
     ("image-names-are-plain", _volume_with(image="x;id>/tmp/OWNED;#")),
     ("image-names-are-plain", _volume_with(pool="--id=admin")),

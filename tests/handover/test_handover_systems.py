@@ -114,7 +114,7 @@ def test_new_repository_is_accepted_only_for_the_first_backup() -> None:
 def test_volume_and_backup_of_an_app_are_found(clusters: Clusters) -> None:
     add_routing(clusters)
     inventory = read_inventory(APP, clusters.context(), "same-volume")
-    assert inventory.volumes == (VOLUME,)
+    assert inventory.volumes == (replace(VOLUME, way="rebind"),)
     assert inventory.backups == (f"{NAME}/{NAME}",)
 
 
@@ -128,7 +128,7 @@ def test_second_backup_of_the_claim_does_not_hide_that_of_the_app(clusters: Clus
 def test_volume_that_is_not_an_rbd_image_is_rejected(clusters: Clusters) -> None:
     add_routing(clusters)
     clusters.source.get("PersistentVolume", "pvc-1", "")["spec"]["csi"]["driver"] = "driver.longhorn.io"
-    with pytest.raises(Blocked, match="neither an RBD image nor on NFS") as error:
+    with pytest.raises(Blocked, match="Talos cannot use its volume on longhorn") as error:
         read_inventory(APP, clusters.context(), "same-volume")
     assert error.value.data["check"] == "claim-is-bound"
 

@@ -19,10 +19,6 @@ def test_cluster_without_names_has_the_default_products(write: Write) -> None:
     ("product", "fault"),
     [
         ("gitops: argo", "source.gitops: unknown product, did you mean argocd? (built: argocd, flux, none) (got 'argo')"),
-        (
-            "volumes: ceph-rdb",
-            "source.volumes: unknown product, did you mean ceph-rbd? (built: ceph-rbd, local-path, longhorn, nfs) (got 'ceph-rdb')",
-        ),
     ],
 )
 def test_unknown_product_is_a_fault(write: Write, product: str, fault: str) -> None:
@@ -31,3 +27,8 @@ def test_unknown_product_is_a_fault(write: Write, product: str, fault: str) -> N
         session.load_plan(write({"migration.yaml": migration}))
     column = 21 + product.index(":") + 2
     assert caught.value.data["faults"] == [f"phases/migration.yaml:4:{column}: {fault}"]
+
+
+def test_storage_of_a_cluster_is_accepted_and_has_no_effect(write: Write) -> None:
+    migration = FILES["migration.yaml"].replace("source: {kind: k3s}", "source: {kind: k3s, volumes: org.democratic-csi.local-hostpath}")
+    assert session.load_plan(write({"migration.yaml": migration})).platforms["source"] == platforms.DEFAULTS

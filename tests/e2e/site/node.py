@@ -22,6 +22,20 @@ snapshotter = "overlayfs"
 default_runtime_name = "crun"
 runtimes.crun = {{ runtime_type = "io.containerd.runc.v2", options = {{ BinaryName = "{folder}/crun" }} }}
 """
+#: Takes the place of `mount` for the kubelet, because not every kernel has NFS: SERVER:/PATH is a folder below `file_server` on all nodes.
+MOUNT = """\
+#!/bin/bash
+if [ "$1 $2" = "-t nfs" ]; then
+    share=${{@: -2:1}}
+    exec /usr/bin/mount --bind "{file_server}${{share#*:}}" "${{@: -1}}"
+fi
+exec /usr/bin/mount "$@"
+"""
+
+
+def file_server(cluster):
+    """The folder of this computer that all clusters of a run can mount with NFS."""
+    return cluster.machine.folder.parent / "file-server"
 
 
 def _kubelet_configuration(cluster):
@@ -74,6 +88,7 @@ def prepare_node(cluster):
     files = {
         "containerd.toml": CONTAINERD.format(folder=folder),
         "crun": '#!/bin/sh\nexec /usr/bin/crun --cgroup-manager=disabled "$@"\n',
+        "bin/mount": MOUNT.format(file_server=file_server(cluster)),
         "cni/10-pods.conflist": json.dumps(_pod_network(cluster)),
         "registries/_default/hosts.toml": f'[host."http://{COMPUTER}:5000"]\ncapabilities = ["pull", "resolve"]\n',
         "kubelet.json": json.dumps(_kubelet_configuration(cluster)),
@@ -85,7 +100,8 @@ def prepare_node(cluster):
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
-    (folder / "crun").chmod(0o755)
+    for program in ("crun", "bin/mount"):
+        (folder / program).chmod(0o755)
     for name in ("log", "tmp", "lib/kubelet"):
         (machine.var / name).mkdir(parents=True, exist_ok=True)
     if not (machine.var / "run").is_symlink():

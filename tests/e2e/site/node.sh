@@ -47,6 +47,6 @@ keep_running() {
 }
 keep_running containerd --config "$configuration/containerd.toml" &
 until [ -S /run/containerd/containerd.sock ]; do sleep 0.1; done
-keep_running kubelet --config "$configuration/kubelet.json" --hostname-override "$name" "$@" &
+PATH=$configuration/bin:$PATH keep_running kubelet --config "$configuration/kubelet.json" --hostname-override "$name" "$@" &
 keep_running kube-proxy --config "$configuration/kube-proxy.json" --hostname-override "$name" &
 wait

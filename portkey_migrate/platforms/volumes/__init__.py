@@ -1,1 +1,0 @@
-"""Storage for volumes, one file for each product."""

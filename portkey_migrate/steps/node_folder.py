@@ -1,0 +1,128 @@
+"""Folders of a K3s node that Pods mount with `hostPath`. Talos has few writable folders, so there a claim takes the place of each.
+
+On K3s the folder gets a claim too, through which it is copied like any other volume. The app itself keeps its `hostPath` there.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import ClassVar
+
+from portkey_migrate.errors import Blocked
+from portkey_migrate.model import Change, Fields, Observation, Ref, Volume, flatten, value_at
+from portkey_migrate.results import CheckResult, not_yet
+from portkey_migrate.steps import Step
+from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.names import MADE_BY_FIELD
+from portkey_migrate.systems.volume_place import with_claims
+from portkey_migrate.systems.workloads import WORKLOADS, claims_of_pods
+
+_DEFAULT_CLASS = r"metadata.annotations.storageclass\.kubernetes\.io/is-default-class"
+
+
+@dataclass(frozen=True)
+class MakeFolderVolume(Step):
+    """Creates a PersistentVolume on K3s for the folder. Deleting it deletes no file."""
+
+    kind: ClassVar[str] = "folder-volume"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    namespace: str
+    folder: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:source{self.folder}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("source", "PersistentVolume", "", self._volume(context).volume)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        self._refuse_foreign(observed, context)
+        volume = self._volume(context)
+        labels = value_at(context.get(Ref("source", "Node", "", volume.node)).object, "metadata.labels") or {}
+        on_node = {"key": "kubernetes.io/hostname", "operator": "In", "values": [labels.get("kubernetes.io/hostname", volume.node)]}
+        spec = {
+            "accessModes": ["ReadWriteOnce"],
+            "capacity": {"storage": volume.size},
+            "hostPath": {"path": self.folder, "type": "Directory"},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_node]}]}},
+            "persistentVolumeReclaimPolicy": "Retain",
+            "claimRef": {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "namespace": self.namespace, "name": volume.claim},
+            **_default_class(context),
+        }
+        return {MADE_BY_FIELD: context.key, **flatten(spec, "spec")}
+
+    def _volume(self, context: Context) -> Volume:
+        for volume in context.inventory.folders if context.inventory is not None else ():
+            if (volume.namespace, volume.folder) == (self.namespace, self.folder):
+                return volume
+        raise Blocked(f"the app has no folder {self.folder}")
+
+    def _refuse_foreign(self, observed: Observation, context: Context) -> None:
+        if observed.object is not None and not value_at(observed.object, MADE_BY_FIELD):
+            raise Blocked(f"{self.ref(context)} exists already, and the folder {self.folder} needs that name", why="`migrate` has not created it")
+
+
+@dataclass(frozen=True)
+class MakeFolderClaim(MakeFolderVolume):
+    """Creates the claim for that volume. It has the name of the claim on Talos, so a definition of the app that names it works on both."""
+
+    kind: ClassVar[str] = "folder-claim"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("source", "PersistentVolumeClaim", self.namespace, self._volume(context).claim)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        self._refuse_foreign(observed, context)
+        volume = self._volume(context)
+        spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": volume.size}}, "volumeName": volume.volume}
+        return {MADE_BY_FIELD: context.key, **flatten({**spec, **_default_class(context)}, "spec")}
+
+    def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
+        """Git can name the claim by now, and K3s' GitOps can have applied that."""
+        for member in context.inventory.members if context.inventory is not None else ():
+            workload = context.get(member.ref("source")).object if member.namespace == self.namespace else None
+            if any(undo.ref.name in claims for claims in claims_of_pods(member.kind, workload, member.replicas)):
+                what = f"{member.kind} {member.name} on K3s mounts claim {undo.ref.name}, which this rollback deletes"
+                raise Blocked(what, why=f"let it mount the folder {self.folder} with hostPath again")
+        return undo
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        result = super().verify(change, context)
+        phase = value_at(context.get(change.ref).object, "status.phase")
+        if change.after is None or not result.passes or phase == "Bound":
+            return result
+        return not_yet(f"phase {phase}", watch=Ref("source", change.ref.kind, self.namespace, ""), waits_for="the binder to bind the claim")
+
+
+@dataclass(frozen=True)
+class MountClaims(Step):
+    """Lets a stopped workload on Talos mount the claims in place of the folders, if GitOps has created it as it is on K3s."""
+
+    kind: ClassVar[str] = "mount-claims"
+    workload: str
+    namespace: str
+    member: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:target/{self.workload}/{self.namespace}/{self.member}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", self.workload, self.namespace, self.member)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        path = f"{WORKLOADS[self.workload].template}.spec.volumes"
+        volumes = value_at(observed.object, path) or []
+        wanted = with_claims(volumes, self.namespace, context.inventory)
+        return {} if wanted == volumes else {path: wanted}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """A rollback deletes the workload."""
+        return ()
+
+
+def _default_class(context: Context) -> dict[str, str]:
+    """An export is restored on trial to a new claim of the same class, so it has to be one that creates volumes."""
+    classes = [found["metadata"]["name"] for found in context.list("source", "StorageClass") if value_at(found, _DEFAULT_CLASS) == "true"]
+    return {"storageClassName": min(classes)} if classes else {}

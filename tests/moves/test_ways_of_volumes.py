@@ -1,0 +1,83 @@
+"""One app with volumes of two ways, and with a folder of its node: with each strategy, to Talos and back."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+import yaml
+
+from portkey_migrate.journal import read
+from portkey_migrate.rehearsal.rehearse import rehearse
+from tests.lab_operator import lab_operator
+
+pytestmark = pytest.mark.world("fork")
+PLANS = Path(__file__).parents[1] / "plans"
+SHARE = {"size": "4Ti", "server": "192.168.1.5", "share": "/films", "mode": "ReadWriteMany", "mount": "/films"}
+IMAGE = {"size": "1Gi", "class": "ceph-block", "mount": "/index"}
+CEPH = {"storage-class": "ceph-block"}
+WORLDS = {
+    "share": {"apps": {"notes": {"second-volume": SHARE}}},
+    "image": {"apps": {"notes": {"second-volume": IMAGE}}, "clusters": {"source": CEPH, "target": CEPH}},
+    "folder": {"apps": {"notes": {"volume": {"folder": "/srv/notes"}}}},
+}
+SETTINGS = {"image": {"volumes": {"notes/notes-second": "rebind"}}}
+
+
+def home_and_world(folder, like, world, **apps):
+    home = shutil.copytree(PLANS / like, folder / "home")
+    plan = yaml.safe_load((home / "phases" / "apps.yaml").read_text())
+    for name, settings in apps.items():
+        plan["apps"][name] = {**plan["apps"].get(name, {}), **settings}
+    (home / "phases" / "apps.yaml").write_text(yaml.safe_dump(plan))
+    (folder / "world.yaml").write_text(yaml.safe_dump({"like": like, **world}))
+    return {"home": home, "world": str(folder / "world.yaml")}
+
+
+def rehearsed(folder, subject, like, case, **options):
+    """The names of the steps that a rehearsal has run, after the lab has found nothing wrong."""
+    places = home_and_world(folder, like, WORLDS[case], notes={"method": "copy", **SETTINGS.get(case, {})})
+    document = rehearse(subject, seed=1, folder=folder / "run", **places, **options)
+    assert (document["reasons"], document["blocked_by"]) == ([], [])
+    with read.reading(folder / "run" / "state" / "journal.db") as db:
+        return {name for (name,) in db.execute("SELECT name FROM rows WHERE done_at IS NOT NULL")}
+
+
+@pytest.mark.parametrize("case", ["share", "image"])
+def test_only_the_local_volume_is_copied_there_and_back(tmp_path, case):
+    steps = rehearsed(tmp_path, "app/notes", "attic", case, rollback_at="committed")
+    assert {name for name in steps if name.startswith("copy-last")} == {"copy-last:source/notes", "copy-last:target/notes"}
+    assert "volume:target/notes-second" in steps
+    assert ("volume-has-no-writer" in steps) == (case == "image")
+
+
+def test_folder_of_a_node_is_copied_to_a_claim_and_back(tmp_path):
+    steps = rehearsed(tmp_path, "app/notes", "attic", "folder", rollback_at="committed")
+    assert {"copy-last:source/notes-srv-notes", "copy-last:target/notes-srv-notes"} <= steps
+
+
+@pytest.mark.parametrize(("case", "exported"), [("share", "notes"), ("folder", "notes-srv-notes")])
+def test_only_what_is_on_the_machine_is_exported(tmp_path, case, exported):
+    steps = rehearsed(tmp_path, "all", "solo", case)
+    assert {name for name in steps if name.startswith("restore-volume:notes/")} == {f"restore-volume:notes/{exported}"}
+
+
+@pytest.mark.parametrize("case", ["share", "folder"])
+def test_exported_app_returns_to_k3s(tmp_path, case):
+    assert "undo-scale-to-0:source/notes" in rehearsed(tmp_path, "app/notes", "solo", case, rollback_at="transferred")
+
+
+def test_apps_on_one_share_move_one_at_a_time_only_if_the_plan_says_so(tmp_path):
+    world = {"apps": {"notes": {"second-volume": SHARE}, "photos": {"second-volume": SHARE}}}
+    places = home_and_world(tmp_path, "attic", world, notes={"method": "copy"})
+    with lab_operator(tmp_path, places["world"], places["home"]) as operator:
+        refused = operator.run_command("advance", "app", "notes", "-y")
+        assert refused.code == 3
+        assert "concurrent-shares: [192.168.1.5:/films]" in " ".join(refused.err.split())
+        apps = places["home"] / "phases" / "apps.yaml"
+        apps.write_text(apps.read_text().replace("method: copy", "method: copy\n    concurrent-shares: [192.168.1.5:/films]"))
+        moved = operator.run_command("advance", "app", "notes", "--to", "routed", "-y")
+        assert moved.code == 0, moved
+        assert operator.apps_down() == []
+        with read.reading(operator.state / "journal.db") as db:
+            (recorded,) = db.execute("SELECT json_extract(found, '$.concurrent_shares') FROM transitions ORDER BY id DESC").fetchone()
+        assert recorded == '["192.168.1.5:/films"]'

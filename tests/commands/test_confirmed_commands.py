@@ -101,4 +101,4 @@ def test_commands_for_talos_are_refused_before_the_question_while_that_has_no_co
     monkeypatch.setattr(phases, "_own_commands", lambda _: [SimpleNamespace(words=("kubectl", "--context={target}"))])
     monkeypatch.setattr(own_commands, "confirm", lambda *_: pytest.fail("the operator was asked"))
     with pytest.raises(NoTarget):
-        phases._begin_items("phase/first", [])
+        phases._begin_items(SimpleNamespace(id="phase/first"), [])

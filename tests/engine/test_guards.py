@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
@@ -16,7 +17,7 @@ from portkey_migrate.engine.phases import Phases
 from portkey_migrate.engine.preconditions import Preconditions
 from portkey_migrate.engine.triggers import back, forward, phase, without_steps
 from portkey_migrate.engine.triggers.model import Model
-from portkey_migrate.errors import Blocked, Refused
+from portkey_migrate.errors import Blocked, Refused, Usage
 from portkey_migrate.journal import Journal
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.kinds import app as app_kind
@@ -25,7 +26,8 @@ from portkey_migrate.kinds.lifecycles import phase as phase_lifecycle
 from portkey_migrate.model import App, Need, Phase
 from portkey_migrate.results import block, ok
 from portkey_migrate.state_machines import ADVANCE
-from tests.engine.test_interrupted_moves import APP, PLAN, advance, harness, rollback
+from tests.engine import toy_system
+from tests.engine.test_interrupted_moves import APP, PLAN, ConfirmingOperator, advance, harness, rollback
 
 __all__ = ["harness"]
 
@@ -221,3 +223,20 @@ def test_trigger_guards_records_acts_and_commits_in_this_order(harness, monkeypa
         monkeypatch.setattr(owner, name, lambda *args, _name=name, _original=original, **values: stages.append(_name) or _original(*args, **values))
     harness.run(command)
     assert stages == [guard, "begin", "run", "end_transition"]
+
+
+@pytest.mark.parametrize("agrees", [True, False])
+def test_step_is_resolved_only_if_the_operator_agrees(harness, monkeypatch, agrees):
+    def killed(*_):
+        raise toy_system.Killed
+
+    def resolve(engine):
+        journal = engine.subjects.journal
+        with nullcontext() if agrees else pytest.raises(Usage, match=r"step 1\.1 was not confirmed"):
+            engine.resolve(journal.row(1, 1), "done")
+        return journal.row(1, 1).done_at is not None, journal.subject("app/x").state
+
+    monkeypatch.setattr(harness.toy, "send", killed)
+    monkeypatch.setattr(ConfirmingOperator, "confirm_typed", lambda *_: agrees)
+    harness.run(advance("prepared"))
+    assert harness.run(resolve) == (agrees, "planned")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from types import SimpleNamespace
 from typing import Any
 
@@ -9,19 +10,21 @@ import pytest
 
 from portkey_migrate import checks
 from portkey_migrate.engine import reopened_phases
-from portkey_migrate.engine.phases import Phases
+from portkey_migrate.engine.triggers import without_steps
+from portkey_migrate.engine.triggers.phase import AdvancePhase
 from portkey_migrate.errors import Blocked
+from portkey_migrate.kinds.lifecycles.phase import PHASE
 from portkey_migrate.model import Need
 from portkey_migrate.results import block
 
 
 def _subjects(**states: str) -> Any:
     """The phase `first`, which the phase `second` needs. Its app was rolled back."""
-    first = SimpleNamespace(name="first", id="phase/first", done_when=("nodes",), needs=())
+    first = SimpleNamespace(name="first", id="phase/first", done_when=("nodes",), needs=(), soak=0.0)
     second = SimpleNamespace(name="second", id="phase/second", done_when=(), needs=(Need("phase/first", "soaking"),))
     return SimpleNamespace(
         plan=SimpleNamespace(phases=[first, second], phase_of=lambda _: "first", not_built=()),
-        find=lambda id_: SimpleNamespace(state=states.get(id_.removeprefix("phase/"), "prepared")),
+        find=lambda id_: SimpleNamespace(id=id_, state=states.get(id_.removeprefix("phase/"), "prepared")),
         method=lambda _: SimpleNamespace(outage_task=""),
         goal=lambda _: "committed",
         phase_context=lambda _: SimpleNamespace(refresh=lambda: None),
@@ -35,7 +38,7 @@ def _subjects(**states: str) -> Any:
 @pytest.mark.parametrize(("last_server", "state"), [("", "open"), ("metal0", "closed")])
 def test_phase_stays_closed_after_the_end_of_k3s(monkeypatch: pytest.MonkeyPatch, last_server: str, state: str) -> None:
     """Nothing can be moved from K3s again."""
-    monkeypatch.setattr(reopened_phases, "last_server", lambda _: last_server)
+    monkeypatch.setattr(without_steps, "last_server", lambda _: last_server)
     subjects = _subjects(first="closed", second="open")
     reopened_phases.reopen(subjects, "app/alpha", lambda _: None)
     assert subjects.find("phase/first").state == state
@@ -46,9 +49,7 @@ def test_conditions_of_a_phase_are_not_checked_again_once_a_later_one_has_begun(
     monkeypatch.setattr(checks, "by_id", lambda _: SimpleNamespace(run=lambda _: block("K3s has 1 of 2 nodes", "")))
     for second, refused in (("pending", True), ("open", False)):
         subjects = _subjects(first="open", second=second)
-        phases = Phases(SimpleNamespace(subjects=subjects))  # type: ignore[arg-type] # the part that this test uses
-        if refused:
-            with pytest.raises(Blocked, match="K3s has 1 of 2 nodes"):
-                phases._check_done_when(subjects.plan.phases[0])
-        else:
-            phases._check_done_when(subjects.plan.phases[0])
+        soak = AdvancePhase(PHASE, subjects.find("phase/first"), "soaking", subjects, subjects.plan.phases[0])
+        with pytest.raises(Blocked, match="K3s has 1 of 2 nodes") if refused else nullcontext():
+            soak.fire()
+        assert subjects.find("phase/first").state == ("open" if refused else "soaking")

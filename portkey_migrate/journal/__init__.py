@@ -1,7 +1,7 @@
 """The journal: an SQLite file that records every move. One process writes, others may read.
 
 Only this package imports `sqlmodel`, and only it writes to `state/`, except for log.jsonl. Names are imported lazily, because importing SQLModel
-takes 1.4 s and `migrate status` needs only `read.py`.
+takes a second and `migrate status` needs only `read.py`.
 """
 
 from __future__ import annotations

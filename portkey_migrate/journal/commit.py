@@ -7,17 +7,20 @@ from __future__ import annotations
 
 import os
 import sqlite3
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from threading import RLock
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from portkey_migrate.errors import JournalUnusable, JournalUnwritable
 from portkey_migrate.journal import lock
+from portkey_migrate.journal.connection import connected
 from portkey_migrate.journal.file import write_error
 
 if TYPE_CHECKING:
+    from sqlalchemy import Connection, CursorResult, Executable
+
     from portkey_migrate.journal.seal import Seal
 
 T = TypeVar("T")
@@ -28,31 +31,33 @@ class Commits:
 
     def __init__(self, db: sqlite3.Connection, path: Path, committed: Callable[[], None], seal: Seal | None = None) -> None:
         self.db, self.path, self._committed, self.seal = db, path, committed, seal
+        self._open = ExitStack()
+        self._connection = self._open.enter_context(connected(db))
         if seal is not None:
             seal.track_changes(db)
             self._store_commits()  # the last command may have been killed before it stored the number of commits
         self._names = (path, path.with_name(path.name + "-wal"), path.with_name(lock.NAME))
         self._files: list[tuple[int, int]] | None = None
-        self._held: list[tuple[str, Sequence[Any]]] = []
+        self._held: list[tuple[Executable, Mapping[str, Any]]] = []
         self._lock = RLock()
         self._broken = ""
 
-    def hold(self, sql: str, values: Sequence[Any]) -> None:
+    def hold(self, statement: Executable, values: Mapping[str, Any]) -> None:
         """Holds a statement that changes exactly one row, until the next commit."""
         with self._lock:
             self._refuse_if_broken()
-            self._held.append((sql, values))
+            self._held.append((statement, values))
 
     def flush(self) -> None:
         if self._held:
             self.write(lambda _db: None)
 
-    def write(self, act: Callable[[sqlite3.Connection], T]) -> T:
+    def write(self, act: Callable[[Connection], T]) -> T:
         """Commits all held statements and `act`, synced to disk. If `act` raises an error, nothing is written and the statements stay held."""
         with self._lock:
             self._refuse_if_broken()
             with self._transaction():
-                done = act(self.db)
+                done = act(self._connection)
                 if self.seal is not None:
                     self.seal.write(self.db)
                 self.db.execute("COMMIT")
@@ -65,15 +70,15 @@ class Commits:
         return done
 
     @contextmanager
-    def read(self) -> Iterator[sqlite3.Connection]:
+    def read(self) -> Iterator[Connection]:
         """Reads the journal as if the held statements were committed. They are applied in a transaction that is rolled back."""
         with self._lock:
             self._refuse_if_broken()
             if not self._held:
-                yield self.db
+                yield self._connection
                 return
             with self._transaction():
-                yield self.db
+                yield self._connection
                 self.db.execute("ROLLBACK")
 
     def close(self) -> None:
@@ -83,7 +88,7 @@ class Commits:
                     self.flush()
             finally:
                 self._broken = self._broken or "it is closed"
-                self.db.close()
+                self._open.close()
                 self._store_commits()
                 self.seal = None
 
@@ -93,8 +98,8 @@ class Commits:
             self.db.execute("BEGIN IMMEDIATE")
             if self.seal is not None:
                 self.seal.begin()
-            for sql, values in self._held:
-                require_one_row(self.db.execute(sql, values), self.path)
+            for statement, values in self._held:
+                require_one_row(self._connection.execute(statement, values), self.path)
             yield
         except sqlite3.IntegrityError as fault:
             self._roll_back()
@@ -148,7 +153,7 @@ def _stat(path: Path) -> os.stat_result | None:
         return None
 
 
-def require_one_row(cursor: sqlite3.Cursor, path: Path) -> None:
+def require_one_row(cursor: CursorResult[Any], path: Path) -> None:
     """Refuses an update that did not match exactly one row."""
     if cursor.rowcount != 1:
         raise JournalUnusable(f"{path} was changed by another process", why=f"an update matched {cursor.rowcount} rows instead of 1")

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import json
-import sqlite3
 from collections.abc import Mapping
 from contextlib import AbstractContextManager
 
+from sqlalchemy import Connection
+
+from portkey_migrate.journal import statements
 from portkey_migrate.journal.commit import Commits
 from portkey_migrate.journal.queries import Queries
 from portkey_migrate.model import Ref
-
-_INSERT = 'INSERT INTO made ("transition", n, ref, uid) VALUES (?, ?, ?, ?)'
 
 
 class CreatedObjects(Queries):
@@ -24,7 +24,7 @@ class CreatedObjects(Queries):
         """The recorded uids by row and object."""
         uids: dict[tuple[int, Ref], tuple[str, ...]] = {}
         with self._read() as db:
-            for n, ref, uid in db.execute('SELECT n, ref, uid FROM made WHERE "transition" = ? ORDER BY n, ref, uid', (transition,)):
+            for n, ref, uid in db.execute(statements.CREATED_UIDS, {"its_transition": transition}).all():
                 key = (n, Ref(*json.loads(ref)))
                 uids[key] = (*uids.get(key, ()), uid)
         return uids
@@ -32,7 +32,8 @@ class CreatedObjects(Queries):
     def record_uid(self, transition: int, n: int, ref: Ref, uid: str) -> None:
         """Records a uid with the next commit. A known uid is not recorded again."""
         if uid not in self.created_uids(transition).get((n, ref), ()):
-            self._commits.hold(_INSERT, (transition, n, json.dumps([ref.system, ref.kind, ref.namespace, ref.name]), uid))
+            stored = json.dumps([ref.system, ref.kind, ref.namespace, ref.name])
+            self._commits.hold(statements.ADD_CREATED_UID, {"transition": transition, "n": n, "ref": stored, "uid": uid})
 
-    def _read(self) -> AbstractContextManager[sqlite3.Connection]:
+    def _read(self) -> AbstractContextManager[Connection]:
         return self._commits.read()

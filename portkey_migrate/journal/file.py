@@ -185,7 +185,7 @@ def create(path: Path, meta: Mapping[str, str], seal: Seal | None = None) -> Non
 
     The caller must hold the lock.
     """
-    from portkey_migrate.journal.tables import schema  # imported here, because it takes 1.4 s and only a new journal needs it
+    from portkey_migrate.journal.tables import schema  # imported here, because screens use this module and must not wait for SQLModel
 
     new = path.with_name(path.name + ".new")
     for left in (new, new.with_name(new.name + "-journal")):

@@ -3,39 +3,45 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, closing, contextmanager
+from functools import cache, cached_property, lru_cache
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.errors import UnknownName
-from portkey_migrate.journal import file, formats
-from portkey_migrate.journal.read import reading, reading_as_stored
-from portkey_migrate.journal.rows import PINS_USED_BY, CheckRecord, Pin, R, Row, Subject, Transition, columns, select
+from sqlalchemy import Connection, Executable, Select
 
-_NEWEST_RECIPE = 'SELECT recipe FROM transitions JOIN rollback_recipes ON "transition" = id WHERE subject = ? ORDER BY id DESC LIMIT 1'
-_WITHOUT_RECIPE = 'SELECT subject FROM transitions LEFT JOIN rollback_recipes ON "transition" = id GROUP BY subject HAVING COUNT(recipe) = 0'
+from portkey_migrate.errors import UnknownName
+from portkey_migrate.journal import file, formats, statements
+from portkey_migrate.journal.connection import connected
+from portkey_migrate.journal.read import reading, reading_as_stored
+from portkey_migrate.journal.rows import CheckRecord, Pin, R, Row, Subject, Transition, from_cells
+from portkey_migrate.journal.tables import schema
 
 
 class Queries:
     """The queries. Subclasses provide the connection."""
 
-    def _read(self) -> AbstractContextManager[sqlite3.Connection]:
+    def _read(self) -> AbstractContextManager[Connection]:
         raise NotImplementedError
 
-    def _select(self, row: type[R], rest: str = "", *values: Any) -> list[R]:
+    def _select(self, row: type[R], statement: Executable, **values: object) -> list[R]:
         with self._read() as db:
-            return select(db, row, rest, values)
+            return [self._from_cells(row, tuple(cells)) for cells in db.execute(statement, values).all()]
+
+    @cached_property
+    def _from_cells(self) -> Callable[..., Any]:
+        """A command reads the same rows hundreds of times. Equal cells give the same row, so its JSON is decoded once."""
+        return lru_cache(maxsize=4096)(from_cells)
 
     def pins(self) -> dict[str, Pin]:
         """By role."""
-        return {pin.role: pin for pin in self._select(Pin, "ORDER BY role")}
+        return {pin.role: pin for pin in self._select(Pin, statements.PINS)}
 
     def pins_used_by(self) -> str:
         """The first subject that was moved between the pinned clusters, or ""."""
         with self._read() as db:
-            cells = db.execute(PINS_USED_BY).fetchone()
-            return str(cells[0]) if cells else ""
+            return str(db.scalar(statements.FIRST_USER_OF_PINS) or "")
 
     def subject(self, id_: str) -> Subject:
         """Raises KeyError if the journal does not contain it."""
@@ -44,23 +50,23 @@ class Queries:
 
     def subjects(self) -> list[Subject]:
         """In the plan's order. Subjects that are no longer in the plan come last."""
-        return self._select(Subject, "ORDER BY position < 0, position, kind, name")
+        return self._select(Subject, statements.SUBJECTS)
 
     def open_transition(self, subject_id: str) -> Transition | None:
         """The unfinished transition of a subject, also if it is parked."""
-        return next(iter(self._select(Transition, "WHERE subject = ? AND ended IS NULL", subject_id)), None)
+        return next(iter(self._select(Transition, statements.OPEN_TRANSITION, its_subject=subject_id)), None)
 
     def open_transitions(self) -> list[Transition]:
         """All unfinished transitions, also parked ones, the oldest first."""
-        return self._select(Transition, "WHERE ended IS NULL ORDER BY id")
+        return self._select(Transition, statements.OPEN_TRANSITIONS)
 
     def transitions(self, subject_id: str) -> list[Transition]:
         """Oldest first."""
-        return self._select(Transition, "WHERE subject = ? ORDER BY id", subject_id)
+        return self._select(Transition, statements.TRANSITIONS, its_subject=subject_id)
 
     def entry_checks(self, subject_id: str) -> list[CheckRecord]:
         """The newest result of each entry check of a subject."""
-        return list({record.check: record for record in self._select(CheckRecord, "WHERE subject = ? ORDER BY rowid", subject_id)}.values())
+        return list({record.check: record for record in self._select(CheckRecord, statements.CHECK_RECORDS, its_subject=subject_id)}.values())
 
     def row(self, transition_id: int, n: int) -> Row:
         """Raises KeyError if it does not exist."""
@@ -69,7 +75,7 @@ class Queries:
 
     def rows(self, transition_id: int) -> list[Row]:
         """All rows of a transition, in order."""
-        return self._select(Row, 'WHERE "transition" = ? ORDER BY n', transition_id)
+        return self._select(Row, statements.ROWS, its_transition=transition_id)
 
     def rollback_recipe(self, subject_id: str) -> str:
         """The newest rollback recipe of a subject, as stored JSON. "" if it has none."""
@@ -79,7 +85,7 @@ class Queries:
     def subjects_without_rollback_recipe(self) -> list[str]:
         """The subjects that were moved only by versions that stored none."""
         with self._read() as db:
-            return [subject_id for (subject_id,) in db.execute(_WITHOUT_RECIPE)]
+            return list(db.scalars(statements.SUBJECTS_WITHOUT_RECIPE))
 
     def started_rows(self, subject_id: str, back_to: str, states: tuple[str, ...]) -> list[tuple[Transition, Row]]:
         """The attempted rows that a rollback to `back_to` has to undo, the oldest first.
@@ -124,37 +130,51 @@ class ReadOnlyJournal(Queries):
         with reading_as_stored(self._path) as db:
             return formats.format_of(db) == formats.CURRENT
 
-    def _read(self) -> AbstractContextManager[sqlite3.Connection]:
-        return reading(self._path) if self._path.exists() else _empty_database()
+    @contextmanager
+    def _read(self) -> Iterator[Connection]:
+        with reading(self._path) if self._path.exists() else closing(_empty_database()) as db, connected(db) as connection:
+            yield connection
 
 
-@contextmanager
-def _empty_database() -> Iterator[sqlite3.Connection]:
-    db = sqlite3.connect(":memory:")
-    for table, row in {"subjects": Subject, "transitions": Transition, "rows": Row, "pins": Pin}.items():
-        db.execute(f"CREATE TABLE {table} ({columns(row)})")
-    db.execute('CREATE TABLE rollback_recipes ("transition", recipe)')
-    yield db
-    db.close()
+def _empty_database() -> sqlite3.Connection:
+    db = sqlite3.connect(":memory:", isolation_level=None)
+    db.deserialize(_empty_image())
+    return db
 
 
-def subject(db: sqlite3.Connection, id_: str) -> Subject:
+@cache
+def _empty_image() -> bytes:
+    with closing(sqlite3.connect(":memory:", isolation_level=None)) as db:
+        for statement in schema():
+            db.execute(statement)
+        return db.serialize()
+
+
+@cache
+def compile_queries() -> None:
+    """Runs each query once, so that the processes that are forked later need not compile it."""
+    with connected(_empty_database()) as db:
+        for statement in vars(statements).values():
+            if isinstance(statement, Select):
+                db.execute(statement, {name: None for name in statement.compile().params if name.startswith("its_")}).all()
+
+
+def subject(db: Connection, id_: str) -> Subject:
     """Raises KeyError if the journal does not contain it."""
     kind, _, name = id_.partition("/")
-    found = select(db, Subject, "WHERE kind = ? AND name = ?", (kind, name))
-    if not found:
+    cells = db.execute(statements.SUBJECT, {"its_kind": kind, "its_name": name}).first()
+    if cells is None:
         raise KeyError(id_)
-    return found[0]
+    return from_cells(Subject, cells)
 
 
-def rollback_recipe(db: sqlite3.Connection, subject_id: str) -> str:
-    cells = db.execute(_NEWEST_RECIPE, (subject_id,)).fetchone()
-    return str(cells[0]) if cells else ""
+def rollback_recipe(db: Connection, subject_id: str) -> str:
+    return db.scalar(statements.NEWEST_RECIPE, {"its_subject": subject_id}) or ""
 
 
-def row(db: sqlite3.Connection, transition_id: int, n: int) -> Row:
+def row(db: Connection, transition_id: int, n: int) -> Row:
     """Raises KeyError if it does not exist."""
-    found = select(db, Row, 'WHERE "transition" = ? AND n = ?', (transition_id, n))
-    if not found:
+    cells = db.execute(statements.ROW, {"its_transition": transition_id, "its_n": n}).first()
+    if cells is None:
         raise KeyError((transition_id, n))
-    return found[0]
+    return from_cells(Row, cells)

@@ -1,4 +1,4 @@
-"""The rows of the journal, for the engine and for the screens. `tables.py` defines how they are stored, with the same columns in the same order.
+"""The rows of the journal, for the engine and for the screens. `tables.py` declares how they are stored; a test compares the columns.
 
 JSON is written with sorted keys, so the same rows always give the same bytes. It is ASCII, so that an invalid character in an object's label cannot
 prevent a write.

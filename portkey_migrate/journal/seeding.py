@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Callable
 from typing import Any, Final
 
+from sqlalchemy import Connection
+
+from portkey_migrate.journal import statements
 from portkey_migrate.journal.rows import text
 from portkey_migrate.model import Plan, products
 
@@ -39,7 +41,7 @@ def summary(plan: Plan, lifecycles: Lifecycles) -> str:
     )
 
 
-def planned_subjects(plan: Plan) -> dict[tuple[str, str], tuple[str, str, int, float]]:
+def planned_subjects(plan: Plan) -> dict[tuple[str, str], dict[str, Any]]:
     """Method, phase, position and outage budget of each subject in the plan, by kind and name.
 
     A subject that was begun keeps the method of its transitions (`rows.recorded_method`).
@@ -49,31 +51,36 @@ def planned_subjects(plan: Plan) -> dict[tuple[str, str], tuple[str, str, int, f
     for position, subject in enumerate(plan.subjects()):
         kind, name = subject.split("/", 1)
         entry = plan.entry(subject)
-        out[kind, name] = (plan.method_of(subject), phases.get(subject, ""), position, entry.outage if entry is not None else 0.0)
+        outage = entry.outage if entry is not None else 0.0
+        out[kind, name] = {"method": plan.method_of(subject), "phase": phases.get(subject, ""), "position": position, "outage": outage}
     return out
 
 
 class Seeding:
     """The differences between the plan and the journal. `nothing`: there are none."""
 
-    def __init__(self, db: sqlite3.Connection, plan: Plan, lifecycles: Lifecycles) -> None:
+    def __init__(self, db: Connection, plan: Plan, lifecycles: Lifecycles) -> None:
         """Compares the plan with the journal."""
         wanted = planned_subjects(plan)
-        known = {(row[0], row[1]): tuple(row[2:]) for row in db.execute("SELECT kind, name, method, phase, position, outage FROM subjects")}
-        stored = dict(db.execute("SELECT name, value FROM meta WHERE name = 'plan'")).get("plan")
+        stored = [dict(cells) for cells in db.execute(statements.PLACES_IN_PLAN).mappings()]
+        known = {(cells.pop("kind"), cells.pop("name")): cells for cells in stored}
         self.summary = summary(plan, lifecycles)
-        self.new = [(*id_, lifecycles(id_[0], cells[0]).first, *cells) for id_, cells in wanted.items() if id_ not in known]
-        self.moved = [(*cells, *id_) for id_, cells in wanted.items() if id_ in known and known[id_] != cells]
-        self.gone = [(NOT_IN_PLAN, *id_) for id_, cells in known.items() if id_ not in wanted and cells[2] != NOT_IN_PLAN]
-        self.nothing = not (self.new or self.moved or self.gone or stored != self.summary)
+        self.new = [
+            {"kind": kind, "name": name, "state": lifecycles(kind, place["method"]).first, **place}
+            for (kind, name), place in wanted.items()
+            if (kind, name) not in known
+        ]
+        self.moved = [
+            {"its_kind": kind, "its_name": name, **place}
+            for (kind, name), cells in known.items()
+            if (place := wanted.get((kind, name), {**cells, "position": NOT_IN_PLAN})) != cells
+        ]
+        self.nothing = not (self.new or self.moved or db.scalar(statements.PLAN_SUMMARY) != self.summary)
 
-    def write(self, db: sqlite3.Connection) -> None:
+    def write(self, db: Connection) -> None:
         """Writes the differences, within an open database transaction."""
-        db.executemany(
-            "INSERT INTO subjects (kind, name, state, method, phase, position, outage, version, gate, serves)"
-            " VALUES (?, ?, ?, ?, ?, ?, ?, 0, '', '')",
-            self.new,
-        )
-        db.executemany("UPDATE subjects SET method = ?, phase = ?, position = ?, outage = ? WHERE kind = ? AND name = ?", self.moved)
-        db.executemany("UPDATE subjects SET position = ? WHERE kind = ? AND name = ?", self.gone)
-        db.execute("INSERT INTO meta (name, value) VALUES ('plan', ?) ON CONFLICT (name) DO UPDATE SET value = excluded.value", (self.summary,))
+        if self.new:
+            db.execute(statements.ADD_SUBJECT, self.new)
+        if self.moved:
+            db.execute(statements.UPDATE_SUBJECT, self.moved)
+        db.execute(statements.SET_PLAN_SUMMARY, {"value": self.summary})

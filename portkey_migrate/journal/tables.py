@@ -1,8 +1,7 @@
 """The database schema: tables as SQLModel classes, and triggers that prevent changes to recorded data.
 
-This module is only imported to create or accept a journal, because importing SQLModel takes 1.4 s. Rows are written with constant SQL in
-`writer.py` and not with SQLModel's session, which lost 273 of 400 updates in a test with four processes. The database itself checks all rows
-(STRICT, CHECK, foreign keys).
+The engine reads and writes them with `statements.py`. The database itself checks all rows (STRICT, CHECK, foreign keys). The text of the schema is
+sealed and compared, so a change of it is a new format.
 """
 
 from __future__ import annotations

@@ -14,9 +14,11 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Literal, Self
 
+from sqlalchemy import Connection
+
 from portkey_migrate import __version__
 from portkey_migrate.errors import JournalUnusable, Locked, MigrateError, WrongCluster
-from portkey_migrate.journal import file, key, runbooks, state_files, trust
+from portkey_migrate.journal import file, key, runbooks, state_files, statements, trust
 from portkey_migrate.journal.commit import Commits, require_one_row
 from portkey_migrate.journal.created_objects import CreatedObjects
 from portkey_migrate.journal.creation import create
@@ -32,36 +34,17 @@ from portkey_migrate.journal.rows import (
     Subject,
     Transition,
     change_text,
-    columns,
     result_text,
     text,
     undo_text,
     when,
-)  # fmt: skip
+)
 from portkey_migrate.journal.seal import verified_seal
 from portkey_migrate.journal.seeding import Lifecycles, Seeding
 from portkey_migrate.journal.upgrade import upgrade
 from portkey_migrate.model import Change, Direction, Plan
 from portkey_migrate.ports import Clock, Ids
 from portkey_migrate.results import CheckResult
-
-_ATTEMPT = (
-    "UPDATE rows SET attempt = attempt + 1, sent_at = ?, sent_under = ?, reply = '', doubt_until = COALESCE(?, doubt_until),"
-    ' change = COALESCE(change, ?), undo = COALESCE(undo, ?) WHERE "transition" = ? AND n = ? AND attempt = ?'
-)
-_SERVES = "UPDATE subjects SET serves = ? WHERE kind || '/' || name = (SELECT subject FROM transitions WHERE id = ?)"
-_REPLY = 'UPDATE rows SET reply = ?, doubt_until = COALESCE(?, doubt_until) WHERE "transition" = ? AND n = ? AND attempt = ?'
-_DONE = (
-    'UPDATE rows SET change = COALESCE(change, ?), undo = COALESCE(undo, ?), result = ?, done_at = ? WHERE "transition" = ? AND n = ? AND attempt = ?'
-)
-_CHECK = 'INSERT INTO check_results ("transition", subject, "check", verdict, result, cluster_uid, at, data) VALUES (?, ?, ?, ?, ?, ?, ?, ?)'
-_NEW_ROW = f"INSERT INTO rows ({columns(Row)}) VALUES (?, ?, ?, ?, ?, NULL, ?, ?, 0, NULL, '', '', NULL, NULL, NULL)"
-_PIN = f"INSERT INTO pins ({columns(Pin)}) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)"
-_PIN_ANEW = f"UPDATE pins SET ({columns(Pin)}) = (?, ?, ?, ?, ?, ?, ?, ?, ?) WHERE role = ?"
-_RECIPE = 'INSERT INTO rollback_recipes ("transition", recipe) VALUES (?, ?)'
-_DOING = "UPDATE lock SET doing = ? WHERE id = 1"
-_LOCK = "INSERT OR REPLACE INTO lock (id, who, host, pid, since, doing) VALUES (1, ?, ?, ?, ?, '')"
-_NEW_TRANSITION = f"INSERT INTO transitions ({columns(Transition)}, version) VALUES ({', '.join('?' * 22)})"
 
 
 class Journal(CreatedObjects):
@@ -136,7 +119,8 @@ class Journal(CreatedObjects):
         journal = cls(state, commits, flock, meta, clock, ids)
         journal.older_copy = older_copy
         try:
-            commits.write(lambda db: db.execute(_LOCK, (holder.who, holder.host, holder.pid, when(holder.since))))
+            cells = {"who": holder.who, "host": holder.host, "pid": holder.pid, "since": when(holder.since)}
+            commits.write(lambda db: db.execute(statements.TAKE_LOCK, cells))
         except BaseException:
             journal.close()
             raise
@@ -159,7 +143,7 @@ class Journal(CreatedObjects):
 
     def set_activity(self, what: str) -> None:
         """Sets what other operators see while this process holds the lock. Written with the next commit."""
-        self._commits.hold(_DOING, (what,))
+        self._commits.hold(statements.UPDATE_LOCK, {"doing": what})
 
     def flush(self) -> None:
         """Commits held writes. Called before every wait that may be long."""
@@ -179,13 +163,14 @@ class Journal(CreatedObjects):
             if (known.uid, known.ca_sha256, known.verified) == (uid, ca_sha256, verified):
                 return known
             raise WrongCluster(f"the {role} cluster is not the pinned one", why=f"its kube-system has uid {uid}, not {known.uid}", role=role)
-        cells = (role, uid, ca_sha256, when(made.at), who, made.context, made.server, made.version, int(verified))
-        self._commits.write(lambda db: db.execute(_PIN, cells) if known is None else db.execute(_PIN_ANEW, (*cells, role)))
+        cells = {**vars(made), "at": when(made.at), "verified": int(verified)}
+        statement, values = (statements.ADD_PIN, cells) if known is None else (statements.UPDATE_PIN, {**cells, "its_role": role})
+        self._commits.write(lambda db: db.execute(statement, values))
         return made
 
     def unpin(self, role: str) -> None:
         """Removes the pin of a cluster that was rolled back. The database refuses it for the source, and while the cluster serves an app."""
-        self._commits.write(lambda db: db.execute("DELETE FROM pins WHERE role = ?", (role,)))
+        self._commits.write(lambda db: db.execute(statements.DELETE_PIN, {"its_role": role}))
 
     # ---- subjects ----
 
@@ -203,10 +188,10 @@ class Journal(CreatedObjects):
         """
         now = self._clock.now()
 
-        def act(db: sqlite3.Connection) -> Subject:
+        def act(db: Connection) -> Subject:
             old = subject(db, id_)
             if old.state == state:
-                db.execute("UPDATE subjects SET gate = ?, soak_until = ? WHERE kind = ? AND name = ?", (gate, when(soak_until), old.kind, old.name))
+                db.execute(statements.UPDATE_SUBJECT, {"its_kind": old.kind, "its_name": old.name, "gate": gate, "soak_until": when(soak_until)})
                 return subject(db, id_)
             made = Transition(
                 *(_next(db), id_, old.state, state, direction, old.method, "", "", __version__, {}, now), ended=now, outcome="done", who=self.who
@@ -243,16 +228,12 @@ class Journal(CreatedObjects):
         """
         now = self._clock.now()
 
-        def act(db: sqlite3.Connection) -> Transition:
+        def act(db: Connection) -> Transition:
             current = subject(db, subject_id)
             if current.state != leaves:
                 raise JournalUnusable(f"{subject_id} is {current.state}, not {leaves}", why="another process has changed its state")
             if direction == "back":
-                db.execute(
-                    "UPDATE transitions SET ended = ?, outcome = 'rolled-back', error = CASE error WHEN '' THEN ? ELSE error END"
-                    " WHERE subject = ? AND ended IS NULL",
-                    (when(now), why, subject_id),
-                )
+                db.execute(statements.END_AS_ROLLED_BACK, {"its_subject": subject_id, "ended": when(now), "error": why})
             id_ = _next(db)
             made = Transition(
                 *(id_, subject_id, leaves, reaches, direction, method, self._key(id_), plan_hash, __version__, found, now),
@@ -263,19 +244,18 @@ class Journal(CreatedObjects):
                 guarantee=guarantee,
             )
             self._insert(db, made, current.version)
-            db.execute(_DOING, (f"{subject_id}, {leaves} -> {reaches}",))
-            db.executemany(
-                _NEW_ROW, [(id_, n, r.name, text(stamped(r.item)), change_text(r.change), *(r.undoes or (None, None))) for n, r in enumerate(rows, 1)]
-            )
+            db.execute(statements.UPDATE_LOCK, {"doing": f"{subject_id}, {leaves} -> {reaches}"})
+            if rows:
+                db.execute(statements.ADD_ROW, [_cells_of(new, id_, n) for n, new in enumerate(rows, 1)])
             if recipe is not None and (stored := text(stamped(recipe))) != rollback_recipe(db, subject_id):
-                db.execute(_RECIPE, (id_, stored))
+                db.execute(statements.ADD_RECIPE, {"transition": id_, "recipe": stored})
             return made
 
         return self._commits.write(act)
 
     def add_rollback_recipe(self, transition_id: int, recipe: Mapping[str, object]) -> None:
         """Adds the recipe to a transition of an older format. Written with the next commit."""
-        self._commits.hold(_RECIPE, (transition_id, text(stamped(recipe))))
+        self._commits.hold(statements.ADD_RECIPE, {"transition": transition_id, "recipe": text(stamped(recipe))})
 
     def end_transition(
         self, transition_id: int, *, state: str, outcome: Outcome, gate: str = "", soak_until: datetime | None = None, why: str = ""
@@ -283,15 +263,10 @@ class Journal(CreatedObjects):
         """Ends a transition and sets the subject's state in one commit. With the outcome `blocked` the state does not change."""
         now = self._clock.now()
 
-        def act(db: sqlite3.Connection) -> Subject:
-            id_, version = db.execute("SELECT subject, version FROM transitions WHERE id = ?", (transition_id,)).fetchone()
-            require_one_row(
-                db.execute(
-                    "UPDATE transitions SET ended = ?, outcome = ?, error = ? WHERE id = ? AND ended IS NULL",
-                    (when(now), outcome, why, transition_id),
-                ),
-                self._commits.path,
-            )
+        def act(db: Connection) -> Subject:
+            id_, version = db.execute(statements.SUBJECT_AND_VERSION, {"its_id": transition_id}).one()
+            values = {"its_id": transition_id, "ended": when(now), "outcome": outcome, "error": why}
+            require_one_row(db.execute(statements.UPDATE_OPEN_TRANSITION, values), self._commits.path)
             old = subject(db, id_)
             if outcome != "blocked":
                 _set_subject_state(db, old, state, gate, soak_until, now, version)
@@ -303,20 +278,16 @@ class Journal(CreatedObjects):
 
     def park(self, transition_id: int, error: str) -> None:
         """Marks a transition as parked. It stays unfinished, so the same command can continue it."""
-        self._commits.write(
-            lambda db: require_one_row(
-                db.execute("UPDATE transitions SET outcome = 'parked', error = ? WHERE id = ? AND ended IS NULL", (error, transition_id)),
-                self._commits.path,
-            )
-        )
+        values = {"its_id": transition_id, "outcome": "parked", "error": error}
+        self._commits.write(lambda db: require_one_row(db.execute(statements.UPDATE_OPEN_TRANSITION, values), self._commits.path))
 
     def record_outage_start(self, transition_id: int, at: datetime) -> None:
         """Records the start of an outage. A second call does not change the time. Written with the next commit."""
-        self._commits.hold("UPDATE transitions SET down_from = COALESCE(down_from, ?), down_to = NULL WHERE id = ?", (when(at), transition_id))
+        self._commits.hold(statements.START_OUTAGE, {"its_id": transition_id, "down_from": when(at)})
 
     def record_outage_end(self, transition_id: int, at: datetime) -> None:
         """Records the end of an outage. Written with the next commit."""
-        self._commits.hold("UPDATE transitions SET down_to = ? WHERE id = ?", (when(at), transition_id))
+        self._commits.hold(statements.UPDATE_TRANSITION, {"its_id": transition_id, "down_to": when(at)})
 
     # ---- rows ----
 
@@ -326,13 +297,14 @@ class Journal(CreatedObjects):
         Change and undo are only written for the first attempt. `doubt_until`: None keeps the recorded time.
         """
         now = self._clock.now()
-        values = (when(now), sent_under, when(doubt_until), change_text(change), undo_text(undo), row.transition, row.n, row.attempt)
+        values = {**_its_attempt(row), "sent_at": when(now), "sent_under": sent_under, "doubt_until": when(doubt_until)}
+        values |= {"change": change_text(change), "undo": undo_text(undo)}
         what, _, where = str(row.item.get("effect", "")).partition(":")
 
-        def act(db: sqlite3.Connection) -> None:
-            require_one_row(db.execute(_ATTEMPT, values), self._commits.path)
+        def act(db: Connection) -> None:
+            require_one_row(db.execute(statements.NEXT_ATTEMPT, values), self._commits.path)
             if what == "routes":  # from now on, new requests may reach the other side
-                db.execute(_SERVES, (where, row.transition))
+                db.execute(statements.UPDATE_SUBJECT_OF_TRANSITION, {"its_id": row.transition, "serves": where})
 
         self._commits.write(act)
         first = row.change is None
@@ -349,42 +321,35 @@ class Journal(CreatedObjects):
 
     def reply(self, row: Row, reply_: str, doubt_until: datetime | None = None) -> Row:
         """Records the reply to the latest attempt. `doubt_until`: None keeps the recorded time. Written with the next commit."""
-        self._commits.hold(_REPLY, (reply_, when(doubt_until), row.transition, row.n, row.attempt))
+        self._commits.hold(statements.SET_REPLY, {**_its_attempt(row), "reply": reply_, "doubt_until": when(doubt_until)})
         return replace(row, reply=reply_, doubt_until=doubt_until or row.doubt_until)
 
     def done(self, row: Row, change: Change | None, result: CheckResult, undo: tuple[Change, ...] = ()) -> Row:
         """Marks a row as done. If a check runs again after a crash, its later result replaces the first. Written with the next commit."""
         now = self._clock.now()
         undone = None if change is None and row.change is None else undo_text(undo)
-        values = (change_text(change), undone, result_text(result), when(now), row.transition, row.n, row.attempt)
-        self._commits.hold(_DONE, values)
+        values = {**_its_attempt(row), "change": change_text(change), "undo": undone, "result": result_text(result), "done_at": when(now)}
+        self._commits.hold(statements.SET_DONE, values)
         what, _, where = str(row.item.get("effect", "")).partition(":")
         if what == "serves":  # an app without an Ingress has no route
-            self._commits.hold(_SERVES, (where, row.transition))
+            self._commits.hold(statements.UPDATE_SUBJECT_OF_TRANSITION, {"its_id": row.transition, "serves": where})
         return replace(row, change=row.change or change, undo=undo if row.change is None else row.undo, result=result, done_at=now)
 
     def record_checks(self, records: Sequence[CheckRecord]) -> None:
         """Records the results of entry checks. Written with the next commit."""
         for record in records:
-            result = (record.check, record.result.verdict, result_text(record.result))
-            values = (record.transition, record.subject, *result, record.cluster_uid, when(record.at), text(record.data))
-            self._commits.hold(_CHECK, values)
+            result = {"verdict": record.result.verdict, "result": result_text(record.result)}
+            self._commits.hold(statements.ADD_CHECK_RECORD, {**vars(record), **result, "at": when(record.at), "data": text(record.data)})
 
     def resolve(self, transition_id: int, n: int, as_: Literal["done", "undone"], who: str) -> Row:
         """Records the operator's statement that the call of this row was successful, or that it was not and has to be repeated."""
         now = when(self._clock.now())
         result = CheckResult("ok", {"resolved_as": as_, "by": who}, f"{who} has recorded the step as {as_}")
 
-        def act(db: sqlite3.Connection) -> Row:
-            done = (result_text(result), now) if as_ == "done" else (None, None)
-            require_one_row(
-                db.execute(
-                    "UPDATE rows SET reply = ?, doubt_until = NULL, result = ?, done_at = ?"
-                    ' WHERE "transition" = ? AND n = ? AND attempt > 0 AND done_at IS NULL',
-                    (f"resolved {as_} by {who}", *done, transition_id, n),
-                ),
-                self._commits.path,
-            )
+        def act(db: Connection) -> Row:
+            stored, done_at = (result_text(result), now) if as_ == "done" else (None, None)
+            values = {"its_transition": transition_id, "its_n": n, "reply": f"resolved {as_} by {who}", "result": stored, "done_at": done_at}
+            require_one_row(db.execute(statements.RESOLVE, values), self._commits.path)
             return row(db, transition_id, n)
 
         return self._commits.write(act)
@@ -414,10 +379,10 @@ class Journal(CreatedObjects):
     def _key(self, id_: int) -> str:
         return f"pm-{self.lineage[:4]}-{id_}"
 
-    def _insert(self, db: sqlite3.Connection, move: Transition, version: int) -> None:
+    def _insert(self, db: Connection, move: Transition, version: int) -> None:
         values = {**vars(move), "by_itself": int(move.by_itself), "down_from": None, "down_to": None}
         values |= {"found": text(stamped(move.found)), "guarantee": text(move.guarantee), "begun": when(move.begun), "ended": when(move.ended)}
-        db.execute(_NEW_TRANSITION, (*values.values(), version))
+        db.execute(statements.ADD_TRANSITION, {**values, "version": version})
 
 
 def _release(flock: Flock | None) -> None:
@@ -435,16 +400,25 @@ def _locked_error(state: Path, path: Path) -> Locked:
         return locked_error(state, None)
 
 
-def _next(db: sqlite3.Connection) -> int:
-    return int(db.execute("SELECT COALESCE(MAX(id), 0) + 1 FROM transitions").fetchone()[0])
+def _next(db: Connection) -> int:
+    return int(db.execute(statements.NEXT_TRANSITION_ID).scalar_one())
 
 
-def _set_subject_state(db: sqlite3.Connection, old: Subject, state: str, gate: str, soak_until: datetime | None, now: datetime, version: int) -> None:
+def _cells_of(new: NewRow, transition: int, n: int) -> dict[str, object]:
+    undoes_transition, undoes_n = new.undoes or (None, None)
+    cells = {"transition": transition, "n": n, "name": new.name, "item": text(stamped(new.item)), "change": change_text(new.change)}
+    return {**cells, "undoes_transition": undoes_transition, "undoes_n": undoes_n}
+
+
+def _its_attempt(row: Row) -> dict[str, object]:
+    """Selects the row, unless it has had another attempt since it was read."""
+    return {"its_transition": row.transition, "its_n": row.n, "its_attempt": row.attempt}
+
+
+def _set_subject_state(db: Connection, old: Subject, state: str, gate: str, soak_until: datetime | None, now: datetime, version: int) -> None:
     """Sets the state if the subject's version is unchanged. The state can be the same, for a task that was done again."""
-    cursor = db.execute(
-        "UPDATE subjects SET state = ?, version = version + 1, since = ?, gate = ?, soak_until = ? WHERE kind = ? AND name = ? AND version = ?",
-        (state, when(now), gate, when(soak_until), old.kind, old.name, version),
-    )
-    if cursor.rowcount != 1:
+    selected = {"its_kind": old.kind, "its_name": old.name, "its_version": version}
+    values = {**selected, "state": state, "since": when(now), "gate": gate, "soak_until": when(soak_until)}
+    if db.execute(statements.SET_STATE, values).rowcount != 1:
         why = f"its version is {old.version}, and this move began at version {version}"
         raise JournalUnusable(f"{old.id} was changed by another process", why=why)

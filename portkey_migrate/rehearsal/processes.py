@@ -62,16 +62,18 @@ class LabEnded(MigrateError):
 
 
 def import_modules() -> None:
-    """Imports all modules that the forked processes need."""
+    """Imports all modules that the forked processes need, and builds what each of them would build again."""
     for name in _MODULES:
         importlib.import_module(name)
     from portkey_migrate import checks, items, kinds, recipes, steps, stored_values
+    from portkey_migrate.journal.queries import compile_queries
 
     for registry in (checks.registry, recipes.methods, steps.registry):
         registry()
     inventories = [kind.inventory for kind in kinds.registry().values() if kind.inventory]
     for class_ in (*steps.registry().values(), *get_args(items.Item), *inventories):
         stored_values.decoder(class_)
+    compile_queries()
 
 
 def _fork(work: Callable[[], int], log: IO[str]) -> int:

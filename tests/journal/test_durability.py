@@ -131,16 +131,15 @@ def test_journal_uses_wal_with_full_synchronization(journal: Journal, pragma: st
 
 @pytest.mark.world("subprocess")
 def test_reading_a_journal_imports_only_the_standard_library(state: Path) -> None:
-    """Importing SQLModel takes 1.4 s. Opening an existing journal does not import it either."""
+    """Importing SQLModel takes a second."""
     Journal.open(state, world="real", clock=TickingClock(), ids=FixedIds()).close()
     code = """
-        import json
+        import json, sys
         from portkey_migrate.journal import history, load
-        load(state), history(state)
-        opened().close()
+        assert load(sys.argv[1]) is not None and history(sys.argv[1]) == []
         print(json.dumps([name for name in ("sqlmodel", "sqlalchemy", "pydantic", "transitions", "structlog", "kubernetes") if name in sys.modules]))
     """
-    out, _ = start_process(code, state).communicate()
+    out, _ = start_process(code, state, without_prologue=True).communicate()
     assert json.loads(out) == []
 
 

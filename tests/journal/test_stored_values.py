@@ -12,8 +12,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from portkey_migrate.journal import rows
-from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, change_text, columns, result_text, undo_text, when
-from portkey_migrate.journal.tables import schema
+from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, change_text, result_text, undo_text, when
+from portkey_migrate.journal.tables import Table, schema
 from portkey_migrate.model import Change, Ref
 from portkey_migrate.results import CheckResult, ok
 
@@ -87,13 +87,18 @@ def test_value_that_json_does_not_support_is_an_error(value: object) -> None:
         rows.text({"value": value})
 
 
-def test_tables_are_strict_and_contain_the_columns_that_are_read() -> None:
+def test_tables_are_strict() -> None:
     db = sqlite3.connect(":memory:")
     for statement in schema():
         db.execute(statement)
     tables = {name: strict for _, name, kind, _, _, strict in db.execute("PRAGMA table_list") if kind == "table" and not name.startswith("sqlite_")}
     assert {"meta", "lock", "pins", "subjects", "transitions", "rows", "made", "rollback_recipes", "check_results"} == set(tables)
     assert {1} == set(tables.values())
-    for row in (Pin, Subject, Transition, Row, CheckRecord):
-        assert db.execute(f"SELECT {columns(row)} FROM {row.table}").fetchall() == []  # noqa: S608 - the names are constants
     db.close()
+
+
+@pytest.mark.parametrize(
+    ("row", "only_stored"), [(Pin, set()), (Subject, set()), (Transition, {"version"}), (Row, set()), (CheckRecord, {"id", "verdict"})]
+)
+def test_screens_read_the_columns_that_are_declared(row, only_stored):
+    assert set(rows.column_names(row)) == set(Table.metadata.tables[row.table].columns.keys()) - only_stored

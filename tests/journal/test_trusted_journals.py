@@ -166,8 +166,8 @@ def test_journal_of_a_killed_command_is_trusted(journal: Journal, begin: Begin, 
 def test_rolled_back_transactions_do_not_break_the_seal(journal: Journal, begin: Begin, open_journal: Open) -> None:
     """One is rolled back by an error. The other one is a read that applies rows that are not committed yet."""
 
-    def failing_write(db: sqlite3.Connection) -> None:
-        db.execute("UPDATE subjects SET gate = 'never'")
+    def failing_write(db):
+        db.exec_driver_sql("UPDATE subjects SET gate = 'never'")
         raise JournalUnusable("refused")
 
     with pytest.raises(JournalUnusable, match="refused"):

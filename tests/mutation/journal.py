@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
 import pytest
+from sqlmodel import update
 
 from portkey_migrate.engine.transition_runner import TransitionRunner
 from portkey_migrate.items import Undo
 from portkey_migrate.journal import writer
 from portkey_migrate.journal.commit import Commits
 from portkey_migrate.journal.rows import Row, change_text, undo_text
+from portkey_migrate.journal.tables import Rows
 from portkey_migrate.lab.argocd import NAMESPACE as ARGOCD
 from portkey_migrate.lab.storage.records import count
 from portkey_migrate.lab.verdict import backup_audit
@@ -75,8 +77,8 @@ def overwrite_recorded_change(patch: pytest.MonkeyPatch) -> None:
 
     def done(self: writer.Journal, row: Row, change: Change | None, *arguments: Any) -> Row:
         if change is not None and row.change not in (None, change):
-            values = (change_text(change), undo_text((change.inverse,)), row.transition, row.n)
-            self._commits.hold('UPDATE rows SET change = ?, undo = ? WHERE "transition" = ? AND n = ?', values)
+            values = {"change": change_text(change), "undo": undo_text((change.inverse,))}
+            self._commits.hold(update(Rows).filter_by(transition=row.transition, n=row.n), values)
         return original(self, row, change, *arguments)
 
     patch.setattr(writer.Journal, "done", done)
@@ -90,8 +92,8 @@ class DeferredTransaction:
     def __init__(self, commits: Commits) -> None:
         self.commits = commits
 
-    def execute(self, sql: str, values: Sequence[Any]) -> DeferredTransaction:
-        self.commits.hold(sql, values)
+    def execute(self, statement: Any, values: Mapping[str, Any]) -> DeferredTransaction:
+        self.commits.hold(statement, values)
         return self
 
 

@@ -32,6 +32,7 @@ PLACES: dict[str, tuple[str, ...]] = {
     "starlette": ("web/",),
     "structlog": ("systems/log.py",),
     "transitions": ("state_machines.py",),
+    "trustme": ("lab/connection/https_server.py",),
     "urllib3": ("systems/kube/",),
     "uvicorn": ("web/",),
     "yaml": (

@@ -24,7 +24,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
-from portkey_migrate.lab.connection.certificate import make_certificate
+import trustme
+
 from tests.contract.client import HANG
 
 WEAK = "system:serviceaccount:default:weak"
@@ -97,7 +98,7 @@ def _signing_key(folder: Path) -> Path:
     """The key for service account tokens. The servers require it, although no test uses such a token."""
     path = folder / "accounts.pem"
     path.touch(mode=0o600)
-    path.write_text(make_certificate(("accounts",)).key_pem)
+    path.write_bytes(trustme.CA().private_key_pem.bytes())
     return path
 
 

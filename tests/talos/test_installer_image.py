@@ -7,9 +7,9 @@ from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
+import trustme
 
 from portkey_migrate import checks
-from portkey_migrate.lab.connection.certificate import make_certificate
 from portkey_migrate.systems.real import RealTransport
 from portkey_migrate.systems.registry import Image, Registry, parse
 
@@ -43,13 +43,12 @@ class Handler(BaseHTTPRequestHandler):
 
 @pytest.fixture
 def server(tmp_path, monkeypatch):
-    certificate = make_certificate(("localhost",))
-    (tmp_path / "ca.pem").write_text(certificate.pem)
-    (tmp_path / "key.pem").write_text(certificate.key_pem)
+    authority = trustme.CA()
+    authority.cert_pem.write_to_path(tmp_path / "ca.pem")
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
     monkeypatch.setenv("no_proxy", "*")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    tls.load_cert_chain(tmp_path / "ca.pem", tmp_path / "key.pem")
+    authority.issue_cert("localhost", "127.0.0.1").configure_cert(tls)
     with HTTPServer(("127.0.0.1", 0), Handler) as server:
         server.socket, server.is_registry = tls.wrap_socket(server.socket, server_side=True), True
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()

@@ -16,21 +16,16 @@ import json
 import selectors
 import socket
 import ssl
-import tempfile
 from collections.abc import Mapping
-from pathlib import Path
+
+import trustme
 
 from portkey_migrate.lab.api import Request, Response, Watch, handle
 from portkey_migrate.lab.api.message import ApiBackend
-from portkey_migrate.lab.connection.certificate import Certificate, make_certificate
+from portkey_migrate.lab.connection.http1 import reason
 
 _CHUNK = 65536
 _HEAD_LIMIT = 65536
-_REASONS = {
-    200: "OK", 201: "Created", 307: "Temporary Redirect", 400: "Bad Request", 401: "Unauthorized", 403: "Forbidden", 404: "Not Found", 405: "Method Not Allowed",  # noqa: E501 - one text or table row, as it is read
-    409: "Conflict", 410: "Gone", 413: "Request Entity Too Large", 415: "Unsupported Media Type", 422: "Unprocessable Entity", 429: "Too Many Requests",  # noqa: E501 - one text or table row, as it is read
-    500: "Internal Server Error", 503: "Service Unavailable", 504: "Gateway Timeout",
-}  # fmt: skip
 _PLAIN_HTTP_REPLY = b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n"
 
 
@@ -44,7 +39,7 @@ class HttpsServer:
         self, world: ApiBackend, selector: selectors.BaseSelector, ports: Mapping[str, int] | None = None, hosts: Mapping[str, str] | None = None
     ) -> None:
         self.world, self.selector, self.hosts = world, selector, hosts or {}
-        self.certificates = {cluster: make_certificate((f"{cluster}.lab", "localhost")) for cluster in world.store.objects}
+        self.authorities = {cluster: trustme.CA() for cluster in world.store.objects}
         self.connections: dict[_Connection, None] = {}
         self.listeners = [_Listener(self, cluster, (ports or {}).get(cluster, 0)) for cluster in world.store.objects]
         self.ports = {one.cluster: one.socket.getsockname()[1] for one in self.listeners}
@@ -65,7 +60,7 @@ class HttpsServer:
 
     def kubeconfig_cluster(self, cluster: str) -> dict[str, str]:
         """The `cluster` entry of a kubeconfig: address and CA."""
-        authority = base64.b64encode(self.certificates[cluster].pem.encode()).decode()
+        authority = base64.b64encode(self.authorities[cluster].cert_pem.bytes()).decode()
         return {"server": f"https://127.0.0.1:{self.ports[cluster]}", "certificate-authority-data": authority}
 
     def kubeconfig(self, cluster: str, token: str) -> str:
@@ -89,20 +84,15 @@ class HttpsServer:
         self.listeners = []
 
 
-def _context(certificate: Certificate) -> ssl.SSLContext:
+def _context(authority: trustme.CA, cluster: str) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    with tempfile.TemporaryDirectory() as folder:  # ssl reads certificates only from files
-        cert, key = Path(folder, "cert.pem"), Path(folder, "key.pem")
-        cert.write_text(certificate.pem)
-        key.touch(mode=0o600)
-        key.write_text(certificate.key_pem)
-        context.load_cert_chain(cert, key)
+    authority.issue_cert(f"{cluster}.lab", "localhost", "127.0.0.1").configure_cert(context)
     return context
 
 
 class _Listener:
     def __init__(self, https_server: HttpsServer, cluster: str, port: int) -> None:
-        self.https_server, self.cluster, self.context = https_server, cluster, _context(https_server.certificates[cluster])
+        self.https_server, self.cluster, self.context = https_server, cluster, _context(https_server.authorities[cluster], cluster)
         self.socket = socket.create_server(("127.0.0.1", port))
         self.socket.setblocking(False)  # noqa: FBT003 - the socket library's own signature
         https_server.selector.register(self.socket, selectors.EVENT_READ, self)
@@ -243,7 +233,7 @@ class _Connection:
 
 
 def _head(status: int, headers: Mapping[str, str]) -> bytes:
-    lines = [f"HTTP/1.1 {status} {_REASONS.get(status, 'Unknown')}", *(f"{name}: {value}" for name, value in headers.items())]
+    lines = [f"HTTP/1.1 {status} {reason(status)}", *(f"{name}: {value}" for name, value in headers.items())]
     return "\r\n".join((*lines, "", "")).encode()
 
 

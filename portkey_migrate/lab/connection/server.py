@@ -56,7 +56,7 @@ class Server:
     # ---- sockets ----
 
     def _https(self) -> HttpsServer:
-        """For kubectl. A rehearsal does not need it, and making its certificates takes 0.2 s."""
+        """For kubectl. A rehearsal does not need it, and does not wait for the import of trustme."""
         from portkey_migrate.lab.connection.https_server import HttpsServer
 
         server = HttpsServer(self.world, self.selector, hosts=self.world.hosts)

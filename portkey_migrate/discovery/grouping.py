@@ -22,6 +22,7 @@ _STORES = re.compile(
     r"dragonfly|keydb|memcached|minio|elasticsearch|opensearch|meilisearch|typesense|rabbitmq|clickhouse-server|couchdb|influxdb"
 )
 _SHARE_DRIVERS = ("nfs.csi.k8s.io", "smb.csi.k8s.io")
+_PART_OF, _NAME = "app.kubernetes.io/part-of", "app.kubernetes.io/name"
 _NAME_LENGTH = 63
 _Place = TypeVar("_Place", bound=Hashable)
 
@@ -35,7 +36,7 @@ class Grouping:
         self._groups = {key: [key] for key in index.workloads if key not in platform and key.kind != "Pod"}
         self._in_namespace = _collect((key.namespace, key) for key in index.workloads if key.kind != "Pod")
         self._sources = {key: deployers.source_of(key) for key in index.workloads}
-        self._names: dict[ObjectKey, str] = {}  # of the Kustomization, Application or namespace that holds only this app
+        self._names: dict[ObjectKey, str] = {}  # of the Kustomization or Application that holds only this app; "": it says nothing
         self._routes = {key: self._routes_of(key) for key in self._groups}
 
     def apps(self) -> dict[str, list[ObjectKey]]:
@@ -43,6 +44,7 @@ class Grouping:
         self._join_by((self._installation(key), key) for key in self._groups)
         self._join_by((place, key) for key in self._groups for place in (*self._data(key), *self._entrances(key)))
         self._join_stores()
+        self._join_labels()
         self._join_sources()
         self._join_namespaces()
         self._join_stores()
@@ -74,7 +76,7 @@ class Grouping:
     # ---- what has to move together ----
 
     def _installation(self, key: ObjectKey) -> Hashable:
-        """The Helm release of a workload, or what its labels say instead."""
+        """The Helm release of a workload, or the instance that its labels name instead."""
         labels, source = labels_of(self._index.objects[key]), self._sources[key]
         if release := self._deployers.release_of(key):
             return release
@@ -82,8 +84,7 @@ class Grouping:
         # Argo CD can set this label on everything that an Application deploys.
         if instance and (source is None or instance != source.name or labels.get("app.kubernetes.io/managed-by") == "Helm"):
             return key.namespace, instance
-        name = labels.get("app.kubernetes.io/part-of") or (None if self._is_store(key) else labels.get("app.kubernetes.io/name"))
-        return (key.namespace, name) if name and (source is None or name != source.name) else key
+        return key
 
     def _data(self, key: ObjectKey) -> Iterator[Hashable]:
         """The data of a workload that only one cluster can have at a time. Both can mount a share."""
@@ -137,6 +138,16 @@ class Grouping:
 
     # ---- what holds one app, and not a collection of apps ----
 
+    def _join_labels(self) -> None:
+        """Joins what is part of the same thing by its labels. Some owners give all their apps one such label."""
+        loose = [key for key in self._groups if self._installation(key) == key]
+        labelled = ((labels_of(self._index.objects[key]), key) for key in loose)
+        names = ((labels.get(_PART_OF) or (None if self._is_store(key) else labels.get(_NAME)), key) for labels, key in labelled)
+        for (_, name), keys in _collect(((key.namespace, name), key) for name, key in names if name).items():
+            groups = self._groups_of(keys)
+            if self._serves_one_app(groups, [group for group in groups if any(has_prefix(key.name, name) for key in group)]):
+                self._join(keys)
+
     def _join_sources(self) -> None:
         for source, keys in _collect((source, key) for key, source in self._sources.items() if source and key.kind != "Pod").items():
             own = [key for key in keys if key in self._groups]
@@ -147,8 +158,7 @@ class Grouping:
             is_namespace = own[0].namespace in source.name and len(own) == len(keys) and not is_common_namespace(own[0].namespace)
             if len(groups) == 1 or ((named or is_namespace) and self._serves_one_app(groups, named)):
                 self._join(own)
-                if named or is_namespace:
-                    self._names.update(dict.fromkeys(own, source.name))
+                self._names.update(dict.fromkeys(own, source.name if named or is_namespace else ""))
 
     def _join_namespaces(self) -> None:
         """Joins what was applied to a namespace by hand, or by a Kustomization or an Application for many apps."""
@@ -162,10 +172,17 @@ class Grouping:
                 self._join(group[0] for group in groups)
 
     def _serves_one_app(self, groups: Sequence[Sequence[ObjectKey]], named: Sequence[Sequence[ObjectKey]]) -> bool:
-        """Whether groups look like parts of one app: at most one that is not named after it has routes or a Helm release of its own."""
+        """Whether groups look like parts of one app: at most one that is not named after it is public or has a Helm release of its own."""
         expected = {id(group) for group in named}
         foreign = [group for group in groups if id(group) not in expected and not all(map(self._is_store, group))]
-        return sum(any(self._routes[key] or self._deployers.release_of(key) for key in group) for group in foreign) <= 1
+        return sum(any(self._is_public(key) or self._deployers.release_of(key) for key in group) for group in foreign) <= 1
+
+    def _is_public(self, key: ObjectKey) -> bool:
+        """Whether clients outside the cluster reach a workload, by a route in any namespace or at an address of its own."""
+        services = [service for service in self._references.companions[key] if service.kind == "Service"]
+        return any(other.kind in ROUTE_KINDS for service in services for other in self._references.companions[service]) or any(
+            value_at(self._index.objects[service], "spec.type") in ("LoadBalancer", "NodePort") for service in services
+        )
 
     # ---- names ----
 

@@ -151,11 +151,17 @@ def platform_workloads(index: ObjectIndex, references: References, deployers: De
         if products and 2 * sum(key in found for key in workloads) >= len(workloads):
             found |= {key: products[0] for key in workloads if key not in found and _could_be_a_part(key, references)}
     named = {(key.namespace, product): product for key, product in leading.items()}
-    for key in index.workloads:
+    # Only its name says that it is a part. An installation or a route of its own makes it an app, as for `traefik-forward-auth`.
+    for key in (key for key in index.workloads if key in installations and not _has_routes(key, references)):
         product = next((named[key.namespace, prefix] for prefix in prefixes(key.name) if (key.namespace, prefix) in named), "")
         if product and key not in found and _could_be_a_part(key, references):
             found[key] = product
     return found
+
+
+def _has_routes(key: ObjectKey, references: References) -> bool:
+    services = (companion for companion in references.companions[key] if companion.kind == "Service")
+    return any(other.kind in ROUTE_KINDS for service in services for other in references.companions[service])
 
 
 def _could_be_a_part(key: ObjectKey, references: References) -> bool:
@@ -180,12 +186,12 @@ def _role(key: ObjectKey, templates: Sequence[Pods], references: References) -> 
     companions = references.companions[key]
     if key.kind not in ("Deployment", "StatefulSet", "DaemonSet") or any(companion.kind == CLAIM for companion in companions):
         return ""
-    second = [other for companion in companions if companion.kind in ("Service", "ServiceAccount") for other in references.companions[companion]]
-    if key.kind == "DaemonSet" and _reads_its_node(templates) and not any(other.kind in ROUTE_KINDS for other in second):
+    bindings = [other for companion in companions if companion.kind == "ServiceAccount" for other in references.companions[companion]]
+    if key.kind == "DaemonSet" and _reads_its_node(templates) and not _has_routes(key, references):
         return "agent"
     names = (key.name, image_name(main_image(templates[0])).rpartition("/")[2])
     is_controller = any(name.rpartition("-")[2] in ("operator", "controller", "provisioner") or name.endswith("controller-manager") for name in names)
-    return "operator" if is_controller and any(other.kind == "ClusterRoleBinding" for other in second) else ""
+    return "operator" if is_controller and any(other.kind == "ClusterRoleBinding" for other in bindings) else ""
 
 
 def _reads_its_node(templates: Sequence[Pods]) -> bool:

@@ -27,6 +27,7 @@ class Workload(NamedTuple):
     kind: str
     namespace: str
     object: Mapping[str, Any]
+    created_labels: tuple[Mapping[str, str], ...] = ()  # of the Pods of what its operator has created and scales
 
     @property
     def name(self) -> str:
@@ -46,7 +47,8 @@ class Workload(NamedTuple):
 
 
 def selects(service: Mapping[str, Any], workload: Workload) -> bool:
-    return is_selected(workload.kind, workload.object, service)
+    selector = (value_at(service, "spec.selector") or {}).items()
+    return is_selected(workload.kind, workload.object, service) or any(selector and selector <= labels.items() for labels in workload.created_labels)
 
 
 def claims_of(workload: Workload) -> list[str]:
@@ -61,7 +63,11 @@ def read_workloads(app: App, assignment: Assignment) -> list[Workload]:
         refuse(app, problem.what, problem.fix)
     keys = [part for key in assigned.workloads for part in _to_stop(app, key, assignment)]
     _refuse_operators_outside(app, assigned, assignment)
-    return [Workload(key.kind, key.namespace, assignment.objects[key]) for key in keys]
+    return [Workload(key.kind, key.namespace, assignment.objects[key], _created_labels(key, assignment)) for key in keys]
+
+
+def _created_labels(key: ObjectKey, assignment: Assignment) -> tuple[Mapping[str, str], ...]:
+    return tuple(pods.labels for pods in assignment.pods_of(key)) if WORKLOADS[key.kind].creates else ()
 
 
 def _to_stop(app: App, key: ObjectKey, assignment: Assignment) -> list[ObjectKey]:

@@ -13,7 +13,6 @@ from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.routes import Backend, entrances
 from portkey_migrate.discovery.selection import Selecting
 from portkey_migrate.model import Selector, value_at
-from portkey_migrate.model.ways import COPY
 from portkey_migrate.plan.secrets import hide
 
 #: Ports of services that do not speak HTTP.
@@ -32,7 +31,7 @@ class Claim:
     node: str = ""  # the only node that has the data
     deletes: bool = False  # the data is deleted with the claim
     backed_up: bool = False
-    is_copied: bool = False
+    way: str = ""
 
 
 @dataclass(frozen=True)
@@ -102,7 +101,7 @@ def _claims(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount]) -
         deletes = value_at(volume_of(assignment, key), "spec.persistentVolumeReclaimPolicy") == "Delete"
         backed_up = any(companion.kind == "ReplicationSource" for companion in assignment.companions_of(key))
         if mount.storage:
-            yield Claim(key.namespace, key.name, mount.storage, mount.size, mount.node, deletes, backed_up, mount.way == COPY)
+            yield Claim(key.namespace, key.name, mount.storage, mount.size, mount.node, deletes, backed_up, mount.way)
 
 
 def _hosts(app: AssignedApp, assignment: Assignment) -> Iterator[Entrance]:

@@ -48,6 +48,22 @@ def test_namespace_with_several_websites_has_several_apps():
     assert list(proposed([*website("media", "films"), *website("media", "books")]).apps) == ["books", "films"]
 
 
+def test_namespace_with_several_addresses_has_several_apps():
+    manifests = [part for name in ("dns", "game") for part in (workload(f"Deployment/lan/{name}"), service("lan", name, type="LoadBalancer"))]
+    assert list(proposed(manifests).apps) == ["dns", "game"]
+
+
+@pytest.mark.parametrize(("whole", "apps"), [("home", ["shop", "shop-admin"]), ("shop", ["shop"])])
+def test_label_joins_websites_only_if_it_is_named_after_them(whole, apps):
+    labels = {"app.kubernetes.io/part-of": whole}
+    assert list(proposed([*website("default", "shop", labels=labels), *website("default", "shop-admin", labels=labels)]).apps) == apps
+
+
+def test_website_with_the_name_of_a_platform_product_as_prefix_is_an_app():
+    parts = [workload("Deployment/edge/traefik", image="traefik:v3"), workload("Deployment/edge/traefik-cache")]
+    assert list(proposed([*parts, *website("edge", "traefik-login")]).apps) == ["traefik-login"]
+
+
 def test_database_joins_its_only_user_but_not_one_of_several():
     database = [workload("StatefulSet/default/db", image="postgres:17"), service("default", "db")]
     wiki, shop = (website("default", name, env=["postgres://user:word@db:5432/data"]) for name in ("wiki", "shop"))

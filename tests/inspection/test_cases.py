@@ -18,7 +18,7 @@ from portkey_migrate.inspection.overview import overview
 from portkey_migrate.model import Observation
 from portkey_migrate.session.plan_files import load_plan
 from portkey_migrate.systems.context import Context
-from tests.assignment.manifests import manifest, workload
+from tests.assignment.manifests import ingress, manifest, service, workload
 from tests.inspection.conftest import answer
 from tests.inspection.test_written_plans import write
 from tests.inventories import all_objects
@@ -78,10 +78,10 @@ class K3s:
 class Case:
     """A cluster, and the plan that `migrate init` writes for it."""
 
-    def __init__(self, name, folder):
+    def __init__(self, name, folder, more=()):
         files = ["_nodes", *([] if name in WITHOUT_NGINX else ["_nginx"]), name]
         manifests = [found for file in files for found in yaml.safe_load_all((CASES / f"{file}.yaml").read_text())]
-        self.objects = ClusterObjects.from_manifests([*manifests, *BYSTANDER])
+        self.objects = ClusterObjects.from_manifests([*manifests, *BYSTANDER, *more])
         self.home = Home("home", "UTC", Contents.of(self.objects))
         answer(write(self.home, folder))
         self.plan = load_plan(folder)
@@ -146,6 +146,17 @@ def test_ingress_moves_only_with_the_controller_that_forwards(address, is_refuse
     case.objects.get(ObjectKey("Ingress", "blog", "blog"))["status"] = {"loadBalancer": {"ingress": [{"ip": address}]}}
     with pytest.raises(Blocked, match="several controllers") if is_refused else nullcontext():
         assert case.inventory("blog").source_address == address
+
+
+def test_plan_does_not_offer_to_give_up_the_database_of_an_app(tmp_path):
+    Case("cloudnative-pg", tmp_path)
+    assert "db-1" not in (tmp_path / "phases" / "migration.yaml").read_text()
+
+
+def test_route_leads_to_an_alertmanager_by_the_labels_that_its_operator_sets(tmp_path):
+    alertmanager = manifest("Alertmanager/metrics/main", {"replicas": 1})
+    parts = [alertmanager, workload("StatefulSet/metrics/alerts", owner=alertmanager), service("metrics", "alerts"), ingress("metrics", "alerts")]
+    assert [host.name for host in Case("prometheus-history", tmp_path, parts).inventory("main").hosts] == ["alerts.example"]
 
 
 def test_ceph_that_ends_with_k3s_is_not_set_up_for_talos(tmp_path):

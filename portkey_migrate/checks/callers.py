@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.quoting import listed
 from portkey_migrate.results import CheckResult, ok, warn
-from portkey_migrate.systems.calls import find_calls
+from portkey_migrate.systems.calls import Service, find_calls
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import calls_name
 from portkey_migrate.systems.workloads import is_selected
@@ -19,13 +21,18 @@ from portkey_migrate.systems.workloads import is_selected
 )  # fmt: skip
 def callers_still_reach_the_app(context: Context) -> CheckResult:
     """Workloads of the source that name the app's Services are known, so that their calls can be led to the target."""
-    inventory, found = inventory_of(context), find_calls(context)
+    inventory, found = inventory_of(context), context.remembered("calls", lambda: find_calls(context))
     own = {(member.kind, member.namespace, member.name) for member in inventory.members}
     led = {(service.namespace, service.name) for service in inventory.called}
-    callers = [one for one in found.callers if one.runs and (one.kind, one.namespace, one.name) not in own]
-    calling = sorted({str(one) for one in callers if one.services & led})
+    named = {service for namespace in inventory.namespaces for service in found.services_in.get(namespace, ())}
+
+    def callers_of(services: Iterable[Service]) -> list[str]:
+        callers = (caller for service in services for caller in found.by_service[service])
+        return sorted({str(caller) for caller in callers if caller.runs and (caller.kind, caller.namespace, caller.name) not in own})
+
+    calling = callers_of(named & led)
     # Another workload began to call them after the app was prepared.
-    missed = sorted({str(one) for one in callers if any(_leads_to_the_app(context, *service) for service in one.services - led)})
+    missed = callers_of(service for service in named - led if callers_of([service]) and _leads_to_the_app(context, *service))
     values = {"value": len(missed), "threshold": 0, "callers": calling, "cluster": "source"}
     if missed:
         fix = f"prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"

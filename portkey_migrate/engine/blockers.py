@@ -9,6 +9,7 @@ from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.engine.entry_checks import run_checks
 from portkey_migrate.errors import Blocked
 from portkey_migrate.journal.rows import CheckRecord, Subject
+from portkey_migrate.model import App
 from portkey_migrate.results import block
 
 if TYPE_CHECKING:
@@ -20,7 +21,7 @@ _LASTING = ("app-keeps-no-data", "statefulsets-keep-their-claims")
 
 def blockers(subjects: Subjects) -> dict[str, list[CheckRecord]]:
     """The failed checks of each app of the plan, by its name. An app whose move has begun has none. `subjects`: as from `Subjects.of_source`."""
-    apps = (subjects.find(f"app/{name}") for name in subjects.plan.apps)
+    apps = (subjects.find(id_) for id_ in subjects.plan.subjects() if isinstance(subjects.plan.entry(id_), App))
     return {app.name: _of_app(subjects, app) if subjects.is_built(app) and not subjects.recorded_method(app) else [] for app in apps}
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any, Protocol
 
 from portkey_migrate.errors import Unreachable
@@ -53,6 +54,23 @@ class Calls:
 
     callers: list[Caller] = field(default_factory=list)
     unread: list[str] = field(default_factory=list)  # kinds that the role of `migrate` may not list
+
+    @cached_property
+    def by_service(self) -> Mapping[Service, Sequence[Caller]]:
+        """The callers of each Service that is named."""
+        found: dict[Service, list[Caller]] = {}
+        for caller in self.callers:
+            for service in caller.services:
+                found.setdefault(service, []).append(caller)
+        return found
+
+    @cached_property
+    def services_in(self) -> Mapping[str, Sequence[Service]]:
+        """The Services that are named, by their namespace."""
+        found: dict[str, list[Service]] = {}
+        for service in self.by_service:
+            found.setdefault(service[0], []).append(service)
+        return found
 
 
 def find_calls(context: Lists) -> Calls:

@@ -82,7 +82,7 @@ class Assignment:
         self, cluster: _Cluster, selections: Mapping[str, Selection], left_behind: Collection[ObjectKey], recorded: Mapping[ObjectKey, str]
     ) -> None:
         self._cluster, index = cluster, cluster.index
-        self.index = index
+        self.index, self.deployers = index, cluster.deployers
         self.unread: Mapping[str, str] = cluster.unread  # a kind → why its objects are unknown
         self.objects: Mapping[ObjectKey, Object] = index.objects
         self.platform: Mapping[ObjectKey, str] = cluster.platform  # the workloads that look like platform, with their products

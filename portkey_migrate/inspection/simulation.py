@@ -1,14 +1,14 @@
 """Describes a home for the lab, so that a rehearsal is about the reader's own apps.
 
-The file has the format of `lab/worlds/*.yaml`. It is made from `Contents`, so it cannot contain a secret. What the lab cannot simulate is simplified
-or left out, and the file says so: `simplified` lists sentences, and `not-simulated` has a reason for each subject of the plan.
+The file has the format of `lab/worlds/*.yaml`. Each app has the objects that discovery assigns to it (`simulated_objects.py`). What the lab cannot
+simulate is simplified or left out, and the file says so: `simplified` lists sentences, and `not-simulated` has a reason for each subject of the plan.
 """
 
 from __future__ import annotations
 
-import hashlib
+import json
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from ipaddress import ip_address, ip_network
 from typing import Any
 
@@ -17,16 +17,19 @@ from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.phases import phases
 from portkey_migrate.inspection.products import LOCAL_PATH, NFS
-from portkey_migrate.inspection.simulated_apps import CLASSES, NotSimulated, SimulatedApp, simulate
+from portkey_migrate.inspection.simulated_objects import CEPH_CLASS, LOCAL_CLASS, NFS_CLASS
+from portkey_migrate.inspection.simulated_use import SimulatedUse
 from portkey_migrate.model import value_at
 from portkey_migrate.systems.names import ARGOCD, CEPH_RBD, FLUX
 from portkey_migrate.systems.placement import quantity
 from portkey_migrate.yaml_writer import entry, value
 
-_ENGINES, _INGRESSES = ("none", FLUX, ARGOCD), ("traefik", "ingress-nginx")
+_INGRESSES = ("traefik", "ingress-nginx")
+#: The main storage of a cluster → its class in the lab. Any other has volumes that only this cluster can use, as local-path does.
+_CLASSES = {NFS: NFS_CLASS, CEPH_RBD: CEPH_CLASS}
 _POOL = 10  # addresses for Services
 _ALWAYS = (
-    "Each app is one container, which answers requests with a fixed page.",
+    "Each container answers requests with a fixed page. A Pod needs no resources, and can run on any node.",
     "How much data a volume contains is not known. Each copy takes as long as for a full volume.",
 )
 _WITH_ARGOCD = "There are no ApplicationSets. A real one can resume the sync that a move has paused."
@@ -34,43 +37,46 @@ _NO_TARGET = "The Talos cluster does not exist yet. It is simulated with one mac
 
 
 def simulation(home: Home) -> tuple[str, Sequence[str]]:
-    """The text of the file, and what is not simulated. The text is "" if the lab lacks a product that everything needs."""
-    if missing := dict.fromkeys(_missing_products(home)):
-        return "", [f"this home, because the lab has no {', '.join(missing)}"]
-    apps, left_out = dict[str, SimulatedApp](), dict(_other_subjects(home))
-    for app in home.apps:
-        try:
-            apps[app.name] = simulate(app, home)
-        except NotSimulated as reason:
-            left_out[f"app/{app.name}"] = str(reason)
-    for one in apps.values():
-        one.call(apps)
+    """The text of the file, and the apps that are not simulated, each with the reason."""
+    use = SimulatedUse(home, _controller(home, "source"))
+    obstacles = {app.name: obstacle for app in home.apps if (obstacle := use.obstacle(app.name))}
+    names = {app.name for app in home.apps} - obstacles.keys()
+    apps = {app.name: use.facts(app, names) for app in home.apps if app.name in names}
+    left_out = dict(_other_subjects(home)) | {f"app/{name}": obstacle for name, obstacle in obstacles.items()}
+    classes = {use.objects.class_of(claim) for name in apps for claim in home.assignment.apps[name].claims}
     simplified = [
         *_ALWAYS,
         *([_NO_TARGET] if home.target is None else []),
         *([_WITH_ARGOCD] if home.products[0].gitops == ARGOCD else []),
-        *(text for one in apps.values() for text in one.simplified),
+        *(text for name in apps for text in use.simplifications(name)),
     ]
+    hosts = [host["host"] for facts in apps.values() for host in facts["hosts"].values()]
     lines = [
         "# This home as `migrate init` saw it, for `migrate rehearse`. Each `migrate init` writes it again: to change it, use a copy with --world."
     ]
-    lines += [entry("name", home.name), entry("dns", {one.facts["host"]: _ingress(home, "source") for one in apps.values()}), "", "clusters:"]
+    lines += [entry("name", home.name), entry("dns", dict.fromkeys(hosts, _ingress(home, "source"))), "images: {}", "", "clusters:"]
     for side in ("source", "target"):
-        lines += [f"  {side}:", *(f"    {entry(key, one)}" for key, one in _cluster(home, side, apps).items())]
-    images = {str(one.facts["image"]) for one in apps.values()}
-    tags = {image: f"sha256:{hashlib.sha256(image.encode()).hexdigest()}" for image in sorted(images) if "@" not in image}
-    lines += ["", "images:" if tags else "images: {}", *(f"  {value(image)}: {digest}" for image, digest in tags.items())]
-    lines += ["", "apps:" if apps else "apps: {}", *(f"  {entry(name, one.facts)}" for name, one in apps.items())]
+        lines += [f"  {side}:", *(f"    {entry(key, one)}" for key, one in _cluster(home, side, apps, classes).items())]
+    lines += ["", "apps:" if apps else "apps: {}", *(line for name, facts in apps.items() for line in _app_lines(name, facts))]
     lines += ["", "simplified:", *(f"  - {value(one)}" for one in simplified)]
     lines += ["", "not-simulated:" if left_out else "not-simulated: {}", *(f"  {entry(name, one)}" for name, one in left_out.items())]
-    return "\n".join(lines) + "\n", [f"{name.removeprefix('app/')} ({why})" for name, why in left_out.items() if name.startswith("app/")]
+    return "\n".join(lines) + "\n", [f"{name} ({obstacle})" for name, obstacle in obstacles.items()]
 
 
-def _missing_products(home: Home) -> Iterator[str]:
-    """Products that the lab cannot combine with others."""
-    for one in home.products:
-        yield from (name or "ingress controller" for name, known in ((one.gitops, _ENGINES), (one.ingress, _INGRESSES)) if name not in known)
-        yield from [one.volumes] if one.volumes and one.volumes not in CLASSES else []
+def _app_lines(name: str, facts: Mapping[str, Any]) -> Iterator[str]:
+    """One line for each field and for each object. They are JSON, which is written many times faster than other YAML."""
+    yield f"  {json.dumps(name)}:"
+    for field, content in facts.items():
+        if field in ("manifests", "by-hand") and content:
+            yield from (f"    {field}:", *(f"    - {json.dumps(manifest)}" for manifest in content))
+        else:
+            yield f"    {field}: {json.dumps(content)}"
+
+
+def _controller(home: Home, side: str) -> str:
+    """Each simulated cluster has an ingress controller. If the plan names none, `migrate` does not use it."""
+    ingress = home.products[side == "target"].ingress
+    return ingress if ingress in _INGRESSES else _INGRESSES[0]
 
 
 def _other_subjects(home: Home) -> Iterator[tuple[str, str]]:
@@ -83,10 +89,10 @@ def _other_subjects(home: Home) -> Iterator[tuple[str, str]]:
             yield from ((f"{kind}/{one.values[kind]}", "Talos is simulated as installed") for kind in ("node", "task") if kind in one.values)
 
 
-def _cluster(home: Home, side: str, apps: Mapping[str, SimulatedApp]) -> dict[str, Any]:
+def _cluster(home: Home, side: str, apps: Mapping[str, Mapping[str, Any]], used: Collection[str]) -> dict[str, Any]:
+    """`used`: the classes of the claims on K3s."""
     contents, products = (home.source, home.products[0]) if side == "source" else (home.target, home.products[1])
-    used = {one.storage for one in apps.values()} if side == "source" else set[str]()
-    classes = {CLASSES[name] for name in used | {products.volumes} if name}
+    classes = {*used, *([_CLASSES.get(products.volumes, LOCAL_CLASS)] if products.volumes else [])}
     addresses = "servicelb" if _ingress(home, side) in {one.address for one in home.machines} else "metallb"  # ServiceLB uses those of the nodes
     system = "k3s" if side == "source" else "talos"
     info = value_at(next(iter(contents.all("Node")), {}), "status.nodeInfo") if contents is not None else None
@@ -95,24 +101,24 @@ def _cluster(home: Home, side: str, apps: Mapping[str, SimulatedApp]) -> dict[st
         "system": (info or {}).get("osImage", "Talos (v1.12.3)"),
         "products": [
             system,
-            products.ingress,
+            _controller(home, side),
             addresses,
-            *(name for name in (LOCAL_PATH, NFS) if CLASSES[name] in classes),
+            *(name for name, offered in ((LOCAL_PATH, LOCAL_CLASS), (NFS, NFS_CLASS)) if offered in classes),
             *({products.gitops} - {"none"}),
         ],
         "ingress": _ingress(home, side),
     }
     if addresses == "metallb":
         out["pool"] = _pool(home, side)
-    if CLASSES[CEPH_RBD] in classes:
-        out["storage-class"] = CLASSES[CEPH_RBD]
-    if CLASSES[NFS] in classes:
+    if CEPH_CLASS in classes:
+        out["storage-class"] = CEPH_CLASS
+    if NFS_CLASS in classes:
         out["nfs"] = _export(contents) or _export(home.source) or {"server": _free(home, 3), "path": f"/export/{side}"}
     if products.gitops == FLUX:
         out["flux"] = _flux(contents, side, apps)
     if products.gitops == ARGOCD:
         there = {one["metadata"]["name"] for one in contents.all("Application")} if contents is not None else set(apps)
-        out["applications"] = [name for name, one in apps.items() if one.facts["deployed"] == ARGOCD and name in there]
+        out["applications"] = [name for name, facts in apps.items() if facts["deployed"] == ARGOCD and name in there]
     if any(machine.etcd for machine in home.machines) and side == "source":
         out["datastore"] = "etcd"
     return {**out, "nodes": _nodes(home, side)}
@@ -133,10 +139,10 @@ def _nodes(home: Home, side: str) -> dict[str, Any]:
     return out
 
 
-def _flux(contents: Contents | None, side: str, apps: Mapping[str, SimulatedApp]) -> dict[str, Any]:
+def _flux(contents: Contents | None, side: str, apps: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
     """The apps that Git lists for a cluster. On Talos they can be suspended."""
     if side == "source":
-        return {"path": "clusters/source", "apps": [name for name, one in apps.items() if one.facts.get("deployed") in ("flux", "helm-release")]}
+        return {"path": "clusters/source", "apps": [name for name, facts in apps.items() if facts["deployed"] in ("flux", "helm-release")]}
     found = {one["metadata"]["name"]: bool(value_at(one, "spec.suspend")) for one in (contents.all("Kustomization") if contents is not None else ())}
     listed = [name for name in apps if name in found]
     return {"path": "clusters/target", "apps": listed, "suspend": bool(listed) and all(found[name] for name in listed)}

@@ -197,10 +197,7 @@ def _save(state: Path, home: Home, seen: Mapping[str, Any] | None) -> Sequence[s
         content = {"apiVersion": API_VERSION, "kind": "Home", "name": home.name, "summary": seen}
         state_files.replace(state / SEEN, json.dumps(content, separators=(",", ":")).encode())
     text, not_simulated = simulation(home)
-    if text:
-        state_files.replace(state / SIMULATION, text.encode())
-    else:
-        (state / SIMULATION).unlink(missing_ok=True)
+    state_files.replace(state / SIMULATION, text.encode())
     return not_simulated
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -14,9 +15,13 @@ from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.simulation import simulation
 from portkey_migrate.lab import worlds
+from portkey_migrate.lab.initial_objects import make
 from portkey_migrate.lab.network.traffic import request
+from portkey_migrate.lab.verdict import users
+from tests.inspection.conftest import clusters_of
 from tests.lab_operator import canary, encodings
 
+GATEWAY = "gateway.networking.k8s.io/v1"
 HomeOf = Callable[[str], Home]
 
 
@@ -37,48 +42,49 @@ def test_home_without_special_apps_is_simulated_completely(home_of: HomeOf, worl
     assert (set(content["apps"]), content["not-simulated"], left_out) == ({one.name for one in home_of(world).apps}, {}, [])
 
 
-def test_home_with_storage_that_the_lab_does_not_have_gets_no_description(home_of: HomeOf) -> None:
-    attic = home_of("attic")
-    objects: Any = copy.deepcopy(attic.source.objects)
-    for volume in objects["PersistentVolume"]:
-        volume["spec"] = {"claimRef": volume["spec"]["claimRef"], "csi": {"driver": "iscsi.example"}}
-    for storage_class in objects["StorageClass"]:
-        storage_class["provisioner"] = "iscsi.example"
-    assert simulation(Home("attic", "UTC", Contents(objects), attic.target)) == ("", ["this home, because the lab has no iscsi.example"])
+@cache
+def home_with_a_shop() -> Home:
+    """The world `attic` with the apps of shop.yaml."""
+    world = worlds.make("attic", 1)
+    for manifest in yaml.safe_load(Path(__file__).with_name("shop.yaml").read_text()):
+        make(world, "source", copy.deepcopy(manifest))
+    world.run_until(world.now + 300)
+    return Home("attic", "UTC", *clusters_of(world))
 
 
-def test_app_with_data_in_two_workloads_is_left_out_with_the_reason(home_of: HomeOf) -> None:
-    def add_database(objects: dict[str, Any]) -> None:
-        database = copy.deepcopy(objects["Deployment/notes"])
-        database["metadata"]["name"] = "database"
-        objects["all"]["Deployment"].append(database)
-
-    content = changed(home_of("attic"), add_database)
-    assert content["not-simulated"] == {"app/notes": "several of its workloads have data: notes, database"}
-    assert "notes" not in content["apps"]
-    assert "calls" not in content["apps"]["feeds"]  # it called notes
+def test_lab_gets_the_objects_that_discovery_assigns_to_each_app(tmp_path: Path) -> None:
+    home = home_with_a_shop()
+    (tmp_path / "home.yaml").write_text(simulation(home)[0])
+    simulated = Home("attic", "UTC", *clusters_of(worlds.make(str(tmp_path / "home.yaml"), 1)))
+    for name in ("shop", "relay"):
+        assert simulated.assignment.apps[name].owned == home.assignment.apps[name].owned
+    assert [app.calls for app in simulated.apps if app.name == "relay"] == [("shop",)]
 
 
-def test_workload_without_data_is_left_out_of_its_app(home_of: HomeOf) -> None:
-    def add_cache(objects: dict[str, Any]) -> None:
-        cache = copy.deepcopy(objects["Deployment/feeds"])
-        cache["metadata"] |= {"name": "cache", "namespace": "notes", "labels": {}}
-        objects["all"]["Deployment"].append(cache)
-
-    content = changed(home_of("attic"), add_cache)
-    assert "notes is simulated without Deployment cache." in content["simplified"]
-    assert content["apps"]["notes"]["volume"]["class"] == "local-path"
+def test_values_of_variables_arguments_annotations_and_config_maps_stay_out() -> None:
+    assert "hunter2" not in simulation(home_with_a_shop())[0]
 
 
-def test_app_of_a_shared_kustomization_is_left_out(home_of: HomeOf) -> None:
-    """`migrate` refuses to move it, and a simulation with a Kustomization for each app would hide that."""
+def test_storage_that_the_lab_does_not_have_is_simulated_as_the_disk_of_a_node(home_of: HomeOf) -> None:
+    def change(objects: dict[str, Any]) -> None:
+        for volume in objects["all"]["PersistentVolume"]:
+            volume["spec"] = {"claimRef": volume["spec"]["claimRef"], "capacity": volume["spec"]["capacity"], "csi": {"driver": "iscsi.example"}}
 
-    def share(objects: dict[str, Any]) -> None:
-        for name in ("photos", "feeds"):
-            objects[f"Deployment/{name}"]["metadata"]["labels"]["kustomize.toolkit.fluxcd.io/name"] = "apps"
+    notes = changed(home_of("attic"), change)["apps"]["notes"]
+    assert [claim["spec"]["storageClassName"] for claim in notes["manifests"] if claim["kind"] == "PersistentVolumeClaim"] == ["local-path"]
 
-    reason = "the Kustomization apps also deploys other apps"
-    assert changed(home_of("attic"), share)["not-simulated"] == {"app/feeds": reason, "app/photos": reason}
+
+def test_what_the_lab_lacks_is_named(home_of: HomeOf) -> None:
+    def change(objects: dict[str, Any]) -> None:
+        scaler = {"scaleTargetRef": {"kind": "Deployment", "name": "feeds"}}
+        route = {"rules": [{"backendRefs": [{"name": "notes"}]}]}
+        for version, kind, name, spec in (("autoscaling/v2", "HorizontalPodAutoscaler", "feeds", scaler), (GATEWAY, "HTTPRoute", "notes", route)):
+            objects["all"][kind] = [{"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": name}, "spec": spec}]
+
+    content = changed(home_of("attic"), change)
+    assert content["not-simulated"] == {"app/notes": "the lab has no HTTPRoute.gateway.networking.k8s.io"}
+    assert "feeds is simulated without HorizontalPodAutoscaler feeds." in content["simplified"]
+    assert content["apps"]["feeds"]["calls"] == []  # it called notes
 
 
 def test_tasks_that_create_talos_are_left_out(home_of: HomeOf) -> None:
@@ -90,7 +96,7 @@ def test_tasks_that_create_talos_are_left_out(home_of: HomeOf) -> None:
     assert len(addresses) == len(set(addresses))
 
 
-def test_lab_builds_a_home_with_an_agent_and_names_the_app_that_it_lacks(home_of: HomeOf, tmp_path: Path) -> None:
+def test_lab_builds_a_home_with_an_agent_and_an_app_in_the_default_namespace(home_of: HomeOf, tmp_path: Path) -> None:
     def change(objects: dict[str, Any]) -> None:
         objects["Node/rack3"]["metadata"]["labels"] = {}
         for kind in ("Deployment", "Service", "Ingress", "PersistentVolumeClaim"):
@@ -102,6 +108,12 @@ def test_lab_builds_a_home_with_an_agent_and_names_the_app_that_it_lacks(home_of
     (tmp_path / "home.yaml").write_text(yaml.safe_dump(content))
     world = worlds.make(str(tmp_path / "home.yaml"), 1)
     pods = {one["metadata"]["namespace"]: one["status"]["phase"] for one in world.store.list("source", "Pod")}
-    assert pods["media"] == "Running"
-    assert request(world, "10.1.0.200", content["apps"]["media"]["host"], "/any/path").status == 200
-    assert "namespace of its own name" in content["not-simulated"]["app/wiki"]
+    assert (pods["default"], pods["media"]) == ("Running", "Running")
+    assert request(world, "10.1.0.200", "wiki.rack.example", "/any/path").status == 200
+
+
+@pytest.mark.parametrize("world", ["attic", "rack", "portkey-apps"])
+def test_users_of_each_simulated_host_are_served_however_its_app_is_deployed(home_of: HomeOf, tmp_path: Path, world: str) -> None:
+    (tmp_path / "home.yaml").write_text(simulation(home_of(world))[0])
+    served = {app: seen["serves"] for app, seen in users(worlds.make(str(tmp_path / "home.yaml"), 1)).items()}
+    assert set(served.values()) == {"source"}, served

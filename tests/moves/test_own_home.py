@@ -21,6 +21,7 @@ from portkey_migrate.rehearsal import own_home
 from portkey_migrate.rehearsal.rehearse import rehearse
 from tests.inspection.conftest import answer
 from tests.inspection.conftest import home as lab_home
+from tests.inspection.test_simulation import home_with_a_shop
 from tests.inspection.test_written_plans import write
 from tests.lab_operator import canary, encodings, lab_operator
 
@@ -85,6 +86,13 @@ def test_home_with_longhorn_is_rehearsed(tmp_path: Path) -> None:
     home = replace(attic, source=Contents(objects))
     assert home.products[0].volumes == "longhorn"
     document = rehearse("app/notes", home=own(home, tmp_path), home_state=tmp_path, folder=tmp_path / "run")
+    assert (document["verdict"], document["reasons"], document["refusal"]) == ("clean", [], "")
+
+
+@pytest.mark.world("fork")
+@pytest.mark.parametrize("app", ["shop", "relay"])
+def test_app_beside_another_one_is_rehearsed_with_all_its_workloads(tmp_path: Path, app: str) -> None:
+    document = rehearse(f"app/{app}", home=own(home_with_a_shop(), tmp_path), home_state=tmp_path, folder=tmp_path / "run")
     assert (document["verdict"], document["reasons"], document["refusal"]) == ("clean", [], "")
 
 

@@ -20,10 +20,11 @@ def stored_names():
 
 
 def earlier_names():
-    """The checks that today's code reads under another name."""
+    """The checks that today's code reads under another name, and the storage of a cluster, from which `AppInventory.way_of` takes the ways."""
     from portkey_migrate import aliases
 
-    return {f"check {id_}": [] for id_ in (*aliases.CHECKS, *aliases.CONDITIONS_OF_THE_ENGINE)}
+    storage = {f"product {name}": [] for name in ("ceph-rbd", "local-path", "longhorn", "nfs")}
+    return storage | {f"check {id_}": [] for id_ in (*aliases.CHECKS, *aliases.CONDITIONS_OF_THE_ENGINE)}
 
 
 def records():

@@ -19,6 +19,7 @@ from portkey_migrate.inspection.simulation import simulation
 from portkey_migrate.lab import worlds
 from portkey_migrate.rehearsal import own_home
 from portkey_migrate.rehearsal.rehearse import rehearse
+from tests.assignment.manifests import manifest
 from tests.inspection.conftest import answer
 from tests.inspection.conftest import home as lab_home
 from tests.inspection.test_simulation import home_with_a_shop
@@ -82,7 +83,7 @@ def test_home_with_longhorn_is_rehearsed(tmp_path: Path) -> None:
     for volume in objects["PersistentVolume"]:
         del volume["spec"]["local"], volume["spec"]["nodeAffinity"]
         volume["spec"]["csi"] = {"driver": "driver.longhorn.io"}
-    objects["StorageClass"].append({"metadata": {"name": "longhorn"}, "provisioner": "driver.longhorn.io"})
+    objects["StorageClass"].append(manifest("StorageClass//longhorn", provisioner="driver.longhorn.io"))
     home = replace(attic, source=Contents(objects))
     assert home.products[0].volumes == "longhorn"
     document = rehearse("app/notes", home=own(home, tmp_path), home_state=tmp_path, folder=tmp_path / "run")

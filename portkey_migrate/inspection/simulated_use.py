@@ -13,7 +13,7 @@ from portkey_migrate.inspection.apps import FoundApp
 from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.simulated_objects import Manifest, SimulatedObjects
 from portkey_migrate.model import value_at
-from portkey_migrate.model.ways import REBIND
+from portkey_migrate.model.ways import COPY, REBIND
 from portkey_migrate.platforms import routes
 from portkey_migrate.systems.names import ARGOCD, CEPH_RBD, FLUX
 from portkey_migrate.systems.placement import quantity
@@ -59,7 +59,7 @@ class SimulatedUse:
         deployed = self._deployed(app)
         by_hand = [key for key in keys if self._is_by_hand(key, app)]
         mounted = [claim for claims in self._claims_of_pods(app) for claim in claims]
-        sizes = [int(quantity(claim.size)) for claim in found.claims if claim.is_copied]
+        sizes = [int(quantity(claim.size)) for claim in found.claims if claim.way == COPY]
         return {
             "namespaces": list(app.namespaces),
             "deployed": deployed,

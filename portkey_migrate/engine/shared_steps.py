@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate import items
 from portkey_migrate.engine.waiting import POLL_INTERVAL
-from portkey_migrate.journal.queries import transitions_to_undo
+from portkey_migrate.journal.to_undo import transitions_to_undo
 from portkey_migrate.quoting import listed
 from portkey_migrate.results import CheckResult, skip
 from portkey_migrate.steps import Step

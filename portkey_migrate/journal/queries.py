@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager
 from functools import cache, cached_property, lru_cache
 from pathlib import Path
@@ -11,12 +11,12 @@ from typing import Any
 
 from sqlalchemy import Connection, Executable, Select
 
-from portkey_migrate.errors import UnknownName
 from portkey_migrate.journal import file, formats, statements
 from portkey_migrate.journal.connection import connected
 from portkey_migrate.journal.read import reading, reading_as_stored
 from portkey_migrate.journal.rows import CheckRecord, Pin, R, Row, Subject, Transition, from_cells
 from portkey_migrate.journal.tables import schema
+from portkey_migrate.journal.to_undo import transitions_to_undo
 
 
 class Queries:
@@ -94,27 +94,6 @@ class Queries:
         """
         moves = transitions_to_undo(self.transitions(subject_id), back_to, states)
         return [(move, row) for move in moves for row in self.rows(move.id) if row.attempt]
-
-
-def transitions_to_undo(moves: Iterable[Transition], back_to: str, states: tuple[str, ...]) -> list[Transition]:
-    """The forward transitions that a rollback to `back_to` has to undo. `moves`: all of one subject, the oldest first."""
-    position = {state: n for n, state in enumerate(states)}
-    to_undo: list[Transition] = []
-    for move in moves:
-        for state in (move.leaves, move.reaches, back_to):
-            if state not in position:
-                message = f"the journal contains a state {state!r} of {move.subject}, which this version does not know"
-                raise UnknownName(message, why=f"it was written by portkey-migrate {move.tool_version}")
-        if move.direction == "forward":
-            to_undo.append(move)
-        elif move.outcome == "done":
-            to_undo = [earlier for earlier in to_undo if position[earlier.leaves] < position[move.reaches] or _is_kept(earlier, move)]
-    return [move for move in to_undo if position[move.leaves] >= position[back_to]]
-
-
-def _is_kept(earlier: Transition, back: Transition) -> bool:
-    """Whether a completed repetition of a task is kept because only a later repetition was rolled back."""
-    return earlier.leaves == earlier.reaches == back.leaves == back.reaches and earlier.outcome == "done"
 
 
 class ReadOnlyJournal(Queries):

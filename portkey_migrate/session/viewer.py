@@ -18,7 +18,6 @@ from portkey_migrate.engine.entry_checks import remaining_checks, run_checks
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.errors import Blocked, MigrateError, Refused
 from portkey_migrate.items import Check
-from portkey_migrate.journal import Journal, ReadOnlyJournal
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.kinds import entry_checks, lifecycle
 from portkey_migrate.model import Plan
@@ -103,6 +102,8 @@ class Viewer:
         """Records the measurements among these results for `migrate status`, unless another command holds the lock or the journal is read-only."""
         measured = [record for record in records if record.check == written.NAME]
         ports = self.connections.ports
+        from portkey_migrate.journal import Journal, ReadOnlyJournal  # `migrate report` imports this module, and must not wait for SQLModel
+
         if measured and ReadOnlyJournal(state).has_todays_format():  # only a command that changes something upgrades the journal
             with suppress(MigrateError), Journal.open(state, world=self.connections.name, clock=ports.clock, ids=ports.ids) as journal:
                 journal.record_checks(measured)

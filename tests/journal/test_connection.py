@@ -93,3 +93,14 @@ def test_move_imports_nothing_after_the_journal_is_open(state):
         print(sorted(set(sys.modules) - before))
     """
     assert start_process(code, state).communicate()[0] == "[]\n"
+
+
+@pytest.mark.world("subprocess")
+def test_screens_do_not_import_sqlmodel(journal, state):
+    code = """
+        import sys
+        from portkey_migrate.cli import main
+        statuses = [main([verb, "--state", sys.argv[1]]) for verb in ("status", "history", "report")]
+        print(statuses, "sqlalchemy" in sys.modules)
+    """
+    assert start_process(code, state, without_prologue=True).communicate()[0].splitlines()[-1] == "[0, 0, 0] False"

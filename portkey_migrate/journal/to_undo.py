@@ -1,0 +1,29 @@
+"""Finds the transitions of a subject that no rollback has undone yet."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from portkey_migrate.errors import UnknownName
+from portkey_migrate.journal.rows import Transition
+
+
+def transitions_to_undo(moves: Iterable[Transition], back_to: str, states: tuple[str, ...]) -> list[Transition]:
+    """The forward transitions that a rollback to `back_to` has to undo. `moves`: all of one subject, the oldest first."""
+    position = {state: n for n, state in enumerate(states)}
+    to_undo: list[Transition] = []
+    for move in moves:
+        for state in (move.leaves, move.reaches, back_to):
+            if state not in position:
+                message = f"the journal contains a state {state!r} of {move.subject}, which this version does not know"
+                raise UnknownName(message, why=f"it was written by portkey-migrate {move.tool_version}")
+        if move.direction == "forward":
+            to_undo.append(move)
+        elif move.outcome == "done":
+            to_undo = [earlier for earlier in to_undo if position[earlier.leaves] < position[move.reaches] or _is_kept(earlier, move)]
+    return [move for move in to_undo if position[move.leaves] >= position[back_to]]
+
+
+def _is_kept(earlier: Transition, back: Transition) -> bool:
+    """Whether a completed repetition of a task is kept because only a later repetition was rolled back."""
+    return earlier.leaves == earlier.reaches == back.leaves == back.reaches and earlier.outcome == "done"

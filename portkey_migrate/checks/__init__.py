@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cache
 
+from portkey_migrate import aliases
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.results import CheckResult
 from portkey_migrate.systems.context import Context
@@ -106,7 +107,7 @@ def registry() -> dict[str, CheckDefinition]:
 def by_id(id_: str) -> CheckDefinition:
     _load()
     try:
-        return _REGISTRY[id_]
+        return _REGISTRY[aliases.CHECKS.get(id_, id_)]
     except KeyError:
         raise UnknownName(f"no check is named {id_}") from None
 

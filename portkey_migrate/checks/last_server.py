@@ -9,7 +9,7 @@ from portkey_migrate.model import Plan, Side, value_at
 from portkey_migrate.quoting import listed
 from portkey_migrate.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import PROXY
+from portkey_migrate.systems.names import PROXY, is_of_migrate
 
 _SHOWN = 8
 
@@ -59,7 +59,8 @@ def hosts_of(context: Context, side: Side, without: Collection[str] = ()) -> lis
         namespace = ingress["metadata"]["namespace"]
         is_wanted = f"Ingress/{namespace}/{ingress['metadata']['name']}" not in without
         for rule in (value_at(ingress, "spec.rules") or ()) if is_wanted else ():
-            services = {str(value_at(path, "backend.service.name")) for path in value_at(rule, "http.paths") or ()} - {PROXY}
+            services = {str(value_at(path, "backend.service.name")) for path in value_at(rule, "http.paths") or ()}
+            services = {service for service in services if not is_of_migrate(service, PROXY)}
             if any(_has_endpoints(context, side, namespace, name) for name in services):
                 served.add(str(rule.get("host") or ingress["metadata"]["name"]))
     return sorted(served)

@@ -14,7 +14,7 @@ from portkey_migrate.results import CheckResult, block, first_problem, not_yet, 
 from portkey_migrate.systems.context import RETRY_AFTER, Context
 from portkey_migrate.systems.names import FENCE, MADE_BY_FIELD, quota_key
 
-#: Objects that Kubernetes creates in every namespace, and the fence, which is deleted with the namespace.
+#: Objects that Kubernetes creates in every namespace, and the quota that closes it, which is deleted with it.
 _ALWAYS_THERE = frozenset({("configmaps", "kube-root-ca.crt"), ("serviceaccounts", "default"), ("resourcequotas", FENCE)})
 #: Kinds that run something or store data.
 RUNS = ("Pod", "Deployment", "StatefulSet", "DaemonSet", "CronJob", "PersistentVolumeClaim")
@@ -23,38 +23,48 @@ _REPEAT_AFTER = 1.0
 
 
 @check(scenario="namespace-taken", reads=("target",), sources="facts/kubernetes#deleted-namespaces")
-def namespace_is_the_apps_own(context: Context) -> CheckResult:
-    """The app's namespaces do not exist on the target, or nothing runs in them."""
+def app_is_not_on_the_target(context: Context) -> CheckResult:
+    """The target has no workload, claim or route with the name of one of the app. Others can run in its namespaces."""
     inventory = inventory_of(context)
     if inventory.installed:
-        return skip("the app is installed on the target, in a namespace that others use too", cluster="target")
-    return first_problem((_is_the_apps_own(context, namespace) for namespace in inventory.own_namespaces), none=unknown("the app has no workload"))
+        return skip("the app is installed on the target", cluster="target")
+    return first_problem((_has_room(context, namespace) for namespace in inventory.namespaces), none=unknown("the app has no workload"))
 
 
-def _is_the_apps_own(context: Context, namespace: str) -> CheckResult:
-    found = context.get(Ref("target", "Namespace", "", namespace))
+def _has_room(context: Context, namespace: str) -> CheckResult:
+    found, inventory = context.get(Ref("target", "Namespace", "", namespace)), inventory_of(context)
     if found.object is None:
-        return ok(f"namespace {namespace} is not on the target yet", value="absent", threshold="absent or empty", cluster="target")
+        return ok(f"namespace {namespace} is not on the target yet", value=0, threshold=0, cluster="target")
     if found.deleting:
         # After a rollback to `planned`, Kubernetes needs about 5 s to delete the namespace (facts/kubernetes#deleted-namespaces).
         watch = Ref("target", "Namespace", "", "")
         return not_yet(f"namespace {namespace} on the target is being deleted", watch=watch, waits_for="Kubernetes to clean up", cluster="target")
-    existing = sorted(f"{kind} {workload['metadata']['name']}" for kind in RUNS for workload in context.list("target", kind, namespace))
+    refs = [member.ref("target") for member in inventory.members if member.kind in RUNS]
+    refs += [Ref("target", "PersistentVolumeClaim", *claim.split("/")) for claim in inventory.own_claims]
+    refs += [host.ref("target") for host in inventory.hosts if host.kind == "Ingress"]
+    existing = sorted({f"{ref.kind} {ref.name}" for ref in refs if ref.namespace == namespace and _is_taken(context, ref)})
     values = {"value": len(existing), "threshold": 0, "cluster": "target"}
     if existing:
-        return block(
-            f"namespace {namespace} on the target already has {', '.join(existing[:5])}",
-            "delete these objects, or use another namespace for the app",
-            **values,
-        )
-    status = "was created by `migrate`" if value_at(found.object, MADE_BY_FIELD) else "is empty"
-    return ok(f"namespace {namespace} on the target {status}", **values)
+        return block(f"namespace {namespace} on the target already has {', '.join(existing[:5])}", "delete or rename these objects there", **values)
+    return ok(f"namespace {namespace} on the target has no object of the app", **values)
+
+
+def _is_taken(context: Context, ref: Ref) -> bool:
+    """Whether the object exists, and no other app has brought it as one that they share."""
+    return any(found["metadata"]["name"] == ref.name for found in context.list(ref.system, ref.kind, ref.namespace)) and not context.other_users(ref)
 
 
 @check(scenario="namespace-not-empty", when="moving", reads=("target",), sources="facts/kubernetes#deleted-namespaces")
 def namespace_is_empty(context: Context) -> CheckResult:
     """The namespace on the target has only objects of this move, and a quota blocks new ones while it is deleted."""
     namespace = context.changing.name if context.changing is not None else inventory_of(context).namespaces[0]
+    found = context.get(Ref("target", "Namespace", "", namespace)).object
+    if found is not None and not value_at(found, MADE_BY_FIELD):
+        return ok(f"no move has created namespace {namespace}, so only its labels are restored", cluster="target")
+    return _is_empty(context, namespace)
+
+
+def _is_empty(context: Context, namespace: str) -> CheckResult:
     delete = f"{context.ask('target', 'kubectl')['begins']} delete namespace {shell_word(namespace)}"
     watch = Ref("target", "ResourceQuota", namespace, "")
     try:

@@ -14,7 +14,7 @@ from portkey_migrate.ports import HttpReply
 from portkey_migrate.results import CheckResult, block, not_yet, ok
 from portkey_migrate.systems import probe_path
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import MADE_BY_FIELD, PROBE, key_path, key_url
+from portkey_migrate.systems.names import MADE_BY_FIELD, key_path, key_url
 
 _KNOWN_KEY = "probe-key"
 
@@ -24,7 +24,7 @@ def _key(context: Context, host: Host) -> str:
     at = f"{_KNOWN_KEY}:{host.namespace}"
     known = context.observations.get(at, "")
     if not known:
-        ingress = context.get(Ref("target", "Ingress", host.namespace, PROBE)).object
+        ingress = context.get(probe_path.on_target(context, host.namespace)).object
         known = context.observations[at] = str(value_at(ingress or {}, MADE_BY_FIELD) or "")
     return str(known)
 
@@ -47,7 +47,7 @@ def target_ingress_answers(context: Context) -> CheckResult:
 def _reaches_target(context: Context, address: str, host: Host) -> CheckResult:
     key = _key(context, host)
     if not key:
-        return block(f"the Ingress {PROBE} of this move does not exist on the target", cluster="target")
+        return block(f"the Ingress {probe_path.on_target(context, host.namespace).name} of this move does not exist on the target", cluster="target")
     reply = context.fetch(address, host.name, probe_path.prefix(context, host.namespace) + key_path(key), port=host.public_port)
     values: dict[str, Any] = {"value": reply.status, "threshold": f"redirect to {key_url(key)}", "address": address, "cluster": "target"}
     if not _redirects(reply, key):

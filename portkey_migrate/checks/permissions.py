@@ -13,6 +13,7 @@ from portkey_migrate.model.ways import REBIND
 from portkey_migrate.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.systems.calls import READ
 from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.neighbours import TEMPLATES
 from portkey_migrate.systems.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.systems.vm_privileges import missing, paths_of, privileges_for
 from portkey_migrate.systems.workloads import OPERATED
@@ -91,8 +92,6 @@ def _sent(context: Context) -> Iterator[Permission]:
             yield Permission("list", side, "PodDisruptionBudget")
             continue
         yield Permission(call.verb, side, "Application" if kind == "Operation" else kind, namespace)
-        if kind == "ResourceQuota" and call.verb == "create":
-            yield Permission("create", side, "Pod", namespace)  # for the dry run that shows whether the quota is active
 
 
 def _read_for_node(context: Context) -> Iterator[Permission]:
@@ -120,6 +119,9 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
         yield from (Permission("list", "source", kind, namespace) for kind in _OF_THE_SOURCE)
         yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it
         yield from (Permission("list", "target", kind, namespace) for kind in RUNS)
+        if inventory.own_name:
+            yield from (Permission("list", "source", kind, namespace) for kind in TEMPLATES)
+            yield Permission("list", "target", "ResourceQuota", namespace)
         if is_counted:
             yield from (Permission("create", side, "Pod", namespace, "exec") for side in SIDES)  # counts rows and saves a dump
         if inventory.volumes:
@@ -136,7 +138,7 @@ def permissions_suffice(context: Context) -> CheckResult:
     """Both clusters, and Proxmox for a node or a USB device, allow every call that the move and its rollback send, and every read that they need."""
     if context.inventory is None and context.node is None:
         return unknown("neither an app nor a node is known here", cluster="both")
-    checked, refused, optional = 0, [], []
+    checked, lacking, optional = 0, [], []
     # A cluster that does not exist yet will give `migrate` all permissions.
     for permission in (one for one in permissions_of(context) if one.side in context.sides):
         checked += 1
@@ -147,7 +149,9 @@ def permissions_suffice(context: Context) -> CheckResult:
         if permission.without_it:
             optional.append(f"{permission}: without it, {permission.without_it}")
         else:
-            refused.append(str(permission))
+            lacking.append(permission)
+    refused = _by_kind(lacking)
+    merged = len(lacking) - len(refused)
     if removes_blocklist_entries(context):
         checked += 1
         reply = context.ask("ceph", "may-unlist")
@@ -158,12 +162,20 @@ def permissions_suffice(context: Context) -> CheckResult:
         privileges = _privileges(context)
         checked += len(privileges)
         refused += [f"{privilege} in Proxmox" for privilege in missing(privileges, _granted(context, node, privileges))]
-    values = {"value": checked - len(refused) - len(optional), "threshold": checked, "cluster": "both"}
+    values = {"value": checked - len(refused) - merged - len(optional), "threshold": checked, "cluster": "both"}
     if refused:
         return block(f"missing permissions: {'; '.join(refused)}", _FIX, **values)
     if optional:
         return warn(f"missing permissions: {'; '.join(optional)}", _FIX_OPTIONAL, **values)
     return ok(f"{checked} of {checked} permissions are granted", **values)
+
+
+def _by_kind(permissions: Iterable[Permission]) -> list[str]:
+    """One text for all verbs on a kind: `create, delete Secret in notes on the target`."""
+    verbs: dict[Permission, list[str]] = {}
+    for permission in permissions:
+        verbs.setdefault(permission._replace(verb=""), []).append(permission.verb)
+    return [str(kind._replace(verb=", ".join(missing_verbs))) for kind, missing_verbs in verbs.items()]
 
 
 def _changed_machine(context: Context) -> Node | None:

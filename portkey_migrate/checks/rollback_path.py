@@ -9,7 +9,7 @@ from portkey_migrate.model import Ref, value_at
 from portkey_migrate.results import CheckResult, block, ok
 from portkey_migrate.systems.context import Context, is_node_ready
 from portkey_migrate.systems.machine_data import only_node
-from portkey_migrate.systems.names import ARGOCD, FENCE, MADE_BY_FIELD
+from portkey_migrate.systems.names import ARGOCD, FENCE, MADE_BY_FIELD, of_app
 from portkey_migrate.tasks import MOVE_INGRESS_ADDRESS
 
 
@@ -38,9 +38,9 @@ def rollback_is_possible(context: Context) -> CheckResult:
         elif ref.kind == "PersistentVolume" and (node := only_node(observed.object)) and node not in names:
             missing.append(f"{ref} is on the disk of {node}, which is not part of K3s: roll back that node first")
     for quota in (one for namespace in inventory.namespaces for one in context.list("source", "ResourceQuota", namespace)):
-        foreign = quota["metadata"]["name"] != FENCE or not value_at(quota, MADE_BY_FIELD)
+        foreign = quota["metadata"]["name"] != of_app(FENCE, inventory.own_name) or not value_at(quota, MADE_BY_FIELD)
         if foreign and str(value_at(quota, "spec.hard.pods")) == "0":
-            missing.append(f"ResourceQuota {quota['metadata']['name']} blocks Pod starts and was not created by `migrate`")
+            missing.append(f"ResourceQuota {quota['metadata']['name']} blocks Pod starts and was not created by this move")
     tasks = context.plan.tasks if context.plan is not None else {}
     moved = next((name for name, task in tasks.items() if task.method == MOVE_INGRESS_ADDRESS and context.reached(f"task/{name}", "done")), "")
     if moved:

@@ -15,6 +15,7 @@ from portkey_migrate.quoting import PLAIN_NAME_RULE, is_plain, shell_word
 from portkey_migrate.results import CheckResult, block, ok, skip
 from portkey_migrate.systems.context import Context, is_finished
 from portkey_migrate.systems.names import MADE_BY_FIELD
+from portkey_migrate.systems.neighbours import neighbours
 from portkey_migrate.systems.node_liveness import claims_of
 
 _POLICY = "spec.persistentVolumeReclaimPolicy"
@@ -258,8 +259,11 @@ def csi_secrets_are_there(context: Context) -> CheckResult:
 
 @check(data=SAME_VOLUME, scenario="volume-shared", sources="facts/ceph#two-writers")
 def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
-    """Only the app's own Pods mount its claims, and no other PersistentVolume uses the same image."""
+    """Only the app's own workloads mount its claims, except those of shares, and no other PersistentVolume uses the same image."""
     inventory = inventory_of(context)
+    if inventory.own_name and (shared := [*_claims_of_neighbours(context)]):
+        fix = "a volume must not have writers on both clusters, so make these workloads and the app one app in phases/apps.yaml"
+        return block("; ".join(shared), fix, value=len(shared), threshold=0, cluster="source")
     other_users = [*_foreign_pods(context), *_other_volumes(context)]
     values = {"value": len(other_users), "threshold": 0, "cluster": "both"}
     if other_users:
@@ -267,10 +271,20 @@ def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
     return ok("only the app's own Pods use the volume", **values)
 
 
+def _claims_of_neighbours(context: Context) -> Iterator[str]:
+    """Also of workloads without a Pod, such as a CronJob between its runs."""
+    inventory = inventory_of(context)
+    for neighbour in neighbours(context, inventory) if inventory.own_claims else ():
+        if claims := sorted(neighbour.claims.intersection(inventory.own_claims)):
+            yield f"{neighbour} also mounts claim {', '.join(claims)}"
+
+
 def _foreign_pods(context: Context) -> Iterator[str]:
     inventory = inventory_of(context)
     for side, namespace in product(("source", "target"), inventory.namespaces):
-        claims = {volume.claim for volume in inventory.reused if volume.namespace == namespace}
+        claims = {
+            volume.claim for volume in inventory.reused if volume.namespace == namespace and f"{namespace}/{volume.claim}" in inventory.own_claims
+        }
         own = {pod["metadata"]["name"] for member in inventory.members for pod in context.pods(member.ref(side)) if member.namespace == namespace}
         for pod in context.list(side, "Pod", namespace) if claims else ():
             name = pod["metadata"]["name"]

@@ -6,14 +6,17 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, ClassVar
 
+from portkey_migrate.discovery.fences import with_fences
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.kinds import Kind
 from portkey_migrate.kinds.lifecycles.app import ALL_AT_ONCE, ONE_BY_ONE
 from portkey_migrate.model import AT_ONCE, App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume
+from portkey_migrate.model.inventory import BY_POLICY
 from portkey_migrate.model.ways import COPY, REBIND
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.steps.object_rules import USUAL_KINDS
 from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.names import own_name
 
 
 class Apps(Kind[AppInventory]):
@@ -43,7 +46,7 @@ class Apps(Kind[AppInventory]):
         return App(name, method, tuple(member.name for member in found.members) if found else (), outage=0.0, soak=0.0, http=paths)
 
     def discover(self, entry: Entry, context: Context, data: str) -> AppInventory | None:
-        return read_inventory(entry, context, data) if isinstance(entry, App) else None
+        return with_fences(entry.name, read_inventory(entry, context, data), context) if isinstance(entry, App) else None
 
     def typical(self, name: str, data: str) -> AppInventory:
         members = tuple(Member(kind, name, 1, name) for kind in ("Deployment", "StatefulSet"))
@@ -51,6 +54,7 @@ class Apps(Kind[AppInventory]):
         host, secret = Host(name, "/", name, name, name, 80, name), f"{name}/{name}"
         objects = tuple(f"{kind}/{name}/{name}" for kind in (*USUAL_KINDS, *(member.kind for member in members), host.kind))
         app = AppInventory((name,), members, (host,), (secret,), "", "", called=(service,), calls=(service,), objects=objects)
+        app = replace(app, own_name=own_name(name), fences={"source": BY_POLICY, "target": BY_POLICY})
         if data == "none":
             return app
         volumes = (Volume(name, name, name, "", "", way=COPY) if data == "copied" else Volume(name, name, name, "", "", image=name, way=REBIND),)

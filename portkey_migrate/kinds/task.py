@@ -12,8 +12,9 @@ from portkey_migrate.model import AppInventory, Entry, Plan, Task
 from portkey_migrate.platforms import clusters_of
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.steps import Step, seed, storage_test
+from portkey_migrate.steps.fence import objects_of_fence
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import FENCE, calls_name
+from portkey_migrate.systems.names import calls_name
 from portkey_migrate.tasks import FREE_K3S_DISKS, CopiedObjects
 
 
@@ -55,8 +56,8 @@ def _temporary_objects(task: Task, context: Context) -> Iterator[str]:
         inventory = context.recorded(f"app/{app}")
         if isinstance(inventory, AppInventory):
             ingress = clusters_of(inventory.platforms)[1].ingress
-            probes = [item.ref(context) for item in ingress.probe(inventory) if isinstance(item, Step)]
-            yield from (f"ResourceQuota/{namespace}/{FENCE}" for namespace in inventory.namespaces)
+            probes = [item.ref(replace(context, inventory=inventory)) for item in ingress.probe(inventory) if isinstance(item, Step)]
+            yield from map("/".join, objects_of_fence(inventory))
             yield from (f"{ref.kind}/{ref.namespace}/{ref.name}" for ref in probes)
             yield from (f"Service/{one.namespace}/{calls_name(one.name)}" for one in inventory.called)
 

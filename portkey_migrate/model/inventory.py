@@ -13,6 +13,9 @@ from portkey_migrate.model.hardware import Hardware
 from portkey_migrate.model.ways import COPY, EXPORT, REBIND, REMOUNT
 from portkey_migrate.tasks import CopiedObjects
 
+#: The kinds of fences: an admission policy for the app's Pods, a quota for its whole namespace, or none.
+BY_POLICY, BY_QUOTA, NO_FENCE = "policy", "quota", "none"
+
 
 @dataclass(frozen=True)
 class Member:
@@ -24,6 +27,7 @@ class Member:
     namespace: str
     running: Fields = field(default_factory=dict)  # of a kind without replicas: the fields with which it runs, as on the source before the move
     qualified: bool = False  # another member has the same name
+    pod_labels: Mapping[str, str] = field(default_factory=dict)  # that all its Pods have, for the fence
 
     @property
     def label(self) -> str:
@@ -131,14 +135,22 @@ class AppInventory:
     owned: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects of this app alone; (): an earlier release began its move
     shared: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects that it needs and that other apps use too
     shared_deployers: tuple[SharedDeployer, ...] = ()  # those of `deployed_by` and `applications` that deploy more than this app
+    own_name: str = ""  # ends the names of the objects that its move creates; "": an earlier release began its move
+    fences: Mapping[str, str] = field(default_factory=dict)  # by side: the kind of its fence
+    common_claims: tuple[str, ...] = ()  # "namespace/name" of its claims for shares that other workloads mount too
 
     def shared_deployer(self, kind: str, namespace: str, name: str) -> SharedDeployer | None:
         return next((deployer for deployer in self.shared_deployers if deployer.name == f"{kind}/{namespace}/{name}"), None)
 
+    def fence(self, side: str) -> str:
+        """The kind of its fence. Earlier releases have used a quota, and no fence for an installed app."""
+        return self.fences.get(side, NO_FENCE if self.installed else BY_QUOTA)
+
     @property
-    def own_namespaces(self) -> tuple[str, ...]:
-        """The namespaces that a move creates, and in which it can block Pods."""
-        return () if self.installed else self.namespaces
+    def own_claims(self) -> tuple[str, ...]:
+        """`namespace/name` of the claims that only this app may mount."""
+        claims = (f"{volume.namespace}/{volume.claim}" for volume in self.volumes)
+        return tuple(claim for claim in claims if claim not in self.common_claims)
 
     @property
     def namespaces(self) -> tuple[str, ...]:
@@ -148,7 +160,7 @@ class AppInventory:
     @property
     def target_namespaces(self) -> tuple[str, ...]:
         """Its namespaces, and those of the Services that it calls: a move creates them on the target."""
-        return tuple(dict.fromkeys((*self.own_namespaces, *(service.namespace for service in self.calls))))
+        return tuple(dict.fromkeys((*(() if self.installed else self.namespaces), *(service.namespace for service in self.calls))))
 
     def way_of(self, volume: Volume) -> str:
         """The way of a volume. Earlier releases recorded one for all volumes of an app, as the storage of the source."""

@@ -23,26 +23,25 @@ from portkey_migrate.recipes.stop_and_start import (
     snapshot_of_files,
     start_source,
 )
-from portkey_migrate.steps.fence import Fence
+from portkey_migrate.steps import Step
+from portkey_migrate.steps.fence import always_fenced, close_fence, objects_of_fence, open_fence, prepare_fence
 from portkey_migrate.steps.namespace import MakeNamespace, copy_secrets
 from portkey_migrate.steps.temporary import RemoveTemporary
 from portkey_migrate.steps.usb import MapUsbDevice
 from portkey_migrate.steps.workload import scale
-from portkey_migrate.systems.names import FENCE
 
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
     source, target = platforms.clusters_of(inventory.platforms)
-    namespaces = inventory.namespaces
     is_counted = bool(inventory.databases or app.count)
     return {
-        "prepared": [*volumes.prepare_source(inventory), *back_up(inventory), *volumes.export(inventory, "first")],
+        "prepared": [*_prepare_fence(inventory), *volumes.prepare_source(inventory), *back_up(inventory), *volumes.export(inventory, "first")],
         "quiesced": [
             *source.gitops.pause(inventory),
             *source.gitops.check_paused(),
             *map(Check, keeps_claims(inventory)),
             *count_and_dump(app, inventory),
-            *(Fence("source", namespace, on=True) for namespace in namespaces),
+            *close_fence("source", always_fenced(inventory)),
             *scale("source", inventory, up=False),
             Check("source-is-quiet"),
             Check("node-is-responsive"),
@@ -51,13 +50,14 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "started": [
             *by_hand(app, "talos"),
             *([MapUsbDevice(*app.usb)] if app.usb else []),
-            *(step for namespace in inventory.target_namespaces for step in (MakeNamespace(namespace), Fence("target", namespace, on=True))),
+            *map(MakeNamespace, inventory.target_namespaces),
+            *prepare_fence("target", inventory, closed=True),
             *([] if inventory.installed else copy_secrets(inventory)),
             *volumes.restore(inventory),
             *([] if inventory.installed else target.gitops.create_app(inventory)),
             *volumes.mount_claims(inventory),
             *scale("target", inventory, up=False),
-            *(Fence("target", namespace, on=False) for namespace in inventory.target_namespaces),
+            *open_fence("target", inventory),
             *scale("target", inventory, up=True, switchover=True),
             *([Check("database-is-complete")] if is_counted else []),
         ],
@@ -65,9 +65,14 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "protected": [*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else [],
         "committed": [
             *([] if inventory.installed else volumes.before_resume(inventory, target.gitops.resume(inventory))),
-            *(RemoveTemporary("ResourceQuota", namespace, FENCE) for namespace in inventory.target_namespaces),
+            *(RemoveTemporary(*place) for place in objects_of_fence(inventory)),
         ],
     }
+
+
+def _prepare_fence(inventory: AppInventory) -> list[Step]:
+    """Earlier releases have created it when they closed it."""
+    return prepare_fence("source", inventory, closed=False) if inventory.own_name else []
 
 
 def back(app: App, inventory: AppInventory) -> Recipe:
@@ -75,7 +80,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
     source, _ = platforms.clusters_of(inventory.platforms)
     return {
         "prepared": [
-            *undo((Fence("source", namespace, on=True) for namespace in inventory.namespaces), required_checks=SOURCE_HAS_ENDED),
+            *undo(close_fence("source", always_fenced(inventory)), required_checks=SOURCE_HAS_ENDED),
             *by_hand(app, "k3s"),
             *start_source(inventory),
             *([Check("source-answers")] if inventory.hosts else []),
@@ -83,7 +88,12 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(source.gitops.pause(inventory)),
             *volumes.end_exports(inventory, "last"),
         ],
-        "planned": [*volumes.end_exports(inventory, "all"), *undo(back_up(inventory)), *volumes.release_source(inventory)],
+        "planned": [
+            *volumes.end_exports(inventory, "all"),
+            *undo(back_up(inventory)),
+            *volumes.release_source(inventory),
+            *undo(_prepare_fence(inventory)),
+        ],
     }
 
 

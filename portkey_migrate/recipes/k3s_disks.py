@@ -24,7 +24,7 @@ def forward(task: Task, temporary: CopiedObjects | None) -> Recipe:
             Confirm("The disks of K3s are destroyed. After that, no machine and no app can be rolled back to K3s.", typed=True),
             *(DropOldSnapshot(vm) for vm in task.vms for _ in range(2)),
             *(delete(node) for node in task.nodes for delete in (DeleteK3sDisk, DeleteK3sEfiDisk)),
-            *(RemoveTemporary(*text.split("/")) for text in (temporary.objects if temporary is not None else ())),
+            *(RemoveTemporary(*text.split("/", 2)) for text in (temporary.objects if temporary is not None else ())),
         ]
     }
 

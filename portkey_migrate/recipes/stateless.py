@@ -6,20 +6,19 @@ from portkey_migrate import platforms
 from portkey_migrate.items import Check, Confirm, Recipe, undo
 from portkey_migrate.model import App, AppInventory
 from portkey_migrate.recipes import APP_NEXT, Guarantee, Method
-from portkey_migrate.recipes.stop_and_start import delete_namespace, undo_called_services
+from portkey_migrate.recipes.stop_and_start import delete_namespaces, prepare_namespaces, undo_called_services
 from portkey_migrate.steps.calls import lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
-from portkey_migrate.steps.fence import Fence
-from portkey_migrate.steps.namespace import MakeNamespace, copy_secrets
+from portkey_migrate.steps.fence import always_fenced, open_fence, release_fence
+from portkey_migrate.steps.namespace import copy_secrets
 from portkey_migrate.steps.traffic import note_on_client_addresses
 from portkey_migrate.steps.workload import scale
 
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
     source, target = platforms.clusters_of(inventory.platforms)
-    namespaces = inventory.namespaces
     return {
         "prepared": [
-            *(step for namespace in namespaces for step in (MakeNamespace(namespace), Fence("target", namespace, on=True))),
+            *prepare_namespaces(inventory),
             *copy_secrets(inventory),
             *target.gitops.create_app(inventory),
             *scale("target", inventory, up=False),
@@ -30,7 +29,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *([Check("target-ingress-answers")] if inventory.hosts else []),
         ],
         "started": [
-            *(Fence("target", namespace, on=False) for namespace in namespaces),
+            *open_fence("target", always_fenced(inventory)),
             *scale("target", inventory, up=True),
             *([Check("app-answers-on-target")] if inventory.hosts else []),
         ],
@@ -46,18 +45,18 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
         ],
         "protected": [*scale("source", inventory, up=False)],
-        "committed": [*target.gitops.resume(inventory)],
+        "committed": [*release_fence(inventory), *target.gitops.resume(inventory)],
     }
 
 
 def back(app: App, inventory: AppInventory) -> Recipe:
     source, target = platforms.clusters_of(inventory.platforms)
-    namespaces = inventory.namespaces
     return {
         "prepared": [
             *undo(target.gitops.resume(inventory)),
             *target.gitops.pause(inventory),
             *target.gitops.check_paused(),
+            *undo(release_fence(inventory)),
             *undo(scale("source", inventory, up=False)),
             *([Check("source-answers")] if inventory.hosts else []),
             *source.ingress.switch_back(inventory, closed=False),
@@ -65,7 +64,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(stop_leading_to_source(inventory)),
             *lead_back_to_source(inventory),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
-            *undo(Fence("target", namespace, on=False) for namespace in namespaces),
+            *undo(open_fence("target", always_fenced(inventory))),
             *undo(scale("target", inventory, up=True)),
             *undo(source.gitops.pause(inventory)),
         ],
@@ -77,7 +76,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
             *undo(target.gitops.create_app(inventory)),
             *undo(copy_secrets(inventory)),
-            *(item for namespace in reversed(inventory.target_namespaces) for item in delete_namespace(namespace)),
+            *delete_namespaces(inventory),
         ],
     }
 

@@ -14,7 +14,7 @@ from portkey_migrate.recipes import volumes
 from portkey_migrate.steps.calls import lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
 from portkey_migrate.steps.command import SnapshotFiles
 from portkey_migrate.steps.database import DumpDatabase
-from portkey_migrate.steps.fence import Fence
+from portkey_migrate.steps.fence import close_fence, open_fence, prepare_fence, release_fence
 from portkey_migrate.steps.namespace import CloseNamespace, MakeNamespace, ReopenNamespace, copy_secrets
 from portkey_migrate.steps.traffic import note_on_client_addresses
 from portkey_migrate.steps.usb import MapUsbDevice
@@ -64,12 +64,11 @@ def _backups(inventory: AppInventory) -> list[Item]:
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
     source, target = platforms.clusters_of(inventory.platforms)
-    namespaces, is_counted = inventory.own_namespaces, bool(inventory.databases or app.count)
+    is_counted = bool(inventory.databases or app.count)
     return {
         "prepared": [
-            *(step for namespace in namespaces for step in (MakeNamespace(namespace), Fence("target", namespace, on=True))),
-            # Creates the quota without a limit now, so that the downtime needs only a patch to close it.
-            *(Fence("source", namespace, on=False) for namespace in namespaces),
+            *prepare_namespaces(inventory),
+            *prepare_fence("source", inventory, closed=False),  # now, so that the downtime needs only a patch to close it
             *([] if inventory.installed else _create(inventory)),
             *scale("target", inventory, up=False),
             *(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
@@ -98,7 +97,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             # Again, because the operator may answer much later.
             *platforms.check_paused(source, target),
             *([Check("rows-are-counted")] if is_counted else []),
-            *(Fence("source", namespace, on=True) for namespace in namespaces),
+            *close_fence("source", inventory),
             *scale("source", inventory, up=False),
             Check("source-is-quiet"),
             Check("node-is-responsive"),
@@ -108,7 +107,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "started": [
             *(Check(check) for check in volumes.no_writer(inventory, "source")),
             *stop_leading_to_source(inventory),
-            *(Fence("target", namespace, on=False) for namespace in namespaces),
+            *open_fence("target", inventory),
             *_start_target(inventory),
             *volumes.check_one_writer(inventory, "target"),
             *([Check("database-is-complete")] if is_counted else []),
@@ -121,6 +120,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         ],
         "protected": [*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else [],
         "committed": [
+            *release_fence(inventory),
             *([] if inventory.installed else volumes.before_resume(inventory, target.gitops.resume(inventory))),
             *volumes.check_one_writer(inventory, "target"),
         ],
@@ -129,20 +129,20 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
 
 def back(app: App, inventory: AppInventory) -> Recipe:
     source, target = platforms.clusters_of(inventory.platforms)
-    namespaces = inventory.own_namespaces
     return {
         "prepared": [
             *([] if inventory.installed else _pause_target_again(inventory)),
+            *undo(release_fence(inventory)),
             *volumes.copy(inventory, "target", "again"),
             *source.ingress.close(inventory),
             *undo(lead_to_target(inventory)),
-            *undo(Fence("target", namespace, on=False) for namespace in namespaces),
+            *undo(open_fence("target", inventory)),
             *undo(_start_target(inventory), required_checks=keeps_claims(inventory)),
             *(Check(check) for check in volumes.no_writer(inventory, "target")),
             *volumes.hand_over(inventory, "target"),
             *volumes.stop_copies(inventory, "again", "last"),
             *undo(volumes.block_writer(inventory), required_checks=SOURCE_HAS_ENDED),
-            *undo((Fence("source", namespace, on=True) for namespace in namespaces), required_checks=SOURCE_HAS_ENDED),
+            *undo(close_fence("source", inventory), required_checks=SOURCE_HAS_ENDED),
             *by_hand(app, "k3s"),
             *start_source(inventory),
             *volumes.check_one_writer(inventory, "source"),
@@ -167,9 +167,9 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
             *([] if inventory.installed else _delete(inventory)),
-            *undo(Fence("source", namespace, on=False) for namespace in namespaces),
+            *undo(prepare_fence("source", inventory, closed=False)),
             *([] if inventory.installed else undo(target.gitops.pause(inventory))),
-            *(item for namespace in reversed(inventory.target_namespaces) for item in delete_namespace(namespace)),
+            *delete_namespaces(inventory),
         ],
     }
 
@@ -219,11 +219,21 @@ def undo_called_services(inventory: AppInventory) -> list[Item]:
     return undo(step for step in prepare_called_services(inventory) if not isinstance(step, MakeNamespace))
 
 
-def delete_namespace(namespace: str) -> list[Item]:
-    """Deletes a namespace on the target that this move created, unless somebody else uses it."""
+def prepare_namespaces(inventory: AppInventory) -> list[Item]:
+    """Creates the namespaces of the app on the target, with a closed fence."""
     return [
-        CloseNamespace(namespace),
-        Undo(MakeNamespace(namespace), only_if=("namespace-is-empty",)),
-        ReopenNamespace(namespace),
-        Undo(Fence("target", namespace, on=True)),
+        *(MakeNamespace(namespace) for namespace in inventory.namespaces if not inventory.installed),
+        *prepare_fence("target", inventory, closed=True),
     ]
+
+
+def delete_namespaces(inventory: AppInventory) -> list[Item]:
+    """Deletes the fence on the target, and each namespace that a move has created there, unless somebody else uses it."""
+    fence, namespaces = undo(prepare_fence("target", inventory, closed=True)), reversed(inventory.target_namespaces)
+    deletions = [
+        item
+        for namespace in namespaces
+        for item in (CloseNamespace(namespace), Undo(MakeNamespace(namespace), only_if=("namespace-is-empty",)), ReopenNamespace(namespace))
+    ]
+    # The fence of an earlier release is the quota that also closes the namespace.
+    return [*fence, *deletions] if inventory.own_name else [*deletions, *fence]

@@ -20,6 +20,7 @@ from portkey_migrate.report import messages
 from portkey_migrate.report.messages import Message
 from portkey_migrate.session.notifications import Notifications
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.fence import Fence, close_fence
 from portkey_migrate.steps.workload import scale
 
 if TYPE_CHECKING:
@@ -119,6 +120,9 @@ class Guard:
         if _was_undone(context, source.gitops.pause(inventory)):
             text = "It can start the app there a second time, or revert the route of its users."
             yield Finding(f"{subject.id}:sync", messages.problem(subject.id, f"Automatic sync of {name} is on again on K3s", text), is_wrong=True)
+        if _is_open_again(context, close_fence("source", inventory)):
+            text = "Whatever scales it up there starts a second copy of the app."
+            yield Finding(f"{subject.id}:fence", messages.problem(subject.id, f"Pod starts of {name} are allowed again on K3s", text), is_wrong=True)
         # Pods, and not replicas: Argo CD can scale it up while the fence still blocks its Pods.
         if any(step.name in context.changes for step in scale("source", inventory, up=False)) and pods_of(context, "source"):
             text = "Its users are on Talos, so two copies of the app are running."
@@ -127,6 +131,11 @@ class Guard:
             text = "A rollback to K3s can lose data from now on, because the old version may not be able to read what the new one writes."
             message = messages.problem(subject.id, f"{name} has a new image on Talos", text)
             yield Finding(f"{subject.id}:image:{' '.join(changed)}", message, ends_rollback=subject.id)
+
+
+def _is_open_again(context: Context, fences: Sequence[Fence]) -> bool:
+    """Whether a fence that the move has closed admits a Pod of the app."""
+    return any(fence.name in context.changes and fence.admits_the_app(context) for fence in fences)
 
 
 def _was_undone(context: Context, steps: Sequence[object]) -> bool:

@@ -130,12 +130,18 @@ class LeadCalls(_CallStep):
         return None if self.side == "target" and self._has_moved(context) else self._endpoints(context)
 
     def _has_moved(self, context: Context) -> bool:
-        """Whether Talos serves the Service: the source leads its callers there, or its namespace belongs to another app that was switched over."""
+        """Whether Talos serves the Service: the source leads its callers there, or it belongs to another app that was switched over."""
         if context.get(Ref("source", "EndpointSlice", self.namespace, calls_name(self.service))).object is not None:
             return True
         apps = (f"app/{name}" for name in (context.plan.apps if context.plan else ()))
         inventories = (context.recorded(app) for app in apps if context.reached(app, "routed"))
-        return any(isinstance(inventory, AppInventory) and self.namespace in inventory.own_namespaces for inventory in inventories)
+        return any(isinstance(inventory, AppInventory) and self._belongs_to(inventory) for inventory in inventories)
+
+    def _belongs_to(self, inventory: AppInventory) -> bool:
+        """An app of an earlier release has no list of its objects, and has its namespaces for itself."""
+        if inventory.owned:
+            return f"Service/{self.namespace}/{self.service}" in inventory.owned
+        return not inventory.installed and self.namespace in inventory.namespaces
 
     def _endpoints(self, context: Context) -> Fields:
         place = _OTHER[self.side], self.namespace, self.service

@@ -12,7 +12,7 @@ from portkey_migrate.results import LEFTOVER, CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.volume import MakeClaim
 from portkey_migrate.systems.context import RETRY_AFTER, Context
-from portkey_migrate.systems.copies import AGAIN, HELPERS, LAST, RECEIVER, RESTORE, SENDER, Pass
+from portkey_migrate.systems.copies import AGAIN, HAS_EARLIER_FENCE, HELPERS, LAST, RECEIVER, RESTORE, SENDER, Pass
 from portkey_migrate.systems.helper_pods import PATIENCE
 from portkey_migrate.systems.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.systems.pod_problems import explain
@@ -56,7 +56,8 @@ class CopyVolume(Step):
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         helpers = [(verb, ref) for ref in self._pass.helpers() for verb in ("get", "create", "delete")]
-        return [*helpers, *(("patch", Ref(side, "ResourceQuota", self.namespace, FENCE)) for side in ("source", "target"))]
+        verb = "get" if context.inventory is not None and context.inventory.own_name else "patch"  # `scope_earlier_fence`
+        return [*helpers, *((verb, Ref(side, "ResourceQuota", self.namespace, FENCE)) for side in ("source", "target"))]
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {MADE_BY_FIELD: context.key}
@@ -101,7 +102,9 @@ class CopyVolume(Step):
         return (self._pass.removal(SENDER),)
 
     def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change | None:
-        return Change(self._pass.ref, None, {MADE_BY_FIELD: "by-hand"}) if self.copy == LAST else None
+        has_quota = any((change.ref.kind, change.ref.name) == ("ResourceQuota", FENCE) for change in recorded_changes.values())
+        earlier = {HAS_EARLIER_FENCE: True} if has_quota else {}
+        return Change(self._pass.ref, None, {MADE_BY_FIELD: "by-hand"}, earlier) if self.copy == LAST else None
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         """A pass that has failed counts as missing, so that a repeated command starts it again."""

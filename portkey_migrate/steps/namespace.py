@@ -11,7 +11,7 @@ from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref
 from portkey_migrate.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import FENCE, MADE_BY_FIELD, lineage_of, quota_key
+from portkey_migrate.systems.names import FENCE, MADE_BY_FIELD, WITHOUT_HELPER_PODS, lineage_of, quota_key
 from portkey_migrate.systems.pod_security import ENFORCE, needs_privileged
 from portkey_migrate.systems.volume_place import with_claims
 from portkey_migrate.systems.workloads import pod_spec
@@ -63,7 +63,7 @@ class MakeNamespace(Step):
 class CloseNamespace(Step):
     """Blocks new objects of every kind in the namespace, while a rollback checks that it is empty and deletes it.
 
-    The fence's ResourceQuota then allows 0 objects of each kind. Its usage also shows objects that our role may not list.
+    A ResourceQuota then allows 0 objects of each kind. Its usage also shows objects that our role may not list.
     """
 
     kind: ClassVar[str] = "close-namespace"
@@ -92,7 +92,8 @@ class CloseNamespace(Step):
         fence = context.changes.get(f"fence-on:target/{self.namespace}")
         if fence is None or fence.before is not None or value_at(observed.object, MADE_BY_FIELD) != (fence.after or {}).get(MADE_BY_FIELD):
             return {}  # not our quota, so the rollback would not reopen the namespace
-        return self._limits(context)
+        limits = self._limits(context)
+        return {**limits, **dict.fromkeys(WITHOUT_HELPER_PODS)} if limits else {}  # with a scope, a quota counts only Pods
 
     def _limits(self, context: Context) -> Fields:
         try:
@@ -108,7 +109,7 @@ class CloseNamespace(Step):
         if change.is_noop:
             return ok("the namespace is not closed, and will not be deleted")
         status = value_at(context.get(change.ref).object, "status.hard") or {}
-        if any(status.get(split_path(path)[-1]) != "0" for path in change.after or {} if path != MADE_BY_FIELD):
+        if any(status.get(split_path(path)[-1]) != "0" for path in change.after or {} if path.startswith("spec.hard.")):
             return not_yet("the quota is not in effect yet", watch=Ref("target", "ResourceQuota", self.namespace, ""))
         return ok(f"new objects are blocked ({len(change.after or {})} kinds)")
 

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
-from portkey_migrate.model import Change, Fields, Observation, Ref
+from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context
+
+#: In place of a kind: a label of a namespace.
+LABEL = "label"
 
 
 @dataclass(frozen=True)
 class RemoveTemporary(Step):
-    """Deletes one temporary object of an app."""
+    """Deletes one temporary object of an app, or a label."""
 
     kind: ClassVar[str] = "remove-temporary"
     verbs: ClassVar[tuple[str, ...]] = ("get", "delete")
@@ -25,10 +29,16 @@ class RemoveTemporary(Step):
         return f"{self.kind}:{self.namespace}/{self.object_name}"
 
     def ref(self, context: Context) -> Ref:
+        if self.object_kind == LABEL:
+            return Ref("target", "Namespace", "", self.namespace)
         return Ref("target", self.object_kind, self.namespace, self.object_name)
 
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [(verb, self.ref(context)) for verb in (Step.verbs if self.object_kind == LABEL else self.verbs)]
+
     def desired(self, observed: Observation, context: Context) -> Fields | None:
-        return None
+        is_label = self.object_kind == LABEL and observed.object is not None
+        return {f"metadata.labels.{escape_key(self.object_name)}": None} if is_label else None
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """Nothing can return to K3s any more."""

@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 
 from portkey_migrate.model import Change, Fields, Host, Observation, Ref, Side, escape_key
 from portkey_migrate.steps import Step
-from portkey_migrate.steps.traffic import EXCLUDE, ProbeIngress, ProxyService, inventory_of, redirected, rule, tls
+from portkey_migrate.steps.traffic import EXCLUDE, ProbeIngress, ProxyService, closed_service, inventory_of, own, redirected, rule, tls
 from portkey_migrate.systems import probe_path
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url
@@ -38,7 +38,7 @@ class ProxyTransport(Step):
         return f"{self.kind}:source/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
-        return Ref("source", "ServersTransport", self.namespace, PROXY)
+        return Ref("source", "ServersTransport", self.namespace, own(context, PROXY))
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         name = next(host.name for host in inventory_of(context).hosts_in(self.namespace) if host.public_port == _HTTPS)
@@ -52,7 +52,7 @@ class TraefikProxyService(ProxyService):
     kind: ClassVar[str] = "traefik-proxy-service"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        return {**super().desired(observed, context), _TRANSPORT: _global_name(self.namespace, PROXY)}
+        return {**super().desired(observed, context), _TRANSPORT: _global_name(self.namespace, own(context, PROXY))}
 
 
 @dataclass(frozen=True)
@@ -69,7 +69,7 @@ class ProbeMiddleware(Step):
         return f"{self.kind}:{self.side}/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Middleware", self.namespace, PROBE)
+        return Ref(self.side, "Middleware", self.namespace, own(context, PROBE))
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if self.side == "target":
@@ -91,12 +91,12 @@ class TraefikProbe(ProbeIngress):
         else:
             prefix = probe_path.new_prefix(context, self.namespace)
             paths = [(host, prefix + path) for host in hosts for path in probe_path.forwarded_paths(context, host)]
-            rules = [rule(host.name, path, "Exact", PROXY, host.public_port) for host, path in paths]
+            rules = [rule(host.name, path, "Exact", own(context, PROXY), host.public_port) for host, path in paths]
         return {
             "spec.ingressClassName": "traefik",
             "spec.rules": rules,
             **tls(hosts),
-            _MIDDLEWARES: _global_name(self.namespace, PROBE),
+            _MIDDLEWARES: _global_name(self.namespace, own(context, PROBE)),
             _PRIORITY: _FIRST,
             EXCLUDE: "true",
             MADE_BY_FIELD: context.key,
@@ -134,7 +134,7 @@ class TraefikRoute(_Backend):
         return "routes:target"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        return _with_backend(self.route_kind, observed.object or {}, PROXY, self._host(context).public_port)
+        return _with_backend(self.route_kind, observed.object or {}, own(context, PROXY), self._host(context).public_port)
 
 
 @dataclass(frozen=True)
@@ -148,21 +148,21 @@ class TraefikCloseRoute(_Backend):
         return "routes:nobody"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        return _with_backend(self.route_kind, observed.object or {}, CLOSED, 80)
+        return _with_backend(self.route_kind, observed.object or {}, own(context, CLOSED), 80)
 
     def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change | None:
         switched = recorded_changes.get(TraefikRoute(self.route_kind, self.namespace, self.route).name)
         if switched is None or switched.before is None or switched.after is None:
             return None
         original = {"spec": {path.removeprefix("spec."): value for path, value in switched.before.items()}}
-        return Change(switched.ref, switched.after, _with_backend(self.route_kind, original, CLOSED, 80))
+        return Change(switched.ref, switched.after, _with_backend(self.route_kind, original, closed_service(switched), 80))
 
 
 def _with_backend(kind: str, found: Mapping[str, Any], service: str, port: int) -> Fields:
     """The complete list of rules, because a merge patch replaces it."""
     if kind == "Ingress":
         return {"spec.rules": redirected(found, service, port)}
-    backend = {"name": service, "port": port, **({"scheme": "https", "serversTransport": PROXY} if port == _HTTPS else {})}
+    backend = {"name": service, "port": port, **({"scheme": "https", "serversTransport": service} if port == _HTTPS else {})}
     return {"spec.routes": [{**route, "services": [backend]} for route in found.get("spec", {}).get("routes", [])]}
 
 

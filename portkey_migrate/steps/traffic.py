@@ -17,7 +17,7 @@ from portkey_migrate.model import AppInventory, Change, Fields, Host, Observatio
 from portkey_migrate.steps import Step
 from portkey_migrate.systems import probe_path
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url, nginx_annotation
+from portkey_migrate.systems.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url, nginx_annotation, of_app
 
 EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"
 
@@ -26,6 +26,11 @@ def inventory_of(context: Context) -> AppInventory:
     if context.inventory is None:
         raise Blocked("the app's inventory was not read yet")
     return context.inventory
+
+
+def own(context: Context, name: str) -> str:
+    """The name of an object that the app has for itself."""
+    return of_app(name, inventory_of(context).own_name)
 
 
 def _host(context: Context, namespace: str, ingress: str) -> Host:
@@ -68,7 +73,7 @@ class ProxyService(Step):
         return f"proxy-service:source/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
-        return Ref("source", "Service", self.namespace, PROXY)
+        return Ref("source", "Service", self.namespace, own(context, PROXY))
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         ports = [{"name": f"ingress-{port}", "port": port, "protocol": "TCP", "targetPort": port} for port in _ports(context, self.namespace)]
@@ -88,7 +93,7 @@ class ProxyEndpoints(Step):
         return f"proxy-endpoints:source/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
-        return Ref("source", "EndpointSlice", self.namespace, PROXY)
+        return Ref("source", "EndpointSlice", self.namespace, own(context, PROXY))
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         inventory = inventory_of(context)
@@ -98,7 +103,7 @@ class ProxyEndpoints(Step):
             "addressType": "IPv4",
             "endpoints": [{"addresses": [inventory.target_address], "conditions": {"ready": True}}],
             "ports": [{"name": f"ingress-{port}", "port": port, "protocol": "TCP"} for port in _ports(context, self.namespace)],
-            f"metadata.labels.{escape_key('kubernetes.io/service-name')}": PROXY,
+            f"metadata.labels.{escape_key('kubernetes.io/service-name')}": own(context, PROXY),
             MADE_BY_FIELD: context.key,
         }
 
@@ -116,7 +121,7 @@ class ClosedService(Step):
         return f"closed-service:source/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
-        return Ref("source", "Service", self.namespace, CLOSED)
+        return Ref("source", "Service", self.namespace, own(context, CLOSED))
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {
@@ -140,21 +145,29 @@ class ProbeIngress(Step):
         return f"probe:{self.side}/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Ingress", self.namespace, PROBE)
+        return Ref(self.side, "Ingress", self.namespace, own(context, PROBE))
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         hosts = inventory_of(context).hosts_in(self.namespace)
         common = {"spec.ingressClassName": "nginx", **tls(hosts), EXCLUDE: "true", MADE_BY_FIELD: context.key}
         if self.side == "target":
             # A redirect works without endpoints (facts/ingress-nginx#redirects).
-            own = {nginx_annotation("temporal-redirect"): key_url(context.key)}
-            return {**common, **own, "spec.rules": [rule(host.name, key_path(context.key), "Exact", host.service, host.port) for host in hosts]}
+            annotations = {nginx_annotation("temporal-redirect"): key_url(context.key)}
+            return {
+                **common,
+                **annotations,
+                "spec.rules": [rule(host.name, key_path(context.key), "Exact", host.service, host.port) for host in hosts],
+            }
         # The annotations are for all hosts. ingress-nginx answers on both ports, and chooses the app by the Host header of each request.
         first = next((host for host in hosts if host.tls_secret), hosts[0])
-        own = {nginx_annotation("use-regex"): "true", nginx_annotation("rewrite-target"): "/$1", **_upstream(first)}
+        annotations = {nginx_annotation("use-regex"): "true", nginx_annotation("rewrite-target"): "/$1", **_upstream(first)}
         prefix = probe_path.new_prefix(context, self.namespace)
         paths = [(host, f"{prefix}/({_any_of(probe_path.forwarded_paths(context, host))})$") for host in hosts]
-        return {**common, **own, "spec.rules": [rule(host.name, path, "ImplementationSpecific", PROXY, first.public_port) for host, path in paths]}
+        return {
+            **common,
+            **annotations,
+            "spec.rules": [rule(host.name, path, "ImplementationSpecific", own(context, PROXY), first.public_port) for host, path in paths],
+        }
 
 
 def _any_of(paths: Iterable[str]) -> str:
@@ -190,7 +203,7 @@ class Route(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         host = _host(context, self.namespace, self.ingress)
-        return {"spec.rules": redirected(observed.object or {}, PROXY, host.public_port), **_upstream(host)}
+        return {"spec.rules": redirected(observed.object or {}, own(context, PROXY), host.public_port), **_upstream(host)}
 
 
 @dataclass(frozen=True)
@@ -214,14 +227,19 @@ class CloseRoute(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         off = dict.fromkeys(_upstream(_host(context, self.namespace, self.ingress)))
-        return {"spec.rules": redirected(observed.object or {}, CLOSED, 80), **off}
+        return {"spec.rules": redirected(observed.object or {}, own(context, CLOSED), 80), **off}
 
     def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change | None:
         route = recorded_changes.get(f"route:source/{self.ingress}")
         if route is None or route.before is None or route.after is None:
             return None
-        rules = redirected({"spec": {"rules": route.before["spec.rules"]}}, CLOSED, 80)
+        rules = redirected({"spec": {"rules": route.before["spec.rules"]}}, closed_service(route), 80)
         return Change(route.ref, route.after, {**dict.fromkeys(route.after), "spec.rules": rules})
+
+
+def closed_service(switchover: Change) -> str:
+    """The name of the app's Service without endpoints. It ends like that of the Service to which the switchover has led a route."""
+    return CLOSED + str(re.findall(rf"'name': '{PROXY}([^']*)'|$", str(switchover.after))[0])
 
 
 def rule(host: str, path: str, path_type: str, service: str, port: int) -> dict[str, Any]:

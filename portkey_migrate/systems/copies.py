@@ -17,10 +17,10 @@ from functools import partial
 from typing import Any
 
 from portkey_migrate.errors import SendRefused
-from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
+from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key, flatten, unflatten, value_at
 from portkey_migrate.ports import Clock, System
-from portkey_migrate.systems.helper_pods import PAUSE, HelperPods, part
-from portkey_migrate.systems.names import FENCE, FENCE_OFF, FENCE_ON, MADE_BY_FIELD
+from portkey_migrate.systems.helper_pods import DEADLINE, PAUSE, HelperPods, part
+from portkey_migrate.systems.names import FENCE, MADE_BY, MADE_BY_FIELD, WITHOUT_HELPER_PODS
 from portkey_migrate.systems.volume_copy import ENVIRONMENT, OTHER_VOLUME, SOURCE_IS_EMPTY, program_files
 from portkey_migrate.systems.volume_copy.tree import KEPT
 
@@ -37,6 +37,8 @@ _LABEL = "portkey-migrate.io/copy"
 MAY_BE_EMPTY = "portkey-migrate.io/may-be-empty"
 #: The same for a claim whose volume is not the one that the move has filled.
 COPY_ANYWAY = "portkey-migrate.io/copy-anyway"
+#: In the change for the rollback runbook: the fence is the quota of an earlier release.
+HAS_EARLIER_FENCE = "has-earlier-fence"
 _CANNOT_GO_ON = 1  # exit status of the program
 _OTHER = {"source": "target", "target": "source"}
 
@@ -97,9 +99,9 @@ class Copies(HelperPods):
         one = Pass.of(ref)
         if ref.kind != PASS:
             left = any(self.systems[helper.system].read(helper).object is not None for helper in one.helpers(ref.kind))
-            return Observation({"exist": True} if left or any(self.is_half_open(side, one.namespace) for side in one.sides(ref.kind)) else None)
+            return Observation({"exist": True} if left else None)
         pod = self.systems[one.sender].read(one.pod(one.sender))
-        if pod.object is None or any(self.is_half_open(side, one.namespace) for side in one.sides()):
+        if pod.object is None:
             return Observation(None)  # the next attempt completes the start
         status = {"phase": value_at(pod.object, "status.phase"), **self._failure(one, pod.object)}
         fields = {"metadata": {"annotations": value_at(pod.object, "metadata.annotations") or {}}, "status": status}
@@ -126,15 +128,15 @@ class Copies(HelperPods):
         kubectl = {side: [*shlex.split(self.systems[side].ask("kubectl")["begins"]), "--namespace", one.namespace] for side in _OTHER}
         if change.after is None:
             return [[*kubectl[ref.system], "delete", ref.kind.lower(), ref.name, "--ignore-not-found"] for ref in one.helpers(change.ref.kind)]
-        return list(_copy_by_hand(one, kubectl))
+        return list(_copy_by_hand(one, kubectl, has_earlier_fence=HAS_EARLIER_FENCE in change.sent_only))
 
     def send(self, change: Change, observed: Observation, token: str) -> str:
         one = Pass.of(change.ref)
         if change.after is None:
+            for side in one.sides(change.ref.kind):
+                self.scope_earlier_fence(one.pod(side), part(token, f"scope-{side}"))
             for n, ref in enumerate(one.helpers(change.ref.kind)):
                 self.delete(ref, part(token, n))
-            for side in one.sides(change.ref.kind):
-                self.close_fence(one.pod(side), part(token, f"close-{side}"))
             return ""
         made_by = str(change.after[MADE_BY_FIELD])
         there = {ref: self._own(ref, made_by) for ref in one.helpers()}
@@ -150,8 +152,6 @@ class Copies(HelperPods):
                 self.start(ref, {**change.after, **self._pod(one, ref.system, made_by, change.sent_only)}, part(token, n))
             elif there[ref].object is None:
                 self.create(ref, {**change.after, **self._content(one, ref, made_by)}, part(token, n))
-            if ref.kind == "Pod":
-                self.close_fence(ref, part(token, f"close-{n}"))
         return ""
 
     # ---- progress ----
@@ -272,15 +272,25 @@ class Copies(HelperPods):
         return self.wait_for(address, f"the Pod {one.helper} that receives {one.claim} has no node")
 
 
-def _copy_by_hand(one: Pass, kubectl: Mapping[str, Sequence[str]]) -> Iterator[Sequence[str]]:
+def _copy_by_hand(one: Pass, kubectl: Mapping[str, Sequence[str]], *, has_earlier_fence: bool) -> Iterator[Sequence[str]]:
     """Copies the files while the app is stopped on both clusters. The checksums show whether `kubectl exec` has lost the end of the archive."""
-    pod, archive = "pm-by-hand", f"{one.claim}.tar"
+    pod, archive = f"{one.helper}-by-hand", f"{one.claim}.tar"
     keep = f"cd /volume && old={KEPT}/by-hand-$(date +%s) && mkdir -p $old && find . -mindepth 1 -maxdepth 1 ! -name {KEPT} -exec mv -t $old {{}} +"
     mounted = {"name": "volume", "persistentVolumeClaim": {"claimName": one.claim}}
     container = {"name": pod, "image": IMAGE, "command": ["sleep", "86400"], "volumeMounts": [{"name": "volume", "mountPath": "/volume"}]}
-    overrides = json.dumps({"spec": {"containers": [container], "volumes": [mounted]}}, separators=(",", ":"))
+    spec = {"activeDeadlineSeconds": DEADLINE, "containers": [container], "volumes": [mounted]}
+    overrides = json.dumps({"metadata": {"annotations": {MADE_BY: "by-hand"}}, "spec": spec}, separators=(",", ":"))
     for side in (one.sender, one.receiver):
-        yield [*kubectl[side], "patch", "resourcequota", FENCE, "--type=merge", "-p", f'{{"spec":{{"hard":{{"pods":"{FENCE_OFF}"}}}}}}']
+        if has_earlier_fence:
+            yield [
+                *kubectl[side],
+                "patch",
+                "resourcequota",
+                FENCE,
+                "--type=merge",
+                "-p",
+                json.dumps(unflatten(WITHOUT_HELPER_PODS), separators=(",", ":")),
+            ]
         yield [*kubectl[side], "run", pod, f"--image={IMAGE}", "--restart=Never", f"--overrides={overrides}"]
         yield [*kubectl[side], "wait", "--for=condition=Ready", f"pod/{pod}", "--timeout=5m"]
     read, write = (shlex.join([*kubectl[side], "exec", *more, pod, "--"]) for side, more in ((one.sender, []), (one.receiver, ["-i"])))
@@ -291,7 +301,6 @@ def _copy_by_hand(one: Pass, kubectl: Mapping[str, Sequence[str]]) -> Iterator[S
     yield [*kubectl[one.receiver], "exec", pod, "--", "sh", "-c", f"{keep} && tar -C /volume -xpf /tmp/archive && sync"]
     for side in (one.sender, one.receiver):
         yield [*kubectl[side], "delete", "pod", pod, "--wait"]
-        yield [*kubectl[side], "patch", "resourcequota", FENCE, "--type=merge", "-p", f'{{"spec":{{"hard":{{"pods":"{FENCE_ON}"}}}}}}']
 
 
 def _is_useless(pod: Observation) -> bool:

@@ -133,10 +133,10 @@ class Exports(HelperPods):
         if ref.kind == HELPERS:
             objects = left_by(ref)
             left = any(self.systems[one.system].read(one).object is not None for one in objects)
-            return Observation({"exist": True} if left or self.is_half_open(objects[0].system, ref.namespace) else None)
+            return Observation({"exist": True} if left else None)
         job = Job.of(ref)
         pod = self.systems[job.side].read(job.pod)
-        if pod.object is None or self.is_half_open(job.side, job.namespace) or value_at(pod.object, _COPY) != job.copy:
+        if pod.object is None or value_at(pod.object, _COPY) != job.copy:
             return Observation(None)
         phase = value_at(pod.object, "status.phase")
         problem = self._first_error(job) if phase == "Failed" else ""
@@ -210,9 +210,9 @@ class Exports(HelperPods):
             objects = left_by(change.ref)
             if (ended := Job.of(change.ref)).copy != RESTORE:
                 self._discard_failed_trial(replace(ended, what=TRIAL), token)
+            self.scope_earlier_fence(objects[0], part(token, "scope"))
             for n, ref in enumerate(objects):
                 self.delete(ref, part(token, n))
-            self.close_fence(objects[0], part(token, "close"))
         else:
             self._start(Job.of(change.ref), change.after[MADE_BY_FIELD], change.sent_only, token)
         return ""
@@ -238,7 +238,6 @@ class Exports(HelperPods):
             if self.systems[ref.system].read(ref).object is None:
                 content = {MADE_BY_FIELD: made_by, **self._content(job, ref, sent)}
                 (self.start if ref.kind == "Pod" else self.create)(ref, content, part(token, n))
-        self.close_fence(job.pod, part(token, "close"))
 
     def _discard_failed_trial(self, job: Job, token: str) -> None:
         """The next trial gets a new volume. This one can be full: restic fills the holes of a sparse file that it restores a second time."""

@@ -1,25 +1,24 @@
-"""Pods that `migrate` runs for a short time in the namespace of an app, for example to copy a volume.
-
-While the fence of the namespace is closed, it is opened for this one Pod.
-"""
+"""Pods that `migrate` runs for a short time in the namespace of an app, for example to copy a volume. They pass its fence."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from itertools import count
 from typing import Any, TypeVar
 
 from portkey_migrate.errors import Conflict, SendRefused, Unreachable
-from portkey_migrate.model import Change, Fields, Observation, Ref, value_at
+from portkey_migrate.model import Change, Fields, Observation, Ref, matches, value_at
 from portkey_migrate.ports import Clock, System
 from portkey_migrate.systems.context import is_finished
-from portkey_migrate.systems.names import FENCE, FENCE_OFF, FENCE_ON
+from portkey_migrate.systems.names import FENCE, FENCE_OFF, FENCE_ON, WITHOUT_HELPER_PODS
 from portkey_migrate.systems.node_liveness import claims_of
 
 T = TypeVar("T")
 
 PATIENCE = 60.0  # seconds in which a Pod has to begin
 PAUSE = 0.5  # seconds between two looks
+DEADLINE = 365 * 24 * 3600  # seconds; it only has to exist, and must not end a long copy
 _POD_LIMIT = "spec.hard.pods"
 _LAST_LINES = 20  # a result can be followed by warnings
 
@@ -53,36 +52,30 @@ class HelperPods:
                 raise SendRefused(0, "VolumeInUse", f"Pod {pod['metadata']['name']} on the {own.system} uses claim {claim}")
 
     def start(self, ref: Ref, content: Fields, token: str) -> None:
-        """Creates a Pod. A closed fence is opened for this one Pod, and `close_fence` closes it."""
-        fence = _fence(ref)
-        quota = self.systems[ref.system].read(fence).object
-        if (limit := value_at(quota, _POD_LIMIT)) not in (None, FENCE_OFF):
-            needed = int(value_at(quota, "status.used.pods") or 0) + 1
-            self._limit(fence, str(max(needed, int(limit))), part(token, "open"))  # an earlier attempt may have opened it
-        self.create(ref, content, token)
+        """Creates a Pod. Its annotation `made-by` lets it pass the policy of a fence, and its deadline the quota."""
+        content = {**content, "spec.activeDeadlineSeconds": DEADLINE}
+        self.scope_earlier_fence(ref, part(token, "scope"))
+        until = self.clock.monotonic() + PATIENCE
+        for attempt in count():
+            try:
+                self.create(ref, content, f"{token}.{attempt}" if attempt else token)
+            except SendRefused as error:
+                if f"exceeded quota: {FENCE}," not in str(error) or self.clock.monotonic() > until:
+                    raise
+                self.clock.sleep(PAUSE / 5)  # the API server has not seen the new scope yet
+            else:
+                return
 
-    def close_fence(self, pod: Ref, token: str) -> None:
-        """Also after an attempt that was interrupted."""
-        if self.is_half_open(pod.system, pod.namespace):
-            self._limit(_fence(pod), FENCE_ON, token)
-
-    def _limit(self, fence: Ref, pods: str, token: str) -> None:
-        """Sets the limit of the fence, and waits until it is in effect."""
-        system = self.systems[fence.system]
-        until, attempt = self.clock.monotonic() + PATIENCE, 0
-        while value_at((seen := system.read(fence)).object, "status.hard.pods") != pods or value_at(seen.object, _POD_LIMIT) != pods:
-            if value_at(seen.object, _POD_LIMIT) != pods:
-                attempt += 1
-                with suppress(Conflict):  # its controller has updated the status meanwhile
-                    system.send(Change(fence, {_POD_LIMIT: value_at(seen.object, _POD_LIMIT)}, {_POD_LIMIT: pods}), seen, f"{token}.{attempt}")
-            if self.clock.monotonic() > until:
-                raise Unreachable(f"the quota {FENCE} in namespace {fence.namespace} is not in effect after {PATIENCE:.0f} s")
-            self.clock.sleep(PAUSE / 5)
-
-    def is_half_open(self, side: str, namespace: str) -> bool:
-        """Whether a start was interrupted while the fence was open for its Pod."""
-        quota = self.systems[side].read(Ref(side, "ResourceQuota", namespace, FENCE)).object
-        return value_at(quota, _POD_LIMIT) not in (None, FENCE_OFF, FENCE_ON)
+    def scope_earlier_fence(self, pod: Ref, token: str) -> None:
+        """Lets helper Pods pass the quota of an earlier release. That release raised the limit for each one, and may have been killed then."""
+        quota, system = Ref(pod.system, "ResourceQuota", pod.namespace, FENCE), self.systems[pod.system]
+        wanted = {**WITHOUT_HELPER_PODS, _POD_LIMIT: FENCE_ON}
+        for attempt in count():
+            seen = system.read(quota)
+            if value_at(seen.object, _POD_LIMIT) in (None, FENCE_OFF) or matches(seen.object, wanted):
+                return
+            with suppress(Conflict):  # its controller has updated the status meanwhile
+                system.send(Change(quota, seen.fields(list(wanted)), wanted), seen, f"{token}.{attempt}")
 
     def create(self, ref: Ref, content: Fields, token: str) -> None:
         self.systems[ref.system].send(Change(ref, None, content), Observation(None), token)
@@ -94,10 +87,6 @@ class HelperPods:
                 self.systems[ref.system].send(Change(ref, {}, None), seen, token)
             except Conflict:
                 return  # it has ended by itself
-
-
-def _fence(pod: Ref) -> Ref:
-    return Ref(pod.system, "ResourceQuota", pod.namespace, FENCE)
 
 
 def part(token: str, name: object) -> str:

@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from portkey_migrate.model import Change, Fields, Ref, escape_key
 
-FENCE = "pm-fence"  # ResourceQuota in the app's namespace, both sides
-FENCE_ON, FENCE_OFF = "0", "1M"  # values of `hard.pods`. "1M" means no limit; the API server would change "1000000" to "1M"
+# In the namespace of an app. `of_app` adds the app's name to these four.
+FENCE = "pm-fence"  # both sides: the admission policy or the ResourceQuota that blocks Pod starts
 PROXY = "pm-proxy"  # source: Service without a selector; its EndpointSlice has the address of the target's ingress
 CLOSED = "pm-closed"  # source: Service without endpoints; requests get a 503
 PROBE = "pm-probe"  # Ingress on both sides
+
+OPEN_FENCE, CLOSED_FENCE = "open", "closed"  # values of `fence_label`
+FENCE_ON, FENCE_OFF = "0", "1M"  # values of `hard.pods`. "1M" means no limit; the API server would change "1000000" to "1M"
+#: The scope of a quota that counts only Pods without a deadline. The helper Pods have one, and those of a Deployment or StatefulSet cannot.
+WITHOUT_HELPER_PODS: Fields = {"spec.scopeSelector": {"matchExpressions": [{"scopeName": "NotTerminating", "operator": "Exists"}]}}
 PROBE_PATH = "/.portkey-migrate"  # how the paths of the source's probe Ingress begin (`probe_path.py`)
 
 MADE_BY = "portkey-migrate.io/made-by"  # annotation on every object that a move creates; the value is the key of the transition
@@ -35,10 +41,37 @@ UPDATE_TIMERS = (
     "transactional-update.timer",
 )
 
+_LONGEST_OWN_NAME = 40  # with `pm-closed-` and a digest, the name of a Service stays below 64 characters
 _KEY = re.compile(r"pm-[0-9a-f]{4}-\d+")  # a transition's key
 
 MADE_BY_FIELD = f"metadata.annotations.{escape_key(MADE_BY)}"
 MARK_FIELD = f"metadata.annotations.{escape_key(MARK)}"
+
+
+def own_name(app: str) -> str:
+    """The name of an app as a part of the name of a Service or a label. Traefik would shorten a repeated hyphen."""
+    plain = re.sub(r"[^a-z0-9]+", "-", app.lower())[:_LONGEST_OWN_NAME].strip("-")
+    return app if plain == app else f"{plain}-{hashlib.sha256(app.encode()).hexdigest()[:8]}".lstrip("-")
+
+
+def of_app(name: str, own_name: str) -> str:
+    """The name of an object that each app of a namespace needs for itself. In moves of earlier releases, `own_name` is empty."""
+    return f"{name}-{own_name}" if own_name else name
+
+
+def is_of_migrate(found: str, name: str) -> bool:
+    """Whether `of_app` can have made this name."""
+    return found == name or found.startswith(f"{name}-")
+
+
+def fence_label(own_name: str) -> str:
+    """The label of a namespace that opens and closes the fence of an app."""
+    return f"portkey-migrate.io/fence-{own_name}"
+
+
+def fence_policy_name(own_name: str, namespace: str) -> str:
+    """The name of the policy and of its binding, which are not in a namespace."""
+    return f"{of_app(FENCE, own_name)}.{namespace}"
 
 
 def calls_name(service: str) -> str:

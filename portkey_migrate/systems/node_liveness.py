@@ -21,14 +21,14 @@ KEPT_OBSERVATIONS = ("nodes:", "reports:")
 
 
 def app_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
-    """The Pods of all members, including Terminating ones, and all other Pods that mount a claim of the app."""
+    """The Pods of all members, including Terminating ones, and all other Pods that mount a claim that only the app may use."""
     found = context.inventory
     if found is None:
         return []
     out = {(member.namespace, pod["metadata"]["name"]): pod for member in found.members for pod in context.pods(member.ref(side))}
     claims: dict[str, set[str]] = {}
-    for volume in found.volumes:
-        claims.setdefault(volume.namespace, set()).add(volume.claim)
+    for namespace, _, claim in (name.partition("/") for name in found.own_claims):
+        claims.setdefault(namespace, set()).add(claim)
     for namespace, mounted in claims.items():
         for pod in context.list(side, "Pod", namespace):
             if mounted & claims_of(pod) and not is_finished(pod):

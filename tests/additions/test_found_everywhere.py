@@ -155,12 +155,12 @@ ADDITIONS: dict[str, Addition] = {
             Edit("portkey_migrate/steps/flag.py", STEP),
             Edit(
                 "portkey_migrate/recipes/stateless.py",
-                "from portkey_migrate.steps.fence import Fence\nfrom portkey_migrate.steps.flag import PlantFlag\n",
-                old="from portkey_migrate.steps.fence import Fence\n",
+                "from portkey_migrate.steps.namespace import copy_secrets\nfrom portkey_migrate.steps.flag import PlantFlag\n",
+                old="from portkey_migrate.steps.namespace import copy_secrets\n",
             ),
             Edit(
                 "portkey_migrate/recipes/stateless.py",
-                "            *copy_secrets(inventory),\n            PlantFlag(namespaces[0]),\n",
+                "            *copy_secrets(inventory),\n            PlantFlag(inventory.namespaces[0]),\n",
                 old="            *copy_secrets(inventory),\n",
             ),
         ),

@@ -126,7 +126,7 @@ FAULTS: list[tuple[str, Fault]] = [
     ("gitops-pause-is-tolerated", _intolerant_application_set("source")),
     ("gitops-pause-is-tolerated", _intolerant_application_set("target")),
     ("namespace-is-empty", _add("target", make_object("ConfigMap", "somebodys"))),
-    ("namespace-is-the-apps-own", lambda c: c.target.put(make_object("Namespace", "speedtest", ""), make_object("Deployment", "theirs"))),
+    ("app-is-not-on-the-target", lambda c: c.target.put(make_object("Namespace", "speedtest", ""), make_object("Deployment", "speedtest"))),
     ("no-drift-before-release", _out_of_sync),
     ("no-drift-before-release", _unknown_sync_status),
     ("permissions-suffice", lambda c: c.target.denied.add(("patch", "Deployment/scale"))),
@@ -268,7 +268,7 @@ def test_second_dns_owner_is_accepted_if_its_ingress_is_excluded(clusters: Clust
 
 def test_empty_namespace_from_an_earlier_attempt_can_be_reused(clusters: Clusters) -> None:
     clusters.target.put(make_object("Namespace", "speedtest", "", annotations={"portkey-migrate.io/made-by": KEY}))
-    assert by_id("namespace-is-the-apps-own").run(clusters.context()).verdict == "ok"
+    assert by_id("app-is-not-on-the-target").run(clusters.context()).verdict == "ok"
 
 
 def test_terminating_namespace_is_waited_for(clusters: Clusters) -> None:
@@ -276,7 +276,7 @@ def test_terminating_namespace_is_waited_for(clusters: Clusters) -> None:
     namespace = make_object("Namespace", "speedtest", "")
     namespace["metadata"]["deletionTimestamp"] = "2026-01-10T08:00:00Z"
     clusters.target.put(namespace)
-    result = by_id("namespace-is-the-apps-own").run(clusters.context())
+    result = by_id("app-is-not-on-the-target").run(clusters.context())
     assert result.verdict == "not-yet"
     assert result.watch == Ref("target", "Namespace", "", "")
 

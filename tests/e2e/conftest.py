@@ -65,6 +65,9 @@ def case(tmp_path, installed, site, clusters):
     case = Case(tmp_path, installed, site, *clusters)
     yield case
     case.clean_up()
+    for cluster in clusters:  # the fence of an app outlives its namespace, and would block the next app of that name
+        for resource in ("validatingadmissionpolicybindings", "validatingadmissionpolicies"):
+            cluster.request("DELETE", f"/apis/admissionregistration.k8s.io/v1/{resource}")
 
 
 @pytest.fixture

@@ -52,7 +52,7 @@ def test_only_the_other_cluster_reaches_a_called_service(case, status_for_guest)
     case.migrate("advance app store --to protected", answer=lambda question: questions.append(question) or "y")
     assert called_nodes() == {"cellar"}
 
-    probe = case.source.get("/apis/networking.k8s.io/v1/namespaces/store/ingresses/pm-probe")
+    probe = case.source.get("/apis/networking.k8s.io/v1/namespaces/store/ingresses/pm-probe-store")
     prefix = probe["spec"]["rules"][0]["http"]["paths"][0]["path"].rpartition("/")[0]
     for path in ("/", "/.portkey-migrate/", "/.portkey-migrate/healthz", "/.portkey-migrate/admin", f"{prefix}/admin", f"{prefix}/healthz/../admin"):
         assert status_for_guest(f"http://192.168.1.10{path}") == 403, path

@@ -18,7 +18,7 @@ from portkey_migrate import session
 from portkey_migrate.journal import guard_file
 from portkey_migrate.lab import worlds
 from portkey_migrate.model import Change, Fields, Ref
-from portkey_migrate.systems.names import FENCE
+from portkey_migrate.systems.names import fence_label
 from tests.lab_operator import REPO, LabOperator, canary, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
@@ -206,7 +206,7 @@ def test_guard_tells_each_finding_once(operator: LabOperator, server: Any) -> No
 
     change(operator, Ref("source", "Application", "argocd", "vaultwarden"), {"spec.syncPolicy.automated": {"selfHeal": True}})
     assert "Automatic sync of vaultwarden is on again on K3s" in run(operator, "guard", code=9)
-    change(operator, Ref("source", "ResourceQuota", "vaultwarden", FENCE), {"spec.hard.pods": "5"})
+    change(operator, Ref("source", "Namespace", "", "vaultwarden"), {"metadata.labels": {fence_label("vaultwarden"): "open"}})
     operator.wait(7 * DAY)
     last = run(operator, "guard", code=9)
     assert "vaultwarden runs on K3s again" in last
@@ -218,5 +218,6 @@ def test_guard_tells_each_finding_once(operator: LabOperator, server: Any) -> No
         "Automatic sync of vaultwarden is on again on K3s",
         "The soak of vaultwarden is over",
         "vaultwarden does not work since its move",  # again, because Argo CD has given the route back to K3s
+        "Pod starts of vaultwarden are allowed again on K3s",
         "vaultwarden runs on K3s again",
     ]

@@ -19,7 +19,7 @@ def test_probe_has_only_paths_that_cannot_be_guessed(tmp_path):
         assert rehearsal.state_of("app/alpha") == "prepared"
         rehearsal.lab.ask("save", path=str(tmp_path / "copy"), state=False)
     world = copies.load(tmp_path / "copy")
-    (rule,) = world.store.get("source", "Ingress", "alpha", "pm-probe")["spec"]["rules"]
+    (rule,) = world.store.get("source", "Ingress", "alpha", "pm-probe-alpha")["spec"]["rules"]
     prefix = re.match(r"/\.portkey-migrate-[0-9a-f]{32}", rule["http"]["paths"][0]["path"])[0]
     ingress = environment_of(world).ingresses["source"]
     paths = ("/.portkey-migrate/", "/.portkey-migrate/admin", f"{prefix}/admin", f"{prefix}/")

@@ -19,8 +19,8 @@ pytestmark = pytest.mark.world("fork")
 APP = "speedtest"
 KILL_POINTS = {
     "the-namespace-exists": r"after POST .*/namespaces@",
-    "the-quota-was-never-created": rf"before POST {APP}/resourcequotas",
-    "the-quota-exists": rf"after POST {APP}/resourcequotas",
+    "the-binding-was-never-created": r"before POST .*validatingadmissionpolicybindings",
+    "the-binding-exists": r"after POST .*validatingadmissionpolicybindings",
 }
 
 

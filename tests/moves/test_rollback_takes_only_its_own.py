@@ -62,7 +62,7 @@ def _create_objects(world: Simulation) -> None:
     for path, kind in (("/api/v1", "configmaps"), ("/apis/snapshot.storage.k8s.io/v1", "volumesnapshots")):
         type_fields = {"kind": "VolumeSnapshot", "apiVersion": "snapshot.storage.k8s.io/v1"} if kind == "volumesnapshots" else {}
         status = send_as_other_team(world, "POST", f"{path}/namespaces/{APP}/{kind}", {**type_fields, "metadata": {"name": "theirs"}, "spec": {}})
-        assert status == 403, status  # the fence blocks all new objects
+        assert status == 403, status  # a quota blocks all new objects
 
 
 def replace_service_before_its_deletion(world: Simulation) -> None:
@@ -160,7 +160,7 @@ def test_rollback_keeps_and_reports_objects_of_others(tmp_path: Path, disturbanc
 
 
 def test_empty_namespace_is_deleted_although_some_kinds_cannot_be_read(tmp_path: Path) -> None:
-    """The fence (a ResourceQuota) counts their objects."""
+    """The quota that closes the namespace counts their objects."""
     result, document = run(tmp_path, restrict_role, "speedtest")
     assert (document["exit"], document["lines"]) == (0, ["app/speedtest is planned"])
     assert result.world.store.get("target", "Namespace", "", "speedtest") is None

@@ -21,12 +21,12 @@ from tests.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork")
 APP = "vaultwarden"
+BINDING = "ValidatingAdmissionPolicyBinding"
 
 
 def delete(world, app, kind):
-    world.store.delete(
-        "target", kind, {"Namespace": "", "Application": "argocd"}.get(kind, app), "pm-fence" if kind == "ResourceQuota" else app, INITIAL_WRITER
-    )
+    namespace, name = {"Namespace": ("", app), "Application": ("argocd", app), BINDING: ("", f"pm-fence-{app}.{app}")}.get(kind, (app, app))
+    world.store.delete("target", kind, namespace, name, INITIAL_WRITER)
 
 
 def scale_up(world, app):
@@ -95,7 +95,7 @@ def moved(folder: Path, app: str = APP, to: str = "protected", home: Path = REPO
             yield move
 
 
-@pytest.mark.parametrize("kind", ["Deployment", "Application", "ResourceQuota", "PersistentVolumeClaim", "Namespace"])
+@pytest.mark.parametrize("kind", ["Deployment", "Application", BINDING, "PersistentVolumeClaim", "Namespace"])
 def test_rollback_ends_after_an_object_was_deleted_on_talos(tmp_path, kind):
     with moved(tmp_path) as move:
         move.happen(f"delete {kind}")

@@ -112,7 +112,7 @@ def other_client_writes_for_40_s(world: Simulation, app: str) -> None:
 
 
 def _write_after_fence_opens(world: Simulation, app: str) -> None:
-    add_hook(world, CallHook("after", "target", "PATCH", rf"/namespaces/{app}/resourcequotas/[^/]+", _write, (app, 40.0)))
+    add_hook(world, CallHook("after", "target", "PATCH", rf"/namespaces/{app}", _write, (app, 40.0)))
 
 
 def _write(world: Simulation, app: str, seconds: float) -> None:

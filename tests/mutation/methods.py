@@ -92,7 +92,7 @@ MUTATIONS = [
     Mutation("incomplete dump accepted", accept_every_dump, LabRun("app/immich", world=WORLD, to="protected", scenario="dump-cut-off"), DUMPS),
     Mutation(
         "single app starts while it is prepared",
-        change_recipe(without("fence-on:target"), "singleton"),
+        change_recipe(without("fence-binding:target", "fence-on:target"), "singleton"),
         LabRun("app/cloudflared", world=WORLD, to="protected"),
         ON_BOTH,
     ),

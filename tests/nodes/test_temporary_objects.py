@@ -23,3 +23,14 @@ def test_objects_of_a_move_are_found(ingress: str, more: list[str]) -> None:
     found = KIND.discover(TASK, context, "")
     assert found is not None
     assert list(found.objects) == ["ResourceQuota/notes/pm-fence", *more, "Ingress/notes/pm-probe"]
+
+
+def test_policy_and_label_of_a_fence_are_removed_after_its_binding():
+    inventory = replace(make_inventory("notes"), own_name="notes", fences={"target": "policy"})
+    context = Context("task/free-k3s-disks", "", None, {}, None, None, recorded={"app/notes": inventory}.get)
+    assert KIND.discover(TASK, context, "").objects == (
+        "ValidatingAdmissionPolicyBinding//pm-fence-notes.notes",
+        "ValidatingAdmissionPolicy//pm-fence-notes.notes",
+        "label/notes/portkey-migrate.io/fence-notes",
+        "Ingress/notes/pm-probe-notes",
+    )

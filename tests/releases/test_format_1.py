@@ -51,7 +51,8 @@ def comparable(point, work, monkeypatch):
 def test_converted_journal_equals_that_of_the_next_release(point, tmp_path, monkeypatch):
     converted = comparable(point, tmp_path / "converted", monkeypatch)
     expected = comparable(point._replace(release="d6c8758a"), tmp_path / "expected", monkeypatch)
-    assert converted.pop("checks") <= expected.pop("checks")  # the next release has more
+    renamed = {row.replace("namespace-is-the-apps-own", "app-is-not-on-the-target") for row in expected.pop("checks")}
+    assert converted.pop("checks") <= renamed  # the next release has more
     assert {name: rows ^ expected[name] for name, rows in converted.items() if rows != expected[name]} == {}
 
 

@@ -198,11 +198,12 @@ def test_app_can_start_while_the_other_cluster_does_not_answer(home: Home) -> No
 
 @pytest.mark.parametrize("kind", [SENDER, HELPERS])
 def test_fence_that_was_opened_for_a_pod_is_closed(home: Home, kind: str) -> None:
-    """The command was killed before it could create the Pod. The undo of the fence expects it as it was."""
+    """An earlier release was killed before it could create the Pod. The undo of the fence expects it as it was."""
     removal = Pass(APP, APP, "source", "last").removal(kind)
     assert home.copies.read(removal.ref).object is None
     for side in SIDES:
         home.clusters[side].put("ResourceQuota", FENCE, spec={"hard": {"pods": "1"}})
+        home.clusters[side].put("Secret", Pass(APP, APP, "source", "last").helper)
     seen = home.copies.read(removal.ref)
     assert removal.compare(seen) == "before"
     home.copies.send(removal, seen, "4.1#1")

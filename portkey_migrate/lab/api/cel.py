@@ -57,9 +57,9 @@ def _condition(node: ast.expr, variables: Mapping[str, Any]) -> bool:
             return _decided(((operand, variables) for operand in operands), by=isinstance(operator, ast.Or))
         case ast.Compare(left=left, ops=[ast.Eq() | ast.In() as operator], comparators=[right]):
             first, second = _value(left, variables), _value(right, variables)
-            return bool(first == second) if isinstance(operator, ast.Eq) else first in second
+            return bool(first == second) if isinstance(operator, ast.Eq) else bool(first in second)
         case ast.Call(func=ast.Name(id="has"), args=[ast.Attribute(value=parent, attr=name)]):
-            return _value(parent, variables).get(name) not in (None, {}, [])  # the server drops empty maps and lists
+            return bool(_value(parent, variables).get(name) not in (None, {}, []))  # the server drops empty maps and lists
         case ast.Call(func=ast.Attribute(value=elements, attr="exists"), args=[ast.Name(id=name), condition]):
             return _decided(((condition, {**variables, name: element}) for element in _value(elements, variables)), by=True)
         case ast.Call(func=ast.Attribute(value=text, attr="matches"), args=[pattern]):
@@ -73,7 +73,7 @@ def _decided(conditions: Iterable[tuple[ast.expr, Mapping[str, Any]]], *, by: bo
     errors = []
     for condition, variables in conditions:
         try:
-            if _value(condition, variables) is by:
+            if _value(condition, variables) == by:
                 return by
         except CelError as error:
             errors.append(error)

@@ -1,4 +1,4 @@
-"""Another workload runs in the app's namespace on the target."""
+"""Another workload with the app's name runs in its namespace on the target."""
 
 from typing import Any
 
@@ -15,10 +15,10 @@ def apply(world: Simulation, app: str) -> None:
     spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}
     objects: tuple[dict[str, Any], ...] = (
         {"kind": "Namespace", "metadata": {"name": app}},
-        {"kind": "Deployment", "metadata": {"name": "somebody", "namespace": app}, "spec": spec},
+        {"kind": "Deployment", "metadata": {"name": app, "namespace": app}, "spec": spec},
     )
     for obj in objects:
         world.store.create("target", obj["kind"], with_server_defaults(world, "target", obj), INITIAL_WRITER)
 
 
-SCENARIO = Scenario("namespace-taken", "Another team's Deployment runs in the app's namespace on the target.", apply)
+SCENARIO = Scenario("namespace-taken", "Another Deployment with the app's name runs on the target.", apply)

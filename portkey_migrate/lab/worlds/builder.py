@@ -122,6 +122,9 @@ ROLE = (
     Rule(("patch",), ("",), ("services",)),
     Rule(("get",), ("",), ("pods/log", "pods/proxy")),
     Rule(("create",), ("",), ("pods/eviction", "pods/exec")),
+    Rule(
+        (*_READ, "create", "patch", "delete"), ("admissionregistration.k8s.io",), ("validatingadmissionpolicies", "validatingadmissionpolicybindings")
+    ),
     Rule((*_READ, "patch"), ("apps",), ("daemonsets", "deployments", "statefulsets")),
     Rule(("delete",), ("apps",), ("deployments", "statefulsets")),
     Rule(("patch",), ("apps",), ("deployments/scale", "statefulsets/scale")),

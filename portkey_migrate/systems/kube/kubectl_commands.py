@@ -54,7 +54,9 @@ def _patch(change: Change, front: list[str], kind: Kind) -> list[str]:
         wanted["metadata.uid"] = change.uid  # with another UID, the server refuses the patch
     if is_scale(change.ref.kind, wanted):
         return [*front, "scale", f"{kind.argument}/{change.ref.name}", f"--replicas={wanted['spec.replicas']}"]
-    return [*front, "patch", f"{kind.argument}/{change.ref.name}", "--type=merge", "-p", _json(unflatten(wanted))]
+    # Flux removes labels that kubectl has set, and without its label a fence is closed.
+    manager = ["--field-manager=portkey-migrate"] if change.ref.kind == "Namespace" else []
+    return [*front, "patch", f"{kind.argument}/{change.ref.name}", *manager, "--type=merge", "-p", _json(unflatten(wanted))]
 
 
 def _create(change: Change, front: list[str], kubectl: Mapping[str, Sequence[str]], kind: Kind) -> list[str]:

@@ -17,11 +17,10 @@ from portkey_migrate.systems.kube.kinds import url
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.api import Kube
 
-#: A Pod that every Pod security level allows, so that only a quota can refuse it.
+#: A Pod that every Pod security level allows, so that only a fence can refuse it.
 _TEST_POD = {
     "apiVersion": "v1",
     "kind": "Pod",
-    "metadata": {"generateName": "pm-dry-run-"},
     "spec": {
         "automountServiceAccountToken": False,
         "securityContext": {"runAsNonRoot": True, "runAsUser": 65535, "seccompProfile": {"type": "RuntimeDefault"}},
@@ -75,9 +74,10 @@ def _allows(rule: Mapping[str, Any], verb: str, group: str, resource: str, subre
     return bool(matches) and not rule.get("resourceNames")
 
 
-def dry_run_pod(kube: Kube, *, namespace: str) -> Mapping[str, Any]:
-    """Creates a Pod as a dry run: {status, message}. A full quota and a missing permission are both 403, but the message differs."""
-    reply = kube.read_request("POST", url("Pod", namespace), "a dry run of a Pod", query={"dryRun": "All"}, body=_TEST_POD)
+def dry_run_pod(kube: Kube, *, namespace: str, metadata: Mapping[str, Any] | None = None) -> Mapping[str, Any]:
+    """Creates a Pod as a dry run: {status, message}. A fence and a missing permission are both 403, but the message differs."""
+    pod = {**_TEST_POD, "metadata": {"generateName": "pm-dry-run-", **(metadata or {})}}
+    reply = kube.read_request("POST", url("Pod", namespace), "a dry run of a Pod", query={"dryRun": "All"}, body=pod)
     whole = reply.json.get("message") if isinstance(reply.json, dict) else ""  # `reply.message` is cut for display
     return {"status": reply.status, "message": str(whole or "")}
 

@@ -31,8 +31,8 @@ SUBJECTS = {
     # The last K3s server.
     "app-left-on-k3s": "node/metal0",
 }
-#: Checks that find a scenario, besides those that name it.
-FOUND_BY = {"machine-lost-after-installation": "talos-runs-from-its-disk", "talos-learner-stuck": "node-has-joined"}
+#: The check or step that finds a scenario, besides the checks that name it.
+FOUND_BY = {"machine-lost-after-installation": "talos-runs-from-its-disk", "talos-learner-stuck": "node-has-joined", "vm-task-failed": "power-on"}
 #: A task meets it, and not a machine.
 _OF_TASKS = ("foreign-snapshot",)
 
@@ -77,15 +77,15 @@ def node_scenarios() -> list[str]:
 
 
 def scenario_errors(name: str, document: dict[str, Any]) -> tuple[str, ...]:
-    """A check that names the scenario has to find it, or the conversion is rolled back and nothing else is wrong."""
+    """The expected check or step has to find the scenario, and nothing else may be wrong."""
     from portkey_migrate.lab import scenarios
 
     if document["reasons"]:
-        return tuple(reason for reason in document["reasons"] if f"exited with {run.ROLLED_BACK}:" not in reason)
+        return tuple(document["reasons"])
     if document["verdict"] == "clean":
         return () if scenarios.registry()[name].passes else ("no check has found it",)
-    expected = {check.id for check in checks.registry().values() if name == check.scenario or FOUND_BY.get(name) == check.id}
-    found = document["blocked_by"]
+    expected = {check.id for check in checks.registry().values() if name == check.scenario} | ({FOUND_BY[name]} if name in FOUND_BY else set())
+    found = [cause.partition(":")[0] for cause in document["blocked_by"]]  # a failed step is reported as STEP:OBJECT: REASON
     return () if expected & {*found} else (f"refused by {', '.join(found)} and not by {' or '.join(sorted(expected))}",)
 
 

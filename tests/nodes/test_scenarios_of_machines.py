@@ -1,4 +1,4 @@
-"""What `make migration` accepts as the end of a scenario: its check has found it, or the conversion was rolled back cleanly."""
+"""What `make migration` accepts as the end of a scenario: the expected check or step has found it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from portkey_migrate import checks
 from portkey_migrate.lab import scenarios
 from portkey_migrate.rehearsal.migration_suite import FOUND_BY, node_scenarios, scenario_errors
 
-ROLLED_BACK = "`migrate advance node metal2` exited with 6: node/metal2 was rolled back to K3s."
+FAILED_START = "power-on:104: VM 104: start failed: QEMU exited with code 1"
 LOST = "vaultwarden has lost 3 acknowledged writes"
 
 
@@ -21,8 +21,9 @@ LOST = "vaultwarden has lost 3 acknowledged writes"
         ("iso-missing", "blocked", ["proxmox-has-room"], [], 1),
         ("iso-missing", "clean", [], [], 1),
         ("vm-config-changed", "clean", [], [], 0),
-        ("vm-task-failed", "not-clean", [], [ROLLED_BACK], 0),
-        ("vm-task-failed", "not-clean", [], [ROLLED_BACK, LOST], 1),
+        ("vm-task-failed", "blocked", [FAILED_START], [], 0),
+        ("vm-task-failed", "blocked", ["detach-disk:104: VM 104 is locked"], [], 1),
+        ("vm-task-failed", "not-clean", [FAILED_START], [LOST], 1),
         ("iso-missing", "not-clean", ["talos-iso-exists"], [LOST], 1),
     ],
 )
@@ -31,9 +32,8 @@ def test_end_of_a_scenario(name: str, verdict: str, blocked_by: list[str], reaso
     assert len(scenario_errors(name, document)) == errors
 
 
-def test_each_scenario_of_a_machine_has_a_check_or_needs_none() -> None:
-    """`vm-task-failed` has none: Proxmox reports the failure itself."""
+def test_each_scenario_of_a_machine_is_found_or_is_harmless() -> None:
     found = {check.scenario for check in checks.registry().values()} | {*FOUND_BY}
     without = [name for name in node_scenarios() if name not in found and not scenarios.registry()[name].passes]
-    assert without == ["vm-task-failed"]
+    assert without == []
     assert len(node_scenarios()) >= 20

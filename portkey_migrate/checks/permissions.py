@@ -61,7 +61,8 @@ def optional_permissions(context: Context) -> list[Permission]:
     events = [Permission("list", side, "Event", namespace, without_it="messages about Pods do not include events") for side, namespace in places]
     logs = [Permission("get", side, "Pod", namespace, "log", "messages about Pods do not include the end of their log") for side, namespace in places]
     operated = [Permission("list", "source", kind, without_it="apps that an operator runs are not found") for kind in OPERATED]
-    return [*events, *logs, *operated, *(Permission("list", "source", kind, without_it="callers of the app are not found") for kind in READ)]
+    drivers = Permission("get", "target", "CSIDriver", without_it="a volume whose driver has no StorageClass on Talos is refused")
+    return [*events, *logs, drivers, *operated, *(Permission("list", "source", kind, without_it="callers of the app are not found") for kind in READ)]
 
 
 def uses_rbd(context: Context) -> bool:
@@ -111,8 +112,6 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
             yield Permission("list", side, "Lease", LEASE_NAMESPACE)
         if any(inventory.way_of(volume) == REBIND for volume in inventory.volumes):
             yield Permission("get", side, "ConfigMap", storage.MONITORS[0])
-        if inventory.reused and side == "target":
-            yield Permission("get", side, "CSIDriver")
         if inventory.shares:
             yield from (Permission("list", side, kind) for kind in shares.READ)
     for namespace in inventory.namespaces:

@@ -32,9 +32,9 @@ def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], c
     mounted = ((workload.namespace, claim) for workload in workloads for claim in claims_of(workload))
     claims = list(dict.fromkeys([*mounted, *((claim.namespace, claim.name) for claim in assignment.apps[app.name].claims)]))
     names = [*(claim for _, claim in claims), *(folder.claim for folder in folders)]
-    if twice := sorted({name for name in names if names.count(name) > 1}):
-        refuse(app, f"it has several claims named {', '.join(twice)}, which is not supported")
     volumes = [*(_volume(app, ObjectKey(CLAIM, *claim), assignment, ways, copies=copies) for claim in claims), *folders]
+    volumes = [replace(volume, qualified=names.count(volume.claim) > 1) for volume in volumes]
+    _refuse_shared_namesakes(app, volumes, assignment)
     _refuse_unused_settings(app, volumes)
     if copies and volumes and not any(volume.way == COPY for volume in volumes):
         _refuse_copy_of_nothing(app, volumes)
@@ -105,6 +105,14 @@ def _refuse_copy_of_nothing(app: App, volumes: Sequence[Volume]) -> None:
     method = "handover" if any(volume.way == REBIND for volume in volumes) else "shared"
     fix = f"phases/apps.yaml: method: {method}, or to copy one: volumes: {{{volumes[0].namespace}/{volumes[0].claim}: copy}}"
     refuse(app, "its method is copy, but none of its volumes is copied: Talos can use them where they are", fix)
+
+
+def _refuse_shared_namesakes(app: App, volumes: Sequence[Volume], assignment: Assignment) -> None:
+    """Apps share a step by its name, and the other app would have the shorter one."""
+    for volume in volumes:
+        if volume.qualified and ObjectKey(CLAIM, volume.namespace, volume.claim) in assignment.apps[app.name].shared:
+            what = f"it has several claims named {volume.claim}, and shares the one in {volume.namespace} with another app"
+            refuse(app, what, "make one app of both with `select` in phases/apps.yaml")
 
 
 def _refuse_unused_settings(app: App, volumes: Sequence[Volume]) -> None:

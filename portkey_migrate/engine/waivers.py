@@ -158,8 +158,8 @@ class RollbackNeeds:
         return has_attempt((row for _, row in self._subjects.started_rows(self.subject, self._life.rollback_state)), "starts:target")
 
     def _loss(self, rows: Sequence[NewRow], earlier: Sequence[Row]) -> str:
-        returned = {step.claim for row in earlier if row.done_at and (step := copy_back(row)) is not None and step.effect}
-        claims = sorted({step.claim for row in rows if (step := copy_back(row)) is not None} - returned)
+        returned = {step.label for row in earlier if row.done_at and (step := copy_back(row)) is not None and step.effect}
+        claims = sorted({step.label for row in rows if (step := copy_back(row)) is not None} - returned)
         if not claims:
             return ""
         started = (row for _, row in self._subjects.started_rows(self.subject, self._life.rollback_state))

@@ -80,6 +80,12 @@ class Volume:
     node: str = ""  # the node that has that folder
     target_class: str = ""  # the StorageClass of its copy; "": the same name as on the source if the target has it, else the default one
     target_size: str = ""  # of its copy; "": as on the source
+    qualified: bool = False  # the app has a claim of this name in another namespace
+
+    @property
+    def label(self) -> str:
+        """What the names of steps call it."""
+        return f"{self.namespace}/{self.claim}" if self.qualified else self.claim
 
 
 @dataclass(frozen=True)

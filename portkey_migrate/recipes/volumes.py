@@ -31,7 +31,7 @@ def release_source(inventory: AppInventory) -> list[Item]:
 
 
 def _retain(inventory: AppInventory) -> list[Item]:
-    return [Retain(volume.claim) for volume in inventory.volumes if not volume.folder]
+    return [Retain(volume.label) for volume in inventory.volumes if not volume.folder]
 
 
 def _folder_claims(inventory: AppInventory) -> list[Item]:
@@ -41,18 +41,18 @@ def _folder_claims(inventory: AppInventory) -> list[Item]:
 def create_claims(inventory: AppInventory) -> list[Item]:
     """Gives Talos a claim for each volume. Nothing uses them before a Pod starts."""
     return [
-        *(MakeVolume(volume.claim) for volume in inventory.reused),
-        *(MakeClaim(volume.claim) for volume in inventory.reused),
-        *(MakeEmptyClaim(volume.claim) for volume in inventory.copied),
+        *(MakeVolume(volume.label) for volume in inventory.reused),
+        *(MakeClaim(volume.label) for volume in inventory.reused),
+        *(MakeEmptyClaim(volume.label) for volume in inventory.copied),
     ]
 
 
 def delete_claims(inventory: AppInventory) -> list[Item]:
     """Undoes `create_claims`. The data that K3s uses stays."""
     return [
-        *undo(MakeEmptyClaim(volume.claim) for volume in inventory.copied),
-        *undo((MakeClaim(volume.claim) for volume in inventory.reused), required_checks=("target-claim-leaves-its-volume",)),
-        *undo(MakeVolume(volume.claim) for volume in inventory.reused),
+        *undo(MakeEmptyClaim(volume.label) for volume in inventory.copied),
+        *undo((MakeClaim(volume.label) for volume in inventory.reused), required_checks=("target-claim-leaves-its-volume",)),
+        *undo(MakeVolume(volume.label) for volume in inventory.reused),
     ]
 
 
@@ -100,7 +100,7 @@ def check_one_writer(inventory: AppInventory, side: Side) -> list[Item]:
 
 def copy(inventory: AppInventory, sender: Side, name: str) -> list[Item]:
     """One pass of the copy to the other cluster. `name`: `first` and `again` while the app runs, then `last`."""
-    return [step(volume.namespace, volume.claim, sender, name) for volume in inventory.copied for step in (CopyVolume, EndCopy)]
+    return [step(volume.namespace, volume.claim, sender, name, volume.qualified) for volume in inventory.copied for step in (CopyVolume, EndCopy)]
 
 
 def hand_over(inventory: AppInventory, sender: Side) -> list[Item]:
@@ -114,12 +114,12 @@ def _restore_points(inventory: AppInventory, tag: str) -> list[Item]:
 
 def stop_copies(inventory: AppInventory, *names: str) -> list[Item]:
     """Stops passes that were interrupted from reading the volumes on K3s."""
-    return undo(CopyVolume(volume.namespace, volume.claim, "source", name) for name in names for volume in inventory.copied)
+    return undo(CopyVolume(volume.namespace, volume.claim, "source", name, volume.qualified) for name in names for volume in inventory.copied)
 
 
 def end_copies(inventory: AppInventory, *names: str) -> list[Item]:
     """Removes what is left of interrupted passes, on both clusters."""
-    return [EndCopy(volume.namespace, volume.claim, "source", name) for name in names for volume in inventory.copied]
+    return [EndCopy(volume.namespace, volume.claim, "source", name, volume.qualified) for name in names for volume in inventory.copied]
 
 
 # ---- exports ----

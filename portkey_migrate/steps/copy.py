@@ -34,10 +34,15 @@ class CopyVolume(Step):
     claim: str
     sender: Side
     copy: str  # first, again, last or restore
+    qualified: bool = False  # as in `Volume`
+
+    @property
+    def label(self) -> str:
+        return f"{self.namespace}/{self.claim}" if self.qualified else self.claim
 
     @property
     def name(self) -> str:
-        return f"copy-{self.copy}:{self.sender}/{self.claim}"
+        return f"copy-{self.copy}:{self.sender}/{self.label}"
 
     @property
     def effect(self) -> str:
@@ -75,11 +80,11 @@ class CopyVolume(Step):
         if not self.copies_back:
             has_own_files = context.target_has_writes() or (context.inventory is not None and context.inventory.installed)
             return [*(["--mark", context.key] if self.copy == LAST else []), *(["--keep", context.key] if has_own_files else [])]
-        filled = context.changes.get(f"copy-{LAST}:source/{self.claim}")
+        filled = context.changes.get(f"copy-{LAST}:source/{self.label}")
         options = [*filled.sent_only.get("options", ())] if filled is not None else []
         mark = options[options.index("--mark") + 1] if "--mark" in options else ""
         # Without a pass before the downtime, no checksums are known, and reading all files would take as long as the first copy.
-        is_only_pass = self.copy == LAST and f"copy-{AGAIN}:target/{self.claim}" not in context.changes
+        is_only_pass = self.copy == LAST and f"copy-{AGAIN}:target/{self.label}" not in context.changes
         return ["--keep", context.key, f"--expect={mark}", *(["--since-mark"] if is_only_pass else [])]
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
@@ -89,12 +94,16 @@ class CopyVolume(Step):
 
     def replacement(self) -> list[Step]:
         """For a copy back that was begun and is given up: the steps that return the volume of K3s to its own files, without Talos."""
-        receivers = [EndReceiver(self.namespace, self.claim, self.sender, copy) for copy in (AGAIN, LAST)]
-        return [*receivers, CopyVolume(self.namespace, self.claim, "source", RESTORE), EndCopy(self.namespace, self.claim, "source", RESTORE)]
+        receivers = [EndReceiver(self.namespace, self.claim, self.sender, copy, self.qualified) for copy in (AGAIN, LAST)]
+        return [
+            *receivers,
+            CopyVolume(self.namespace, self.claim, "source", RESTORE, self.qualified),
+            EndCopy(self.namespace, self.claim, "source", RESTORE, self.qualified),
+        ]
 
     def _earlier_node(self, context: Context) -> Fields:
         """The node on which the app has run on K3s. A volume that can be attached to any node must not wait for one that may have left K3s."""
-        earlier = context.changes.get(f"copy-again:source/{self.claim}")
+        earlier = context.changes.get(f"copy-again:source/{self.label}")
         return {} if earlier is None or may_be_anywhere(context, self.namespace, self.claim) else earlier.sent_only.get("source", {})
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
@@ -173,10 +182,15 @@ class EndCopy(Step):
     claim: str
     sender: Side
     copy: str
+    qualified: bool = False  # as in `Volume`
+
+    @property
+    def label(self) -> str:
+        return f"{self.namespace}/{self.claim}" if self.qualified else self.claim
 
     @property
     def name(self) -> str:
-        return f"end-copy-{self.copy}:{self.sender}/{self.claim}"
+        return f"end-copy-{self.copy}:{self.sender}/{self.label}"
 
     @property
     def _removal(self) -> Change:
@@ -193,7 +207,7 @@ class EndCopy(Step):
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         """After a pass that was interrupted, or that the rollback itself makes."""
-        copy = CopyVolume(self.namespace, self.claim, self.sender, self.copy)
+        copy = CopyVolume(self.namespace, self.claim, self.sender, self.copy, self.qualified)
         return copy.name in recorded_changes or copy.rolls_back(recorded_changes)
 
     def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change | None:
@@ -214,7 +228,7 @@ class EndReceiver(EndCopy):
 
     @property
     def name(self) -> str:
-        return f"end-receiver-{self.copy}:{self.sender}/{self.claim}"
+        return f"end-receiver-{self.copy}:{self.sender}/{self.label}"
 
     @property
     def _removal(self) -> Change:
@@ -231,18 +245,18 @@ class MakeEmptyClaim(MakeClaim):
         ref = self.ref(context)
         if observed.object is not None and not value_at(observed.object, MADE_BY_FIELD):
             raise Blocked(
-                f"claim {ref.namespace}/{self.claim} exists on Talos, and the copy would replace its files",
+                f"claim {ref.namespace}/{ref.name} exists on Talos, and the copy would replace its files",
                 why="`migrate` has not created it. Save what you need from it, then delete it",
             )
         original = context.get(Ref("source", ref.kind, ref.namespace, ref.name)).object
         if original is None:
-            raise Blocked(f"claim {ref.namespace}/{self.claim} is not on the source", check="claim-is-bound")
+            raise Blocked(f"claim {ref.namespace}/{ref.name} is not on the source", check="claim-is-bound")
         spec = {key: value for key, value in original["spec"].items() if key not in ("volumeName", "selector", "dataSource", "dataSourceRef")}
         copied = context.inventory.copied if context.inventory is not None else ()
         volume = next(volume for volume in copied if (volume.namespace, volume.claim) == (ref.namespace, ref.name))
         classes = sorted(found["metadata"]["name"] for found in context.list("target", "StorageClass"))
         if volume.target_class and volume.target_class not in classes:
-            what = f"the plan names the StorageClass {volume.target_class} for claim {ref.namespace}/{self.claim}, which Talos does not have"
+            what = f"the plan names the StorageClass {volume.target_class} for claim {ref.namespace}/{ref.name}, which Talos does not have"
             raise Blocked(what, why=f"Talos has: {', '.join(classes) or 'none'}")
         if volume.target_class:
             spec["storageClassName"] = volume.target_class

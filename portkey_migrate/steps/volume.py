@@ -25,7 +25,7 @@ _NOT_CARRIED = ("claimRef", "persistentVolumeReclaimPolicy", "nodeAffinity")
 
 def _volume(context: Context, claim: str) -> Volume:
     for volume in context.inventory.volumes if context.inventory is not None else ():
-        if volume.claim == claim:
+        if volume.label == claim:
             return volume
     raise Blocked(f"the source has no claim {claim} of this app")
 
@@ -36,7 +36,7 @@ class Retain(Step):
 
     kind: ClassVar[str] = "retain"
     shared: ClassVar[bool] = True
-    claim: str
+    claim: str  # its `Volume.label`
 
     @property
     def name(self) -> str:
@@ -63,7 +63,7 @@ class MakeVolume(Step):
     kind: ClassVar[str] = "volume"
     shared: ClassVar[bool] = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
-    claim: str
+    claim: str  # its `Volume.label`
 
     @property
     def name(self) -> str:
@@ -85,7 +85,7 @@ class MakeVolume(Step):
             "spec.claimRef.apiVersion": "v1",
             "spec.claimRef.kind": "PersistentVolumeClaim",
             "spec.claimRef.namespace": volume.namespace,
-            "spec.claimRef.name": self.claim,
+            "spec.claimRef.name": volume.claim,
             MADE_BY_FIELD: context.key,
         }
 
@@ -112,20 +112,21 @@ class MakeClaim(Step):
     kind: ClassVar[str] = "claim"
     shared: ClassVar[bool] = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
-    claim: str
+    claim: str  # its `Volume.label`
 
     @property
     def name(self) -> str:
         return f"claim:target/{self.claim}"
 
     def ref(self, context: Context) -> Ref:
-        return Ref("target", "PersistentVolumeClaim", _volume(context, self.claim).namespace, self.claim)
+        volume = _volume(context, self.claim)
+        return Ref("target", "PersistentVolumeClaim", volume.namespace, volume.claim)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         volume = _volume(context, self.claim)
-        original = context.get(Ref("source", "PersistentVolumeClaim", volume.namespace, self.claim)).object
+        original = context.get(Ref("source", "PersistentVolumeClaim", volume.namespace, volume.claim)).object
         if original is None:
-            raise Blocked(f"claim {volume.namespace}/{self.claim} is not on the source", check="claim-is-bound")
+            raise Blocked(f"claim {volume.namespace}/{volume.claim} is not on the source", check="claim-is-bound")
         return {**flatten(original["spec"], "spec"), "spec.volumeName": volume.volume, **_protected(original), MADE_BY_FIELD: context.key}
 
     def verify(self, change: Change, context: Context) -> CheckResult:

@@ -8,8 +8,9 @@ import pytest
 from portkey_migrate import checks, recipes
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Blocked
-from portkey_migrate.model import Change, Member, Selector
+from portkey_migrate.model import Change, Member, Selector, Volume
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.volume import Retain
 from portkey_migrate.steps.workload import scale
 from portkey_migrate.systems.workloads import ON_NO_NODE
 
@@ -86,3 +87,12 @@ def test_only_an_app_with_a_route_needs_an_ingress_controller(clusters):
     inventory = read_inventory(WHOLE, clusters.context(), "none")
     without = replace(inventory, platforms={side: {"ingress": "none"} for side in ("source", "target")})
     assert step_names(without) == step_names(inventory)
+
+
+@pytest.mark.parametrize(("method", "way"), [("copy", "copy"), ("handover", "rebind")])
+def test_claims_of_one_name_have_steps_of_their_own(clusters, method, way):
+    volumes = tuple(Volume(namespace, "data", f"pv-{namespace}", "1Gi", "", way=way, qualified=True) for namespace in ("east", "west"))
+    clusters.inventory = replace(clusters.inventory, volumes=volumes)
+    names = step_names(clusters.inventory, method)
+    assert len(set(names)) == len(names)
+    assert Retain("west/data").ref(clusters.context()).name == "pv-west"

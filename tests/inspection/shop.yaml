@@ -1,4 +1,5 @@
 # Two apps in one namespace: a shop with a database, a job and a workload that is off, and a DaemonSet that calls the shop.
+# A third app, a Helm release, has the same names in two namespaces.
 - apiVersion: v1
   kind: ConfigMap
   metadata: {name: shop, namespace: default, annotations: {note: hunter2}}
@@ -67,3 +68,33 @@
     template:
       metadata: {labels: {app: relay}}
       spec: {containers: [{name: relay, image: registry.example/relay:1, env: [{name: TO, value: "http://shop:80/"}]}]}
+- {apiVersion: v1, kind: Namespace, metadata: {name: pair}}
+- {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: pair}, spec: *claim}
+- apiVersion: apps/v1
+  kind: Deployment
+  metadata: {name: node, namespace: pair, annotations: &pair {meta.helm.sh/release-name: pair, meta.helm.sh/release-namespace: pair}}
+  spec: &node
+    replicas: 1
+    selector: {matchLabels: {app: node}}
+    template:
+      metadata: {labels: {app: node}}
+      spec:
+        containers: [{name: web, image: registry.example/pair:1, volumeMounts: [{name: data, mountPath: /data}]}]
+        volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+- {apiVersion: v1, kind: Service, metadata: {name: node, namespace: pair}, spec: {selector: {app: node}, ports: [{port: 80}]}}
+- apiVersion: networking.k8s.io/v1
+  kind: Ingress
+  metadata: {name: node, namespace: pair}
+  spec:
+    ingressClassName: traefik
+    rules: [{host: pair.home.arpa, http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: node, port: {number: 80}}}}]}}]
+- {apiVersion: v1, kind: Namespace, metadata: {name: pair-west}}
+- {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: pair-west}, spec: *claim}
+- {apiVersion: apps/v1, kind: Deployment, metadata: {name: node, namespace: pair-west, annotations: *pair}, spec: *node}
+- {apiVersion: v1, kind: Service, metadata: {name: node, namespace: pair-west}, spec: {selector: {app: node}, ports: [{port: 80}]}}
+- apiVersion: networking.k8s.io/v1
+  kind: Ingress
+  metadata: {name: node, namespace: pair-west}
+  spec:
+    ingressClassName: traefik
+    rules: [{host: pair-west.home.arpa, http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: node, port: {number: 80}}}}]}}]

@@ -97,6 +97,13 @@ def test_app_beside_another_one_is_rehearsed_with_all_its_workloads(tmp_path: Pa
     assert (document["verdict"], document["reasons"], document["refusal"]) == ("clean", [], "")
 
 
+@pytest.mark.world("fork")
+def test_workloads_and_claims_of_one_name_move_and_return(tmp_path: Path) -> None:
+    document = rehearse("app/pair", home=own(home_with_a_shop(), tmp_path), home_state=tmp_path, rollback_at="routed", folder=tmp_path / "run")
+    assert (document["verdict"], document["reasons"], document["refusal"]) == ("clean", [], "")
+    assert document["apps"][0]["acknowledged"]["target"]
+
+
 def test_apps_that_move_together_are_simulated() -> None:
     facts = {"name": "home", "apps": {"mosquitto": {}, "homeassistant": {}}, "together": {"home-automation": ["mosquitto", "homeassistant"]}}
     assert own_home.left_out(facts, ["home-automation", "mosquitto"]) == {}

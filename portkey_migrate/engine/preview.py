@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from portkey_migrate.engine.estimates import fill_in
 from portkey_migrate.errors import MigrateError
 from portkey_migrate.items import Check, Confirm, Question
-from portkey_migrate.model import Change, products
+from portkey_migrate.model import Change, products, split_path
 from portkey_migrate.quoting import shell_line
 from portkey_migrate.steps import Step
 
@@ -115,7 +115,7 @@ def _changed_fields(before: Any, after: Any) -> str:
     for path, value in after.items():
         was = (before or {}).get(path)
         if was != value and not isinstance(value, (list, dict)) and not isinstance(was, (list, dict)):
-            parts.append(f"{path.rsplit('.', 1)[-1]} {was if was is not None else '-'} -> {value if value is not None else '-'}")
+            parts.append(f"{split_path(path)[-1]} {was if was is not None else '-'} -> {value if value is not None else '-'}")
         elif was != value:
-            parts.append(path.rsplit(".", 1)[-1])
+            parts.append(split_path(path)[-1])
     return ", ".join(parts[:3])

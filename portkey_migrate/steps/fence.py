@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.model.inventory import BY_POLICY, NO_FENCE
 from portkey_migrate.results import CheckResult, block, not_yet, ok, warn
@@ -113,6 +114,13 @@ class LabelFence(Fence):
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Namespace", "", self.namespace)
 
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """Without the namespace, the change would create it, and its undo would delete it with all that it has by then."""
+        observed = context.get(ref)
+        if observed.object is None and not context.rolling_back:
+            raise Blocked(f"namespace {self.namespace} is not on the {self.side}")
+        return observed
+
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {self._label: CLOSED_FENCE if self.on else OPEN_FENCE}
 
@@ -203,7 +211,7 @@ class ReleaseFence(BindFencePolicy):
     verbs: ClassVar[tuple[str, ...]] = ("get", "patch")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:  # type: ignore[override]  # a deleted binding is not created again
-        if observed.object is None:
+        if observed.object is None and any(change.ref == self.ref(context) for change in context.changes.values()):
             return None
         return {SELECTED_NAMESPACES: fence_policy.selected_namespaces(self.own_name, self.namespace, without_label=False)}
 

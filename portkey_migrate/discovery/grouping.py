@@ -14,6 +14,7 @@ from portkey_migrate.discovery.platform_parts import image_name
 from portkey_migrate.discovery.references import References
 from portkey_migrate.discovery.routes import ANY_HOST, ROUTE_KINDS, entrances
 from portkey_migrate.model import value_at
+from portkey_migrate.plan.secrets import is_secret_key
 from portkey_migrate.systems.workloads import node_folders
 
 #: The images of servers that keep data for an app.
@@ -204,4 +205,6 @@ def _collect(pairs: Iterable[tuple[_Place, ObjectKey]]) -> Mapping[_Place, list[
 
 
 def _valid(name: str) -> str:
-    return re.sub(r"[^a-z0-9]+", "-", name.lower())[:_NAME_LENGTH].strip("-")
+    """A name that can be a key in a plan. `migrate lint` takes the value of a key such as `one-time-secret` for a secret."""
+    valid = re.sub(r"[^a-z0-9]+", "-", name.lower())[:_NAME_LENGTH].strip("-")
+    return _valid(f"{valid[: _NAME_LENGTH - 4]}-app") if is_secret_key(valid) else valid

@@ -8,6 +8,7 @@ from typing import Any
 
 from portkey_migrate.discovery.custom_kinds import proposed_kinds
 from portkey_migrate.discovery.object_index import CLAIM
+from portkey_migrate.discovery.routes import ANY_HOST
 from portkey_migrate.inspection import installs
 from portkey_migrate.inspection.addresses import free_range
 from portkey_migrate.inspection.applications import for_talos
@@ -19,6 +20,7 @@ from portkey_migrate.inspection.installs import Item
 from portkey_migrate.inspection.machines import Machine, roles
 from portkey_migrate.inspection.phases import Phase, Row, phases
 from portkey_migrate.model import API_VERSION, Selector
+from portkey_migrate.plan.secrets import is_secret_key
 from portkey_migrate.systems.machine_data import CLAIMS
 from portkey_migrate.systems.names import ARGOCD
 from portkey_migrate.yaml_writer import decide, entry, value
@@ -190,10 +192,10 @@ def _devices(home: Home, app: FoundApp) -> Iterator[str]:
 
 
 def _http(app: FoundApp) -> str | dict[str, str | None]:
-    paths = {host.name.partition(".")[0]: host.path for host in app.hosts}
+    paths = {host.name.partition(".")[0]: host.path for host in app.hosts if ANY_HOST not in host.name}
     if len(set(paths.values())) == 1 and (only := next(iter(paths.values()))):
         return only
-    return {name: path for name, path in paths.items() if path != "/"} or "/"
+    return {name: path for name, path in paths.items() if path != "/" and not is_secret_key(name)} or "/"
 
 
 # ---- phases ----

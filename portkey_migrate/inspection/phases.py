@@ -55,22 +55,22 @@ def phases(home: Home) -> list[Phase]:
 def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[FoundApp]) -> list[Phase]:
     """Everything stops, all machines are converted, and everything starts again. An app waits for its files, and GitOps for the apps."""
 
-    def each(state: str) -> list[Item]:
-        return [Item({"app": app.name, **({"to": state} if state else {})}) for app in apps]
+    def each(state: str) -> list[Row]:
+        return [[Item({"app": app.name, **({"to": state} if state else {})}) for app in apps]] if apps else []
 
     rows: list[Row] = [
         Item({"task": "k3s-etcd-snapshot"}, "a copy of K3s' database, on your machine"),
-        each("prepared"),
+        *each("prepared"),
         Item({"task": "begin-downtime"}, "says how long it will be, and asks"),
-        each(EXPORTED),
+        *each(EXPORTED),
         Item({"task": "export-k3s"}, "its objects, with the values of Secrets"),
         *(Item({"node": name, "to": "installed"}) for name in machines),
         *_network(home, machines[0]),
         *_joined(machines),
         *installs.tasks(home),
         *([Item({"task": "names-lead-to-talos"})] if any(app.hosts for app in apps) else []),
-        each("protected"),
-        each(""),
+        *each("protected"),
+        *each(""),
     ]
     return [
         Phase("ready", "The users know about the evening", list(_preparation(home))),

@@ -3,27 +3,27 @@
 # Removing a line gives up a protection: say why in the commit.
 app:
   advance planned prepared: &app-prepared >-
-    is-in-the-plan rollback-is-complete needs-are-met operator-can-answer app-is-as-planned app-keeps-no-data backup-is-fresh
-    backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clusters-are-different csi-secrets-are-there
-    dns-has-one-owner dns-names-are-kept folders-have-no-other-writers gitops-pause-is-tolerated hosts-answer-before-the-move
-    image-names-are-plain app-is-not-on-the-target nothing-else-mounts-the-volume permissions-suffice same-ceph secret-generator-is-quiet
-    secrets-are-equal secrets-are-there source-is-serving statefulsets-keep-their-claims target-gitops-is-paused target-nodes-are-ready
-    tls-secret-is-there vm-snapshot-exists vm-snapshot-is-fresh fence-blocks-only-its-app
+    is-in-the-plan rollback-is-complete needs-are-met operator-can-answer app-is-as-planned app-is-not-on-the-target app-keeps-no-data
+    backup-is-fresh backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clusters-are-different
+    csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app folders-have-no-other-writers
+    gitops-pause-is-tolerated hosts-answer-before-the-move image-names-are-plain nothing-else-mounts-the-volume permissions-suffice
+    same-ceph secret-generator-is-quiet secrets-are-equal secrets-are-there source-is-serving statefulsets-keep-their-claims
+    storage-drivers-are-on-target target-gitops-is-paused target-nodes-are-ready tls-secret-is-there vm-snapshot-exists vm-snapshot-is-fresh
   advance prepared quiesced: >-
     is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open backup-is-fresh
     backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
-    clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept folders-have-no-other-writers
-    hosts-answer-before-the-move image-is-on-the-target image-names-are-plain nothing-else-mounts-the-volume
+    clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
+    folders-have-no-other-writers hosts-answer-before-the-move image-is-on-the-target image-names-are-plain nothing-else-mounts-the-volume
     only-nodes-reach-called-services permissions-suffice restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
-    secrets-are-equal source-is-serving statefulsets-keep-their-claims target-gitops-is-paused target-ingress-answers target-nodes-are-ready
-    tls-secret-is-there volsync-is-idle volume-is-retained fence-blocks-only-its-app
+    secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
+    target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained
   advance started routed: >-
     backup-is-fresh backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
-    clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept folders-have-no-other-writers
-    hosts-answer-before-the-move image-is-on-the-target image-names-are-plain nothing-else-mounts-the-volume
+    clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
+    folders-have-no-other-writers hosts-answer-before-the-move image-is-on-the-target image-names-are-plain nothing-else-mounts-the-volume
     only-nodes-reach-called-services permissions-suffice restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
-    secrets-are-equal source-is-serving statefulsets-keep-their-claims target-gitops-is-paused target-ingress-answers target-nodes-are-ready
-    tls-secret-is-there volsync-is-idle volume-is-retained fence-blocks-only-its-app
+    secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
+    target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained
   advance routed protected: permissions-suffice restic-has-one-writer rollback-is-possible target-gitops-is-paused target-repository-is-its-own
   advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer dns-has-one-owner permissions-suffice rollback-is-possible
   advance committed reclaimed: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer

@@ -115,7 +115,7 @@ def test_removal_of_any_guard_would_fail_a_test(repo):
         for guard in arrow.guards
         if guard not in (*REQUIRED.get((name, arrow.trigger, arrow.sources[-1], arrow.dest), ()), *only_there)
     ]
-    assert unprotected == []
+    assert not unprotected, "add to required_guards.yaml:\n" + "\n".join(unprotected)
 
 
 def test_all_lifecycles_are_tested():

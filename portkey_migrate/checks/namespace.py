@@ -125,7 +125,7 @@ def tls_secret_is_there(context: Context) -> CheckResult:
 def secrets_are_there(context: Context) -> CheckResult:
     """Every Secret that the members use exists on the source."""
     inventory = inventory_of(context)
-    missing = [name for name in inventory.secrets if context.get(Ref("source", "Secret", *name.split("/"))).object is None]
+    missing = [name for name in inventory.secrets if not context.exists(Ref("source", "Secret", *name.split("/")))]
     values = {"value": len(inventory.secrets) - len(missing), "threshold": len(inventory.secrets), "cluster": "source"}
     if missing:
         return block(

@@ -110,6 +110,9 @@ class Context:
     def get(self, ref: Ref) -> Observation:
         return self.systems[ref.system].read(ref)
 
+    def exists(self, ref: Ref) -> bool:
+        return self.get(ref).object is not None
+
     def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Mapping[str, Any]]:
         """All objects of a kind, in one namespace or in all. Makes one call for each kind until `refresh`."""
         wide = self._lists.get((system, kind, ""))

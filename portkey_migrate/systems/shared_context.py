@@ -49,6 +49,10 @@ class SharedContext(Context):
         meta = found["metadata"]
         return Observation(found, str(meta.get("resourceVersion", "")), str(meta.get("uid", "")), "deletionTimestamp" in meta)
 
+    def exists(self, ref: Ref) -> bool:
+        """The metadata of a Secret is enough for this, so no values are requested."""
+        return (ref.kind, ref.namespace, ref.name) in self._remembered.get(OBJECTS_OF.format(ref.system), ()) or super().exists(ref)
+
     def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Mapping[str, Any]]:
         if not self.all_namespaces or system not in _CLUSTERS or (system, kind) in self._refused:
             return super().list(system, kind, namespace)

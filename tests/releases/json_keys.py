@@ -40,7 +40,12 @@ def results(folder):
     home = shutil.copytree(REPO / "tests/plans/two-apps", folder / "home")
     with lab_operator(folder, "small", home) as operator:
         ended = {command: operator.run_command(*command.split(), "-o", "json") for command in COMMANDS}
-    return {command: {"status": result.code, "keys": sorted(interface.output_keys(result.out, result.err))} for command, result in ended.items()}
+    return {command: {"status": result.code, "keys": _keys(result)} for command, result in ended.items()}
+
+
+def _keys(result):
+    """The values of an undo are fields of the object that a step has changed. They depend on the step, and are not keys of `migrate`."""
+    return sorted(key for key in interface.output_keys(result.out, result.err) if ".undo[].values." not in key)
 
 
 def recorded():

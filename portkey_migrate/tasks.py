@@ -13,8 +13,10 @@ MOVE = "move"
 #: Other text in braces, such as JSON or a template of kubectl (`{range .items[*]}…{end}`), is not a placeholder.
 PLACEHOLDER = re.compile(r"(?<![{$])\{(?!end\})([a-z]+)\}(?!\})")
 
-#: If everything moves at once: how the methods of apps end, the state in which they wait for Talos, and the method of their machines.
-AT_ONCE, EXPORTED, STOPPED_NODE = "-at-once", "transferred", "convert-stopped"
+#: The strategies: apps and machines move one after the other, or all apps stop, every machine gets Talos, and then all start there.
+ROLLING, ALL_AT_ONCE = "rolling", "all-at-once"
+#: If everything moves at once: the state in which apps wait for Talos, and the method of their machines.
+EXPORTED, STOPPED_NODE = "transferred", "convert-stopped"
 
 #: The task that moves the address of K3s' ingress to Talos.
 MOVE_INGRESS_ADDRESS = "move-ingress-address"
@@ -22,9 +24,14 @@ MOVE_INGRESS_ADDRESS = "move-ingress-address"
 FREE_K3S_DISKS = "free-k3s-disks"
 
 
-def waits_for_talos(state: str, method: str) -> bool:
+def method_text(method: str, strategy: str) -> str:
+    """A method for a message in which it may differ from another one only by its strategy."""
+    return f"{method} ({strategy})" if strategy == ALL_AT_ONCE else method
+
+
+def waits_for_talos(state: str, strategy: str) -> bool:
     """Whether an app has stopped and was exported, and all machines have to run Talos before it starts again."""
-    return state == EXPORTED and method.endswith(AT_ONCE)
+    return state == EXPORTED and strategy == ALL_AT_ONCE
 
 
 Words = tuple[str, ...]  # a command without a shell: a program and its arguments

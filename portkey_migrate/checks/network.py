@@ -9,12 +9,13 @@ from typing import Any
 
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of, of_all_hosts
-from portkey_migrate.model import AT_ONCE, Host, Ref, value_at
+from portkey_migrate.model import Host, Ref, value_at
 from portkey_migrate.ports import HttpReply
 from portkey_migrate.results import CheckResult, block, not_yet, ok
 from portkey_migrate.systems import probe_path
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import MADE_BY_FIELD, key_path, key_url
+from portkey_migrate.tasks import ROLLING
 
 _KNOWN_KEY = "probe-key"
 
@@ -125,7 +126,7 @@ def source_answers_publicly(context: Context) -> CheckResult:
 
 def _is_served_by_source(context: Context, address: str, host: Host) -> CheckResult:
     values: dict[str, Any] = {"address": address, "path": host.path, "threshold": "2xx by the source", "cluster": "source"}
-    moved_alone = context.app is None or not context.app.method.endswith(AT_ONCE)  # else Talos has ended
+    moved_alone = context.app is None or context.app.strategy == ROLLING  # else Talos has ended
     is_off = getattr(context.systems.get("target"), "has_ended", False)  # then only the source can answer
     key = _key(context, host) if moved_alone and not is_off else ""
     if key:

@@ -167,6 +167,13 @@ def recorded_methods(state_folder: Path) -> dict[str, str]:
     return dict(snapshot.recorded) if snapshot is not None and not snapshot.untrusted else {}
 
 
+def recorded_strategies(state_folder: Path) -> dict[str, str]:
+    """Subject → the strategy of its first move, for those of `recorded_methods`."""
+    snapshot = _journal(state_folder)
+    subjects = snapshot.subjects if snapshot is not None and not snapshot.untrusted else ()
+    return {subject.id: subject.strategy for subject in subjects if snapshot is not None and subject.id in snapshot.recorded}
+
+
 def world_of(state_folder: Path) -> str:
     """`real` or the lab, from the journal; without a journal from the environment."""
     snapshot = _journal(state_folder, page=1)

@@ -28,7 +28,7 @@ If none does, all checks run, and each result is shown and recorded.
 
 
 def _machines(kind: str) -> Iterator[str]:
-    """The usual machine of a kind, and each other one that a method has."""
+    """The usual machine of a kind, and each other one that a method or a strategy has."""
     usual = kinds.lifecycle(kind, "")
     others: dict[Lifecycle, list[str]] = {}
     for method in recipes.methods().values():
@@ -37,6 +37,8 @@ def _machines(kind: str) -> Iterator[str]:
     yield f"## {kind}\n\n{_machine(kind, usual)}"
     for life, names in others.items():
         yield f"### With {', '.join(names)}\n\n{_machine(kind, life)}"
+    for strategy, life in kinds.by_name(kind).by_strategy.items():
+        yield f"### With the strategy `{strategy}`\n\n{_machine(kind, life)}"
 
 
 def _machine(kind: str, life: Lifecycle) -> str:
@@ -48,6 +50,7 @@ def _machine(kind: str, life: Lifecycle) -> str:
 
 def page() -> str:
     lifecycles = [kinds.lifecycle(kind, method) for kind in kinds.registry() for method in ("", *recipes.methods())]
+    lifecycles += [life for kind in kinds.registry().values() for life in kind.by_strategy.values()]
     rules = sorted({rule for life in lifecycles for arrow in life.arrows for rule in arrow.rules})
     trigger_rows = "".join(f"\n| `{trigger}` | {fired_by} |" for trigger, fired_by in FIRED_BY.items())
     rule_rows = "".join(f"\n| `{rule.name}` | {rule.meaning} | {'yes' if rule.only_if_clear else ''} |" for rule in rules)

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 
 from portkey_migrate import kinds, platforms, recipes
-from portkey_migrate.recipes import notbuilt
+from portkey_migrate.recipes import all_at_once, notbuilt
 
 _HEAD = """# What `migrate` supports
 
@@ -45,6 +45,8 @@ def page() -> str:
         for method in methods.values()
         if method.kind != "task"
     ]
+    apps = (all_at_once.at_once(method) for method in methods.values() if method.kind == "app")
+    at_once = [(f"`{method.name}`", method.words["moves"], method.words["back"]) for method in apps]
     states = [row for kind in kinds.registry() for row in _states(kind)]
     meanings = [(f"`{name}`", f"`{state}`", meaning) for name, kind in kinds.registry().items() for state, meaning in kind.meanings.items()]
     clusters = "The key `{}:` of a cluster in `phases/migration.yaml`."
@@ -59,6 +61,7 @@ def page() -> str:
             moves,
             notbuilt.NOT_BUILT_METHODS.difference(methods),
         ),
+        _table("Methods for everything at once", "The same keys, in a plan with `all-at-once`.", "method | how it moves | a rollback", at_once),
         _table("GitOps engines", clusters.format("gitops"), "product | what happens", _products(products["gitops"])),
         _table("Ingress controllers", clusters.format("ingress"), "product | what happens", _products(products["ingress"])),
     ]

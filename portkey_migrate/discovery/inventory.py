@@ -48,6 +48,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         source_address=source.ingress.address(context),
         target_address=target.ingress.address(context),
         installed=app.installed,
+        strategy=app.strategy,
         called=called,
         calls=calls,
         platforms=products,

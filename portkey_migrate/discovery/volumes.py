@@ -15,12 +15,13 @@ from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.ways import Ways, rbd_image_of, storage_of, way_without_copy
 from portkey_migrate.discovery.workloads import Workload, claims_of
-from portkey_migrate.model import AT_ONCE, App, Database, Volume, value_at
+from portkey_migrate.model import App, Database, Volume, value_at
 from portkey_migrate.model.ways import COPY, EXPORT, REBIND, VolumeSettings
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.databases import engine_of
 from portkey_migrate.systems.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.systems.volsync import replication_sources
+from portkey_migrate.tasks import ALL_AT_ONCE
 
 
 def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context, data: str) -> dict[str, Any]:
@@ -41,7 +42,7 @@ def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], c
     shares = tuple(sorted({share for workload in workloads for share, writes in _shares(workload, volumes) if writes}))
     namespaces = dict.fromkeys(workload.namespace for workload in workloads)
     backups = [backup for namespace in namespaces for backup in replication_sources(context, "source", namespace)]
-    exports = app.method.endswith(AT_ONCE)
+    exports = app.strategy == ALL_AT_ONCE
     return {
         "volumes": tuple(replace(volume, way=EXPORT) if exports and volume.way == COPY else volume for volume in volumes),
         "shares": shares,

@@ -25,6 +25,7 @@ from portkey_migrate.model import Inventory
 from portkey_migrate.plan.windows import next_opening
 from portkey_migrate.recipes import Method
 from portkey_migrate.systems.context import Context
+from portkey_migrate.tasks import method_text
 
 LEASE_TIMEOUT = 25.0  # seconds for a check that waits for a node to renew its Lease, which it does every 10 s
 
@@ -64,9 +65,10 @@ class Preconditions:
 
     def report_changed_method(self, subject: Subject) -> None:
         """A method that was changed in the plan takes effect when the subject is back at its first state. Until then the operator is told."""
-        planned = self.subjects.plan.method_of(subject.id)
-        if planned not in ("", subject.method):
-            self.say({"event": "method", "subject": subject.id, "in_plan": planned, "recorded": subject.method})
+        plan, recorded = self.subjects.plan, method_text(subject.method, self.subjects.strategy(subject))
+        planned = method_text(plan.method_of(subject.id), plan.strategy_of(subject.id))
+        if planned not in ("", recorded):
+            self.say({"event": "method", "subject": subject.id, "in_plan": planned, "recorded": recorded})
 
     def refuse_while_others_unfinished(self, subject: Subject, goal: str = "") -> None:
         """Refuses to advance while users of another app are down, and to begin a cutover while any other move is unfinished."""

@@ -51,17 +51,24 @@ class Subjects:
     # ---- from the plan and the journal ----
 
     def find(self, id_: str) -> Subject:
-        """The subject with its effective method: the recorded one if it was begun, else the plan's."""
+        """The subject with its effective method and strategy: the recorded ones if it was begun, else the plan's."""
         try:
             known = self.journal.subject(id_)
         except KeyError:
             raise Usage(f"{id_} is neither in the plan nor in the journal", hint="migrate status") from None
-        return replace(known, method=self.recorded_method(known) or self.plan.method_of(id_) or known.method)
+        return replace(known, method=self.recorded_method(known) or self.plan.method_of(id_) or known.method, strategy=self._strategy(known))
 
     def recorded_method(self, subject: Subject) -> str:
         """The method that the subject was begun with. "" if it was not begun."""
         newest = next(reversed(self.journal.transitions(subject.id)), None)
         return recorded_method(newest, at_first=newest is not None and subject.state == kinds.lifecycle(subject.kind, newest.method).first)
+
+    def strategy(self, subject: Subject) -> str:
+        """The effective strategy, also of a subject that does not come from `find`."""
+        return subject.strategy or self._strategy(subject)
+
+    def _strategy(self, subject: Subject) -> str:
+        return self.journal.transitions(subject.id)[-1].strategy if self.recorded_method(subject) else self.plan.strategy_of(subject.id)
 
     def is_built(self, subject: Subject) -> bool:
         """Whether this version can move the subject. One that was begun no longer depends on the plan."""
@@ -70,7 +77,7 @@ class Subjects:
     def method(self, subject: Subject) -> Method:
         """The method of a subject. One that was begun has the rollback that its move has stored."""
         if (stored := self.rollback_recipe(subject)) is not None:
-            return stored.method(recipes.methods().get(subject.method))
+            return stored.method(recipes.method_for(subject.method, self.strategy(subject)))
         return self.todays_method(subject)
 
     def rollback_recipe(self, subject: Subject) -> RollbackRecipe | None:
@@ -85,7 +92,7 @@ class Subjects:
 
     def todays_method(self, subject: Subject) -> Method:
         """The method as this version has it."""
-        built = recipes.methods().get(subject.method)
+        built = recipes.method_for(subject.method, self.strategy(subject))
         if built is None and self.recorded_method(subject):
             version, can_return = self.journal.transitions(subject.id)[-1].tool_version, self.rollback_recipe(subject) is not None
             raise UnknownName(
@@ -99,7 +106,7 @@ class Subjects:
 
     def full_lifecycle(self, subject: Subject) -> Lifecycle:
         """The lifecycle with every state of the kind, also those that the subject's method skips."""
-        return kinds.lifecycle(subject.kind, subject.method)
+        return kinds.lifecycle(subject.kind, subject.method, self.strategy(subject))
 
     def lifecycle(self, subject: Subject) -> Lifecycle:
         """The lifecycle with the states of the subject's method."""
@@ -118,7 +125,8 @@ class Subjects:
     def entry(self, subject: Subject) -> Entry:
         """What the plan says about the subject. If it is no longer in the plan: what its transitions recorded."""
         recorded, text = self._recorded(subject), self._recorded_text(subject)
-        return kinds.by_name(subject.kind).entry(self.plan, subject.name, subject.method, recorded, text)
+        entry = kinds.by_name(subject.kind).entry(self.plan, subject.name, subject.method, recorded, text)
+        return replace(entry, strategy=self.strategy(subject)) if isinstance(entry, App) else entry
 
     def inventory(self, subject: Subject) -> Inventory | None:
         """The objects of the subject, as its latest transition recorded them."""
@@ -198,7 +206,7 @@ class Subjects:
 
     def context(self, subject: Subject, transition: Transition | None = None) -> Context:
         """What checks and steps can read. `transition`: the transition that continues, with its recorded inventory."""
-        method, kind, entry = recipes.methods().get(subject.method), kinds.by_name(subject.kind), self.entry(subject)
+        method, kind, entry = recipes.method_for(subject.method, self.strategy(subject)), kinds.by_name(subject.kind), self.entry(subject)
         systems, identity = self.connect() if method is None or method.connects else ({}, {})
         started_rows = self.started_rows(subject, self.full_lifecycle(subject).first)
         context = self.new_context(
@@ -233,7 +241,7 @@ class Subjects:
 
     def has_expired(self, subject: Subject) -> bool:
         """Whether a finished task has to be done again, because its result is too old or incomplete."""
-        life, method = self.full_lifecycle(subject), recipes.methods().get(subject.method)
+        life, method = self.full_lifecycle(subject), recipes.method_for(subject.method, self.strategy(subject))
         if not life.repeats or subject.state != life.states[-1] or method is None:
             return False
         if method.needs_k3s and last_server(self.journal):

@@ -20,7 +20,7 @@ from typing import Any
 from portkey_migrate.journal import file, formats, lock, trust
 from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, recorded_method, select, when
-from portkey_migrate.tasks import AT_ONCE
+from portkey_migrate.tasks import ALL_AT_ONCE, ROLLING, method_text
 
 
 @dataclass(frozen=True)
@@ -157,7 +157,7 @@ def _holder(db: sqlite3.Connection) -> Holder | None:
 
 def _is_shown(move: Transition) -> bool:
     """Whether a screen shows details of the app: it has data, or stops with all others."""
-    return bool(move.guarantee.get("data", "none") != "none") or move.method.endswith(AT_ONCE)
+    return bool(move.guarantee.get("data", "none") != "none") or move.strategy == ALL_AT_ONCE
 
 
 _K3S_IS_DESTROYED = """
@@ -188,6 +188,11 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
         first = {kind: states.get("first", ()) for kind, states in plan.get("kinds", {}).items()}
         methods = {subject.id: recorded_method(newest.get(subject.id), at_first=subject.state in first.get(subject.kind, ())) for subject in listed}
         recorded = {id_: method for id_, method in methods.items() if method}
+        listed = [replace(subject, strategy=subject.strategy or _planned_strategy(subject, plan)) for subject in listed]
+        effective = [
+            replace(subject, method=recorded[subject.id], strategy=newest[subject.id].strategy) if subject.id in recorded else subject
+            for subject in listed
+        ]
         totals: dict[str, dict[str, int]] = {}
         serving: dict[str, dict[str, int]] = {}
         for kind, state_, serves, count in db.execute("SELECT kind, state, serves, COUNT(*) FROM subjects GROUP BY kind, state, serves"):
@@ -201,7 +206,7 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
             plan=plan,
             operator=_holder(db),
             held=lock.is_held(Path(state)),
-            subjects=[replace(subject, method=recorded.get(subject.id, subject.method)) for subject in listed],
+            subjects=effective,
             totals=totals,
             serving=serving,
             open=[Move(move, _rows(db, move.id), _check_records(db, move.id)) for move in moving],
@@ -212,12 +217,17 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
             past={id_: _past(db, id_) for id_, move in newest.items() if past and _is_shown(move)},
             recorded=recorded,
             replaced={
-                subject.id: subject.method
-                for subject in listed
-                if subject.position >= 0 and subject.method != recorded.get(subject.id, subject.method)
+                planned.id: method_text(planned.method, planned.strategy)
+                for planned, subject in zip(listed, effective, strict=True)
+                if planned.position >= 0 and (planned.method, planned.strategy) != (subject.method, subject.strategy)
             },
             moves=select(db, Transition, "ORDER BY id") if moves else (),
         )
+
+
+def _planned_strategy(subject: Subject, plan: Mapping[str, Any]) -> str:
+    """`plan`: its summary. Only apps have a method for each strategy."""
+    return str(plan.get("strategy", ROLLING)) if subject.kind == "app" else ROLLING
 
 
 def _page(db: sqlite3.Connection, moving: Sequence[Transition], page: int) -> list[Subject]:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
 
 from portkey_migrate.journal.formats import converted, decoded, stamped
 from portkey_migrate.results import CheckResult
+from portkey_migrate.tasks import ALL_AT_ONCE, ROLLING
 
 if TYPE_CHECKING:
     from portkey_migrate.model import Change, Direction
@@ -93,6 +94,11 @@ def _result(stored: str) -> CheckResult:
     return CheckResult(**data)
 
 
+def older_method_at_once(stored: str) -> str:
+    """The method in a name such as `copy-at-once`, with which earlier releases recorded that strategy; "" for any other name."""
+    return stored.removesuffix("-at-once") if stored.endswith("-at-once") else ""
+
+
 # ---- rows ----
 
 
@@ -129,6 +135,11 @@ class Subject:
     soak_until: datetime | None = None
     outage: float = 0.0  # the outage budget in seconds, kept here for screens that do not read the plan
     serves: str = ""  # where users were routed last: source, target or nobody; "": as before the migration
+    strategy: str = field(default="", kw_only=True)  # no column: that of its move, else of the plan. "": it was not looked up
+
+    def __post_init__(self) -> None:
+        if method := older_method_at_once(self.method):
+            vars(self).update(method=method, strategy=ALL_AT_ONCE)
 
     @property
     def id(self) -> str:
@@ -166,6 +177,14 @@ class Transition:
     error: str = ""
     who: str = ""  # the operator who began it
     guarantee: Mapping[str, str] = field(default_factory=dict)  # of its method: what happens to data; see `recipes.Guarantee`
+
+    def __post_init__(self) -> None:
+        if method := older_method_at_once(self.method):
+            vars(self).update(method=method, found={**self.found, "strategy": ALL_AT_ONCE} if self.found else {})
+
+    @property
+    def strategy(self) -> str:
+        return str(self.found.get("strategy", ROLLING))
 
 
 @dataclass(frozen=True)

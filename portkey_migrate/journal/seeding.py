@@ -27,6 +27,7 @@ def summary(plan: Plan, lifecycles: Lifecycles) -> str:
         {
             "name": plan.name,
             "hash": plan.hash,
+            "strategy": plan.strategy,
             "timezone": plan.timezone,
             "source": plan.source.kind,
             "target": plan.target.kind,

@@ -20,6 +20,7 @@ from portkey_migrate.model import Entry, Inventory, Plan, Task
 from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.stored_values import OtherFieldsError, decode
 from portkey_migrate.systems.context import Context
+from portkey_migrate.tasks import ROLLING
 
 _Inventory = TypeVar("_Inventory", bound=Inventory)
 
@@ -31,6 +32,7 @@ class Kind(Generic[_Inventory]):
     has_steps: ClassVar[bool] = True  # False: its state follows from other subjects, like that of a phase
     changes_machines: ClassVar[bool] = False  # then only one subject is moved at a time, and only if the snapshots are new enough
     inventory: type[_Inventory] | None = None  # the dataclass that `discover` returns
+    by_strategy: ClassVar[Mapping[str, Lifecycle]] = {}  # the state machines that take the place of `lifecycle` with some strategies
     meanings: ClassVar[Mapping[str, str]] = {}  # what is true in each state, for docs/supported.md
 
     def lifecycle(self, method: str) -> Lifecycle:
@@ -84,9 +86,9 @@ def by_name(name: str) -> Kind[Inventory]:
     return registry()[name]
 
 
-def lifecycle(kind: str, method: str) -> Lifecycle:
+def lifecycle(kind: str, method: str, strategy: str = ROLLING) -> Lifecycle:
     """The states of subjects of a kind that are moved by this method."""
-    return by_name(kind).lifecycle(method)
+    return by_name(kind).by_strategy.get(strategy) or by_name(kind).lifecycle(method)
 
 
 def typical_recipe(method: Any, entry: Entry) -> Recipe:
@@ -97,7 +99,7 @@ def typical_recipe(method: Any, entry: Entry) -> Recipe:
 
 def lifecycle_of(method: Any, entry: Entry) -> Lifecycle:
     """The state machine with which a method (`recipes.Method`) moves a subject: only the states that its recipe has."""
-    return lifecycle(method.kind, method.name).of([*typical_recipe(method, entry)], method.outage_states)
+    return lifecycle(method.kind, method.name, method.strategy).of([*typical_recipe(method, entry)], method.outage_states)
 
 
 def entry_checks(method: Any, life: Lifecycle, state: str, context: Context | None = None) -> list[checks.CheckDefinition]:

@@ -6,11 +6,12 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, ClassVar
 
+from portkey_migrate import tasks
 from portkey_migrate.discovery.fences import with_fences
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.kinds import Kind
 from portkey_migrate.kinds.lifecycles.app import ALL_AT_ONCE, ONE_BY_ONE
-from portkey_migrate.model import AT_ONCE, App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume
+from portkey_migrate.model import App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume
 from portkey_migrate.model.inventory import BY_POLICY
 from portkey_migrate.model.ways import COPY, REBIND
 from portkey_migrate.state_machines import Lifecycle
@@ -22,6 +23,7 @@ from portkey_migrate.systems.names import own_name
 class Apps(Kind[AppInventory]):
     name = "app"
     inventory = AppInventory
+    by_strategy: ClassVar = {tasks.ALL_AT_ONCE: ALL_AT_ONCE}
     meanings: ClassVar = {
         "planned": "Users are on K3s. Nothing was created on Talos",
         "prepared": "Users are on K3s. The app is created on Talos but not running",
@@ -35,7 +37,7 @@ class Apps(Kind[AppInventory]):
     }
 
     def lifecycle(self, method: str) -> Lifecycle:
-        return ALL_AT_ONCE if method.endswith(AT_ONCE) else ONE_BY_ONE
+        return ONE_BY_ONE
 
     def entry(self, plan: Plan, name: str, method: str, recorded: Mapping[str, Any], text: str) -> Entry:
         known = plan.apps.get(name)

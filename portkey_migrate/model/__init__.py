@@ -33,12 +33,12 @@ from portkey_migrate.model.plan import (
     Task,
     Window,
 )  # fmt: skip
-from portkey_migrate.tasks import AT_ONCE, EXPORTED, STOPPED_NODE
+from portkey_migrate.tasks import EXPORTED, STOPPED_NODE
 
 API_VERSION = "portkey.dev/v1"
 
 __all__ = [
-    "API_VERSION", "AT_ONCE", "EXPORTED", "NEW_NODE", "STOPPED_NODE", "AllAtOnce", "App", "AppInventory", "CalledService", "Change", "Cluster",
+    "API_VERSION", "EXPORTED", "NEW_NODE", "STOPPED_NODE", "AllAtOnce", "App", "AppInventory", "CalledService", "Change", "Cluster",
     "CountedLines", "Database", "Direction", "Entry", "Fields", "Host", "Inventory", "MachineSettings", "Member", "Need", "Node", "NodeInventory",
     "Observation", "Phase", "PhaseItem", "Plan", "Ref", "Selector", "Side", "Task", "Volume", "Window", "contains", "escape_key", "flatten",
     "matches", "products", "split_path", "unflatten", "value_at",

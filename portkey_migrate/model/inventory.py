@@ -11,7 +11,7 @@ from portkey_migrate.model.changes import (
 )
 from portkey_migrate.model.hardware import Hardware
 from portkey_migrate.model.ways import COPY, EXPORT, REBIND, REMOUNT
-from portkey_migrate.tasks import CopiedObjects
+from portkey_migrate.tasks import ROLLING, CopiedObjects
 
 #: The kinds of fences: an admission policy for the app's Pods, a quota for its whole namespace, or none.
 BY_POLICY, BY_QUOTA, NO_FENCE = "policy", "quota", "none"
@@ -144,6 +144,7 @@ class AppInventory:
     own_name: str = ""  # ends the names of the objects that its move creates; "": an earlier release began its move
     fences: Mapping[str, str] = field(default_factory=dict)  # by side: the kind of its fence
     common_claims: tuple[str, ...] = ()  # "namespace/name" of its claims for shares that other workloads mount too
+    strategy: str = ROLLING
 
     def shared_deployer(self, kind: str, namespace: str, name: str) -> SharedDeployer | None:
         return next((deployer for deployer in self.shared_deployers if deployer.name == f"{kind}/{namespace}/{name}"), None)

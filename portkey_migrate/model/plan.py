@@ -8,7 +8,7 @@ from functools import cached_property
 from typing import Any, Protocol
 
 from portkey_migrate.model.ways import VolumeSettings
-from portkey_migrate.tasks import AT_ONCE, STOPPED_NODE, Commands, Words
+from portkey_migrate.tasks import ALL_AT_ONCE, ROLLING, STOPPED_NODE, Commands, Words
 
 #: The method of a node that does not exist yet.
 NEW_NODE = "create"
@@ -97,11 +97,12 @@ class App:
     objects_left_behind: tuple[str, ...] = ()  # each as KIND/NAMESPACE/NAME or KIND/NAME
     volumes: Mapping[str, VolumeSettings] = field(default_factory=dict)  # by "namespace/claim", or by the folder of a node
     concurrent_shares: tuple[str, ...] = ()  # "server:/path" of each share to which other workloads may write while the app moves
+    strategy: str = ROLLING
 
     @property
     def copies(self) -> bool:
         """Whether its method copies volumes."""
-        return self.method.removesuffix(AT_ONCE) == "copy"
+        return self.method == "copy"
 
     def path_of(self, host: str) -> str:
         """The path that answers with 2xx on a host while the app works; "" if there is none."""
@@ -267,6 +268,15 @@ class Plan:
         """The method of a subject in the plan, or ""."""
         entry = self.entry(subject)
         return entry.method if entry is not None else ""
+
+    @property
+    def strategy(self) -> str:
+        return ROLLING if self.all_at_once is None else ALL_AT_ONCE
+
+    def strategy_of(self, subject: str) -> str:
+        """The strategy by which a subject's method moves it. Only apps have a method for each one."""
+        entry = self.entry(subject)
+        return entry.strategy if isinstance(entry, App) else ROLLING
 
     def phase_of(self, subject: str) -> str:
         return next((p.name for p in self.phases for row in p.items for item in row if item.subject == subject), "")

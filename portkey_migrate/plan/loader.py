@@ -35,7 +35,7 @@ from portkey_migrate.plan.faults import Fault, did_you_mean, messages
 from portkey_migrate.plan.names import Names
 from portkey_migrate.plan.order import Order, PlannedItem
 from portkey_migrate.plan.validation import validate
-from portkey_migrate.tasks import MOVE, Commands
+from portkey_migrate.tasks import ALL_AT_ONCE, MOVE, ROLLING, Commands
 
 #: How many apps stop and start side by side if all of them are down in any case.
 _TOGETHER = 8
@@ -215,7 +215,8 @@ class _Loader:
             self.faults.append(doc.fault((*loc, "members"), "lists a member twice", repr(next(m for m in members if members.count(m) > 1))))
         return App(
             name=name,
-            method=self.names.at_once.get(entry.method, entry.method) if strategy else entry.method,
+            method=entry.method,
+            strategy=ALL_AT_ONCE if strategy else ROLLING,
             members=members,
             outage=strategy.outage if strategy else defaults.outage if entry.outage is None else entry.outage,
             soak=defaults.soak if entry.soak is None else entry.soak,

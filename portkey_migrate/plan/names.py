@@ -24,9 +24,7 @@ class Names:
     others: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     #: The states in which a phase may leave an app. In any other one its users would be down, or its move unfinished.
     app_gates: tuple[str, ...] = ()
-    #: The method that replaces each one if everything moves at once.
-    at_once: Mapping[str, str] = field(default_factory=dict)
-    #: The products that a cluster can have, by role: `gitops`, `ingress` and `volumes`.
+    #: The products that a cluster can have, by role: `gitops` and `ingress`.
     products: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     not_built_products: frozenset[str] = frozenset()
 

@@ -1,4 +1,4 @@
-"""Recipes: the order in which a method moves an app or completes a task. One file for each method.
+"""Recipes: the order in which a method moves an app or completes a task. The files name their methods in `METHOD` or `METHODS`.
 
 A method has two functions. `forward(app, inventory)` returns the items that lead to each state, `back(app, inventory)` the items of a rollback to
 each state.
@@ -16,6 +16,7 @@ from typing import Any, Literal
 from portkey_migrate import steps
 from portkey_migrate.items import Check, Item, Question, Recipe, Undo
 from portkey_migrate.model import Change
+from portkey_migrate.tasks import ALL_AT_ONCE, ROLLING
 
 
 @dataclass(frozen=True)
@@ -51,15 +52,25 @@ class Method:
     renews_results: bool = False  # results that are too old, such as snapshots, are renewed before it
     connects: bool = True  # False: it needs no connection to the clusters
     rolls_back: bool = True  # False: if it fails, it is not rolled back automatically but waits for the operator
+    strategy: str = ROLLING
 
 
 #: What `migrate advance` does after each gate of an app.
 APP_NEXT = {"prepared": "switch users over to Talos", "protected": "complete the move"}
 
 
+def method_for(name: str, strategy: str) -> Method | None:
+    """A method as a strategy runs it; None if this version has none of that name."""
+    method = methods().get(name)
+    if method is None or method.kind != "app" or strategy != ALL_AT_ONCE:
+        return method
+    at_once: Method = importlib.import_module(f"{__name__}.all_at_once").at_once(method)  # that module imports this one
+    return at_once
+
+
 @cache
 def methods() -> dict[str, Method]:
-    """All methods by name, from the `METHOD` or `METHODS` of each file in this folder."""
+    """All methods by name, from the `METHOD` or `METHODS` of each file in this folder. Those for apps have the rolling strategy."""
     out = {}
     for module in pkgutil.iter_modules(__path__):
         found = importlib.import_module(f"{__name__}.{module.name}")

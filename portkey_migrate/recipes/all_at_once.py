@@ -1,4 +1,4 @@
-"""Methods for a home in which everything moves at once: `copy-at-once` replaces `copy`, and so on.
+"""The recipe of all methods for apps, in a home in which everything moves at once.
 
 Each app stops on K3s, and its data is exported. Then it waits in `transferred` until all machines run Talos, where it starts again. A rollback begins
 with the machines, so it finds K3s as it was stopped.
@@ -10,8 +10,8 @@ from dataclasses import replace
 
 from portkey_migrate import platforms
 from portkey_migrate.items import Check, Recipe, undo
-from portkey_migrate.model import AT_ONCE, App, AppInventory
-from portkey_migrate.recipes import Method, copy, database, handover, shared, singleton, stateless, volumes
+from portkey_migrate.model import App, AppInventory
+from portkey_migrate.recipes import Method, volumes
 from portkey_migrate.recipes.all_at_once_tasks import BEGIN
 from portkey_migrate.recipes.stop_and_start import (
     OUTAGE_STATES,
@@ -29,6 +29,7 @@ from portkey_migrate.steps.namespace import MakeNamespace, copy_secrets
 from portkey_migrate.steps.temporary import RemoveTemporary
 from portkey_migrate.steps.usb import MapUsbDevice
 from portkey_migrate.steps.workload import scale
+from portkey_migrate.tasks import ALL_AT_ONCE
 
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
@@ -97,11 +98,12 @@ def back(app: App, inventory: AppInventory) -> Recipe:
     }
 
 
-def _at_once(method: Method) -> Method:
+def at_once(method: Method) -> Method:
+    """A method for apps with this strategy."""
     data = method.guarantee.data
     return replace(
         method,
-        name=f"{method.name}{AT_ONCE}",
+        strategy=ALL_AT_ONCE,
         forward=forward,
         back=back,
         rollback_seconds=60.0,
@@ -122,6 +124,3 @@ def _at_once(method: Method) -> Method:
             }.get(data, "keeps all writes (same data)"),
         },
     )
-
-
-METHODS = tuple(_at_once(one.METHOD) for one in (copy, database, handover, shared, singleton, stateless))

@@ -24,6 +24,7 @@ from portkey_migrate.rehearsal.rehearse import example_world
 from portkey_migrate.rehearsal.sampling import Sample
 from portkey_migrate.rehearsal.seed_suite import SUBJECTS
 from portkey_migrate.rehearsal.suite import Outcome, exit_status, outcomes
+from portkey_migrate.tasks import ROLLING
 
 SAMPLE_SIZES = {"rollback_at": 2, "scenario": 8}
 MIN_POINTS = {"stateless": 20, "handover": 60}
@@ -40,8 +41,9 @@ def checks_by_scenario(method: str) -> dict[str, list[CheckDefinition]]:
     for check in checks.registry().values():
         if not check.scenario:
             continue
-        met_by = scenarios.registry()[check.scenario].methods
-        if (check.id in in_recipe or check.id in entry_checks) and (not met_by or method in met_by):
+        scenario = scenarios.registry()[check.scenario]
+        is_met = (not scenario.methods or method in scenario.methods) and scenario.strategy in ("", ROLLING)
+        if (check.id in in_recipe or check.id in entry_checks) and is_met:
             out.setdefault(check.scenario, []).append(check)
     return dict(sorted(out.items()))
 

@@ -154,7 +154,15 @@ def verdict() -> dict[str, Any]:
     for subject in moved:
         app = plan.apps.get(subject.partition("/")[2])
         if app is not None:
-            apps.append({"name": app.name, "method": app.method, "state": entries[subject].state, "outage_budget_seconds": app.outage})
+            apps.append(
+                {
+                    "name": app.name,
+                    "method": app.method,
+                    "strategy": app.strategy,
+                    "state": entries[subject].state,
+                    "outage_budget_seconds": app.outage,
+                }
+            )
     machines = any(subject.startswith("node/") for subject in entries)
     result = ask("verdict", request={"apps": apps, "machines": machines, "leave_behind": dict(plan.leave_behind)})
     stats = ask("stats")

@@ -229,7 +229,7 @@ def expected_calls(plan: Plan, subject: str) -> int:
 
     steps = 0
     for name in plan.subjects() if subject == "all" else (subject, *(need for need, _ in subjects.prerequisites(plan, subject))):
-        entry, method = plan.entry(name), recipes.methods().get(plan.method_of(name))
+        entry, method = plan.entry(name), recipes.method_for(plan.method_of(name), plan.strategy)
         if entry is not None and method is not None:
             recipe = kinds.typical_recipe(method, entry)
             steps += sum(isinstance(item, Step) for items in recipe.values() for item in items)
@@ -314,7 +314,7 @@ def apps_to_judge(rehearsal: RunningRehearsal) -> list[dict[str, Any]]:
     for subject in dict.fromkeys(name for name in names if name.startswith("app/")):
         app = rehearsal.plan.apps[subject.partition("/")[2]]
         state = entries[subject].state if subject in entries else subjects.lifecycle(subject).first
-        out.append({"name": app.name, "method": app.method, "state": state, "outage_budget_seconds": app.outage})
+        out.append({"name": app.name, "method": app.method, "strategy": app.strategy, "state": state, "outage_budget_seconds": app.outage})
     return out
 
 

@@ -113,6 +113,7 @@ def _move(one: Any, rows: Sequence[Any]) -> dict[str, Any]:
         "reaches": one.reaches,
         "direction": one.direction,
         "method": one.method,
+        "strategy": one.strategy,
         "who": getattr(one, "who", ""),
         "byItself": bool(one.by_itself),
         "begun": words.utc(one.begun),

@@ -8,7 +8,7 @@ from portkey_migrate.report import words
 from portkey_migrate.report.app_facts import WAITS_FOR_TALOS
 from portkey_migrate.report.serving import OpenTransition
 from portkey_migrate.report.status import SubjectStatus
-from portkey_migrate.tasks import AT_ONCE
+from portkey_migrate.tasks import ALL_AT_ONCE
 
 Commands = list[tuple[str, str]]
 
@@ -33,7 +33,7 @@ def commands(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTransit
 
 def _all_at_once(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTransition], *, can_return: bool) -> Commands:
     """If everything moves together, no app has commands of its own between its first state and its last one."""
-    begun = [one for one in statuses if one.method.endswith(AT_ONCE) and one.state != one.first and one.symbol != "✔"]
+    begun = [one for one in statuses if one.strategy == ALL_AT_ONCE and one.state != one.first and one.symbol != "✔"]
     if not begun:
         return []
     if any(one.transition.direction == "back" for one in moving.values()):

@@ -7,7 +7,7 @@ from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.report import words
-from portkey_migrate.tasks import AT_ONCE
+from portkey_migrate.tasks import ALL_AT_ONCE
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.guard_file import GuardRecord
@@ -31,7 +31,7 @@ def ends(snapshot: Any, guard: GuardRecord | None) -> dict[str, RollbackEnd]:
         if past is None or subject.serves != "target" or snapshot.means(subject, "one_way"):
             continue
         at, why = guard.why_ended(subject.id, past.moves) if guard is not None and not snapshot.untrusted else ("", "")
-        if last is not None and (k3s_is_destroyed(snapshot) or not subject.method.endswith(AT_ONCE)):
+        if last is not None and (k3s_is_destroyed(snapshot) or subject.strategy != ALL_AT_ONCE):
             out[subject.id] = RollbackEnd(_left_at(snapshot, last), f"K3s has ended with {last.name}", last.name)
         elif at:
             out[subject.id] = RollbackEnd(datetime.fromisoformat(at), why)

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.journal import outages
 from portkey_migrate.report.rollback_end import RollbackEnd, k3s_is_destroyed
-from portkey_migrate.tasks import AT_ONCE
+from portkey_migrate.tasks import ALL_AT_ONCE
 
 #: `Subject.serves` as a screen shows it. An app that was never routed elsewhere is served as before the migration.
 CLUSTERS = {"": "K3s", "source": "K3s", "target": "Talos", "nobody": "nobody"}
@@ -57,7 +57,7 @@ def rollback_note(snapshot: Any, subject: Any, serves: str, moving: OpenTransiti
     if snapshot.means(subject, "one_way"):
         return "not possible: the copy on K3s was deleted"
     if serves == "Talos":
-        how = "with migrate rollback all" if subject.method.endswith(AT_ONCE) else "with migrate rollback"
+        how = "with migrate rollback all" if subject.strategy == ALL_AT_ONCE else "with migrate rollback"
         how = f"after {end.needs} was rolled back" if end is not None and end.needs else how
         return "not possible" if k3s_is_destroyed(snapshot) else how
     if moving is None:

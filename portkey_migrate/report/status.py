@@ -39,6 +39,7 @@ class SubjectStatus(NamedTuple):
     refused: bool = False  # a check has refused its latest move
     routed: str = ""  # like `serves`; for an app that is down, the cluster to which its route leads
     rollback_end: RollbackEnd | None = None  # since when it can no longer be rolled back without loss
+    strategy: str = ""
 
 
 def waiting_apps(apps: Sequence[SubjectStatus], now: datetime | None, tz: tzinfo | None) -> str:
@@ -242,6 +243,7 @@ def _document(one: SubjectStatus) -> dict[str, Any]:
         "back": one.back,
         "note": one.note,
         "method": one.method,
+        "strategy": one.strategy,
         "phase": one.phase,
         "since": words.utc(one.since),
         "soakUntil": words.utc(one.soak_until),

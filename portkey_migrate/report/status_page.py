@@ -12,7 +12,7 @@ from portkey_migrate.report import next_commands, rollback_end, serving, words
 from portkey_migrate.report.rollback_end import RollbackEnd
 from portkey_migrate.report.serving import OpenTransition
 from portkey_migrate.report.status import Report, SubjectStatus, waiting_apps
-from portkey_migrate.tasks import waits_for_talos
+from portkey_migrate.tasks import method_text, waits_for_talos
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.guard_file import GuardRecord
@@ -127,13 +127,14 @@ def _subject_status(snapshot: Any, subject: Any, known: _MovesOfSubject, now: da
         back=serving.rollback_note(snapshot, subject, serves, moving, end) if is_app else "",
         note=_refused(refused_by, now, tz) if refused_by else _note(subject, moving, last, now, tz),
         method=subject.method,
+        strategy=subject.strategy,
         phase=subject.phase,
         since=subject.since,
         soak_until=subject.soak_until,
         down_since=since,
         down_seconds=seconds,
         budget=subject.outage,
-        waits_for_talos=since is not None and moving is None and waits_for_talos(subject.state, subject.method),
+        waits_for_talos=since is not None and moving is None and waits_for_talos(subject.state, subject.strategy),
         facts=_facts(snapshot, subject, known, serves, now, tz, end) if known.past is not None else (),
         fixes=tuple(line for record in refused_by for line in record.result.fix.split("\n") if line),
         prepared=snapshot.means(subject, "prepared"),
@@ -267,7 +268,8 @@ def _sentences(
         out.append(f"A command by {lock.who}@{lock.host} (pid {lock.pid}) has been running since {words.clock(lock.since, now, tz)}{doing}.")
     else:
         out += [_interrupted(snapshot, one, now, tz) for one in moving.values() if one.transition.outcome != "parked"]
-    out += [words.changed_method(id_, planned, snapshot.recorded[id_]) for id_, planned in snapshot.replaced.items()]
+    changed = (subject for subject in snapshot.subjects if subject.id in snapshot.replaced)
+    out += [words.changed_method(subject.id, snapshot.replaced[subject.id], method_text(subject.method, subject.strategy)) for subject in changed]
     out += [
         words.not_planned(one.id) for one in snapshot.subjects if one.position < 0 and one.id in snapshot.recorded and not snapshot.means(one, "done")
     ]

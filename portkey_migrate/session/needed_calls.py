@@ -19,7 +19,7 @@ from portkey_migrate.systems.vm_privileges import privileges_for
 
 def typical_context(entry: App | Node, plan: Plan) -> Context:
     """The context of a subject with everything that its method can move, for clusters that cannot be read."""
-    method = recipes.methods()[entry.method]
+    method = recipes.method_for(entry.method, plan.strategy) or recipes.methods()[entry.method]
     context = _empty_context(f"{method.kind}/{entry.name}", plan)
     context.app, context.node = (None, entry) if isinstance(entry, Node) else (entry, None)
     context.subject_inventory = kinds.by_name(method.kind).typical(entry.name, method.guarantee.data)

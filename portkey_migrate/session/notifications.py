@@ -156,7 +156,7 @@ class Notifications:
         if self._alertmanager is None or app in self._namespaces:
             return
         subject = subjects.find(f"app/{app}")
-        life, method = subjects.full_lifecycle(subject), recipes.methods().get(subject.method)
+        life, method = subjects.full_lifecycle(subject), recipes.method_for(subject.method, subjects.strategy(subject))
         if event["reaches"] == life.prepared and event["leaves"] == life.first:
             return
         if method is not None and method.outage_states and event["reaches"] != life.first:

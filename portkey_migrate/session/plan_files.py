@@ -7,7 +7,7 @@ from pathlib import Path
 from portkey_migrate import checks, kinds, platforms, recipes
 from portkey_migrate import plan as plans
 from portkey_migrate.kinds.phase import KIND as PHASE
-from portkey_migrate.model import AT_ONCE, NEW_NODE, Plan
+from portkey_migrate.model import NEW_NODE, Plan
 from portkey_migrate.recipes.notbuilt import NOT_BUILT_CHECKS, NOT_BUILT_METHODS, NOT_BUILT_PRODUCTS, NOT_BUILT_TASKS
 
 #: Kinds with a section or a syntax of their own in the plan.
@@ -25,8 +25,7 @@ def names() -> plans.Names:
     products = {role: tuple(found) for role, found in platforms.registry().items()}
     states = {name: kind.lifecycle("") for name, kind in kinds.registry().items()}
     return plans.Names(
-        methods=frozenset(name for name, method in built.items() if method.kind == "app" and not name.endswith(AT_ONCE)),
-        at_once={name.removesuffix(AT_ONCE): name for name in built if name.endswith(AT_ONCE)},
+        methods=frozenset(name for name, method in built.items() if method.kind == "app"),
         checks=frozenset(checks.registry()),
         tasks=frozenset(name for name, method in built.items() if method.kind == "task" and name not in ("ask", "check", "run")),
         not_built_methods=NOT_BUILT_METHODS - frozenset(built),

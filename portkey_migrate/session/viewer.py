@@ -45,7 +45,7 @@ class PlannedJournal:
                 raise
             kind, _, name = id_.partition("/")
             method = self.plan.method_of(id_)
-            return Subject(kind, name, lifecycle(kind, method).first, 0, method, self.plan.phase_of(id_))
+            return Subject(kind, name, lifecycle(kind, method).first, 0, method, self.plan.phase_of(id_), strategy=self.plan.strategy_of(id_))
         return known
 
 

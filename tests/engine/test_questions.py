@@ -22,7 +22,7 @@ from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.model import Change, Direction, Member, Observation, Ref
-from portkey_migrate.recipes import Method, handover, singleton
+from portkey_migrate.recipes import Method, methods
 from portkey_migrate.results import ok
 from portkey_migrate.steps.ceph import RestorePoint
 from portkey_migrate.steps.traffic import Route
@@ -73,7 +73,7 @@ def _move(id_: int, direction: Direction, begun: float, down: float | None = Non
 
 def test_estimate_is_marked_before_the_first_move() -> None:
     """The recipe contains the estimate."""
-    question = fill_in(QUESTION, [], handover.METHOD)
+    question = fill_in(QUESTION, [], methods()["handover"])
     assert question == ("Expected: about 1m (estimate). Automatic rollback: about 1m (estimate). Later rollback: about 1m (estimate). Continue?")
 
 
@@ -84,15 +84,15 @@ def test_measured_durations_replace_estimates() -> None:
         _move(3, "forward", 300, 310), _move(4, "forward", 400, up=439, reaches="routed"),
         _move(5, "back", 900, 905, 1029),
     ]  # fmt: skip
-    question = fill_in(QUESTION, moves, handover.METHOD)
+    question = fill_in(QUESTION, moves, methods()["handover"])
     assert question == "Expected: about 2m 10s. Automatic rollback: about 45s. Later rollback: about 2m 05s. Continue?"
 
 
 @pytest.mark.parametrize(
     ("method", "text"),
     [
-        (handover.METHOD, "keeps all writes until K3s ends or the image changes"),
-        (singleton.METHOD, "is possible until K3s ends"),
+        (methods()["handover"], "keeps all writes until K3s ends or the image changes"),
+        (methods()["singleton"], "is possible until K3s ends"),
     ],
 )
 def test_question_promises_only_what_the_method_guarantees(method: Method, text: str) -> None:
@@ -101,7 +101,7 @@ def test_question_promises_only_what_the_method_guarantees(method: Method, text:
 
 def test_question_without_braces_is_unchanged() -> None:
     """The question of a stateless app contains no estimate."""
-    assert fill_in("Switch over?", [], handover.METHOD) == "Switch over?"
+    assert fill_in("Switch over?", [], methods()["handover"]) == "Switch over?"
 
 
 @pytest.mark.parametrize(("seconds", "text"), [(1, "5s"), (41, "45s"), (58, "1m"), (60, "1m"), (120, "2m"), (126, "2m 10s")])
@@ -116,7 +116,7 @@ def _preconditions(**answers: bool) -> Preconditions:
         ports=SimpleNamespace(operator=operator),
         plan=SimpleNamespace(name="home"),
         journal=SimpleNamespace(transitions=lambda _: []),
-        method=lambda _: handover.METHOD,
+        method=lambda _: methods()["handover"],
         switchover_attempted=lambda _: False,
         context=lambda _: None,
     )
@@ -158,7 +158,7 @@ def test_rollback_of_everything_names_the_order_and_the_time() -> None:
 def test_rollback_question_shows_writes_since_the_switchover() -> None:
     subject = Subject("app", "vaultwarden", "protected", 7, "handover", outage=180.0)
     written = "at most about 812 KiB"
-    question = rollback_question(subject, written, [], _steps_since_the_snapshot(), handover.METHOD, "2 nodes take Pods, 6 objects stand")
+    question = rollback_question(subject, written, [], _steps_since_the_snapshot(), methods()["handover"], "2 nodes take Pods, 6 objects stand")
     assert question == (
         "app/vaultwarden: written since the switchover (Tue 2026-11-24 14:06 UTC): at most about 812 KiB. "
         "The rollback keeps these writes (same volume). Expected downtime: about 1m (estimate). "
@@ -167,7 +167,7 @@ def test_rollback_question_shows_writes_since_the_switchover() -> None:
 
 
 def test_rollback_question_of_an_app_without_data_names_no_writes() -> None:
-    question = rollback_question(Subject("app", "usb", "protected", 7, "singleton"), "", [], _steps_since_the_snapshot(), singleton.METHOD, "")
+    question = rollback_question(Subject("app", "usb", "protected", 7, "singleton"), "", [], _steps_since_the_snapshot(), methods()["singleton"], "")
     assert question == ("app/usb has no data to keep. Expected downtime: about 30s (estimate). No other app is rolled back. Roll back to K3s?")
 
 
@@ -196,7 +196,7 @@ def test_rollback_question_warns_of_an_update(tmp_path: Path, image: str | None,
     moves = [_move(3, "forward", -60), *([] if rolled_back is None else [replace(_move(4, "back", 0), ended=NOW + timedelta(seconds=rolled_back))])]
     check = Row(3, 1, "images-are-equal", {}, result=ok("", value="sha256:old"))
     journal = SimpleNamespace(state=tmp_path, transitions=lambda _: moves, rows=lambda _: [check])
-    subjects: Any = SimpleNamespace(journal=journal, method=lambda _: handover.METHOD)
+    subjects: Any = SimpleNamespace(journal=journal, method=lambda _: methods()["handover"])
     context = _context()
     context.systems = dict.fromkeys(("source", "target"), SimpleNamespace(read=read))
     context.inventory = replace(FOUND, members=(Member("Deployment", "vaultwarden", 1, "vaultwarden"),))

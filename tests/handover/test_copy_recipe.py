@@ -7,12 +7,12 @@ from itertools import chain
 
 from portkey_migrate.items import Confirm
 from portkey_migrate.model import App, AppInventory, CalledService, Change, Ref
-from portkey_migrate.recipes import applicable
-from portkey_migrate.recipes.copy import METHOD
+from portkey_migrate.recipes import applicable, methods
 from portkey_migrate.steps import Step
 
 from .conftest import APP, INVENTORY, VOLUME
 
+METHOD = methods()["copy"]
 COPIED = replace(INVENTORY, backups=(), volumes=(replace(VOLUME, pool="", image="", way="copy"),))
 
 

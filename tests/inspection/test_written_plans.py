@@ -57,7 +57,7 @@ def test_plan_for_one_evening_exports_everything_before_a_machine_is_touched(hom
     answer(folder)
     plan = load(folder)
     assert plan.all_at_once is not None
-    assert {app.method for app in plan.apps.values()} == {"copy-at-once", "stateless-at-once"}
+    assert {(app.method, app.strategy) for app in plan.apps.values()} == {("copy", "all-at-once"), ("stateless", "all-at-once")}
     items = [item for phase in plan.phases for row in phase.items for item in row]
     order = [(item.subject, item.to) for item in items]
     machine = order.index(("node/solo", "installed"))

@@ -1,5 +1,6 @@
 """One app with volumes of two ways, and with a folder of its node: with each strategy, to Talos and back."""
 
+import json
 import shutil
 from pathlib import Path
 
@@ -59,6 +60,23 @@ def test_folder_of_a_node_is_copied_to_a_claim_and_back(tmp_path):
 def test_only_what_is_on_the_machine_is_exported(tmp_path, case, exported):
     steps = rehearsed(tmp_path, "all", "solo", case)
     assert {name for name in steps if name.startswith("restore-volume:notes/")} == {f"restore-volume:notes/{exported}"}
+
+
+def test_begun_app_keeps_its_recorded_strategy(tmp_path):
+    places = home_and_world(tmp_path, "solo", {})
+    with lab_operator(tmp_path, places["world"], places["home"]) as operator:
+        assert operator.run_command("advance", "app", "notes", "-y").code == 0
+        with read.reading(operator.state / "journal.db") as db:
+            recorded = db.execute("SELECT method, json_extract(found, '$.strategy') FROM transitions WHERE subject = 'app/notes'").fetchall()
+        assert recorded == [("copy", "all-at-once")]
+        shutil.copytree(PLANS / "attic" / "phases", places["home"] / "rolling")
+        shutil.rmtree(places["home"] / "phases")
+        (places["home"] / "rolling").rename(places["home"] / "phases")
+        migration = places["home"] / "phases" / "migration.yaml"
+        migration.write_text(migration.read_text().replace("name: attic", "name: solo"))
+        assert "which keeps copy (all-at-once) until" in " ".join(operator.run_command("lint").out.split())
+        shown = json.loads(operator.run_command("status", "-o", "json").out)
+        assert [(app["method"], app["strategy"]) for app in shown["items"] if app["subject"] == "app/notes"] == [("copy", "all-at-once")]
 
 
 @pytest.mark.parametrize("case", ["share", "folder"])

@@ -45,7 +45,7 @@ def reasons_against(operator, point):
     operator.wait(SETTLE_SECONDS)
     plan, states = subjects.load_plan(operator.home), operator.states()
     apps = [
-        {"name": app.name, "method": app.method, "state": states[f"app/{app.name}"], "outage_budget_seconds": app.outage}
+        {"name": app.name, "method": app.method, "strategy": app.strategy, "state": states[f"app/{app.name}"], "outage_budget_seconds": app.outage}
         for app in plan.apps.values()
     ]
     return operator.lab.ask("verdict", request={"apps": apps, "machines": point.story in WITH_MACHINES})["reasons"]

@@ -20,11 +20,14 @@ def stored_names():
 
 
 def earlier_names():
-    """The checks that today's code reads under another name, and the storage of a cluster, from which `AppInventory.way_of` takes the ways."""
+    """What today's code reads under another name: checks, methods with their strategy, and the storage of a cluster (`AppInventory.way_of`)."""
     from portkey_migrate import aliases
+    from portkey_migrate.tasks import ALL_AT_ONCE
 
     storage = {f"product {name}": [] for name in ("ceph-rbd", "local-path", "longhorn", "nfs")}
-    return storage | {f"check {id_}": [] for id_ in (*aliases.CHECKS, *aliases.CONDITIONS_OF_THE_ENGINE)}
+    at_once = {f"method {name}-at-once": recipes.method_for(name, ALL_AT_ONCE) for name in recipes.methods()}
+    strategy = {what: list(kinds.lifecycle(method.kind, method.name, ALL_AT_ONCE).states) for what, method in at_once.items()}
+    return storage | strategy | {f"check {id_}": [] for id_ in (*aliases.CHECKS, *aliases.CONDITIONS_OF_THE_ENGINE)}
 
 
 def records():

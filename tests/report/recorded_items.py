@@ -6,12 +6,12 @@ from typing import Any
 
 from portkey_migrate.items import to_data
 from portkey_migrate.model import App
-from portkey_migrate.recipes import handover, stateless
+from portkey_migrate.recipes import methods, stateless
 from tests.inventories import make_image, make_inventory
 
 _IMAGES = ("csi-vol-2f1c7d90", "csi-vol-1")
 _APPS = (
-    (handover.METHOD, make_inventory("vaultwarden", *(make_image("vaultwarden", image) for image in _IMAGES), backup=True)),
+    (methods()["handover"], make_inventory("vaultwarden", *(make_image("vaultwarden", image) for image in _IMAGES), backup=True)),
     (stateless.METHOD, make_inventory("speedtest")),
 )
 _ITEMS = {

@@ -16,7 +16,7 @@ from portkey_migrate.journal.rows import CheckRecord, NewRow
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import App, Change, Cluster, Node, Phase, PhaseItem, Plan, Ref, Task
-from portkey_migrate.recipes import handover
+from portkey_migrate.recipes import methods
 from portkey_migrate.report import formats, serving, status_page
 from portkey_migrate.report.terminal import Terminal
 from portkey_migrate.results import ok
@@ -39,7 +39,7 @@ RESULTS = {
 }
 
 
-GUARANTEE = asdict(handover.METHOD.guarantee)
+GUARANTEE = asdict(methods()["handover"].guarantee)
 RECORDED_EFFECT = {"effect": checks.by_id("vm-snapshot-exists").confirms}
 
 

@@ -46,17 +46,18 @@ def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> Stat
     plan, states = session.load_plan(shared.plan_folder), run_command.states(shared.state_folder)
     kind, name = subject.split("/", 1)
     method = run_command.recorded_methods(shared.state_folder).get(subject) or plan.method_of(subject)
-    life = _lifecycle_of(kind, method, name)
+    strategy = run_command.recorded_strategies(shared.state_folder).get(subject) or plan.strategy_of(subject)
+    life = _lifecycle_of(kind, method, strategy, name)
     current = states.get(subject, life.first)
     return StateDiagram(subject, current, life.states, state_diagram(kind, life, current))
 
 
-def _lifecycle_of(kind: str, method_name: str, name: str) -> Lifecycle:
+def _lifecycle_of(kind: str, method_name: str, strategy: str, name: str) -> Lifecycle:
     """The states and the checks of one method. All of its kind if the method is not built yet."""
     from portkey_migrate import kinds, recipes
     from portkey_migrate.model import App, Entry, Node, Task
 
-    method = recipes.methods().get(method_name)
+    method = recipes.method_for(method_name, strategy)
     if method is None:
         return kinds.lifecycle(kind, method_name)
     entries: dict[str, Entry] = {"app": App(name, method_name, (), 0.0, 0.0), "node": Node(name, 100, "controlplane")}

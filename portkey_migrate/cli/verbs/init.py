@@ -8,8 +8,9 @@ import click
 
 from portkey_migrate.cli import options, paths, printing, run_command
 from portkey_migrate.report.init import InitPage
+from portkey_migrate.tasks import ALL_AT_ONCE, ROLLING
 
-STRATEGIES = ROLLING, ALL_AT_ONCE = "rolling", "all-at-once"
+STRATEGIES = ROLLING, ALL_AT_ONCE
 
 
 @click.command("init")

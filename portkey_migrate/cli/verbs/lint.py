@@ -9,6 +9,7 @@ import click
 from portkey_migrate.cli import options, printing, run_command
 from portkey_migrate.report import words
 from portkey_migrate.report.plan_faults import Faults
+from portkey_migrate.tasks import method_text
 
 if TYPE_CHECKING:
     from portkey_migrate.model import Plan
@@ -37,8 +38,10 @@ def command(strict: bool, **values: Any) -> int:  # noqa: FBT001 - click passes 
 def _changed_methods(plan: Plan, shared: run_command.SharedOptions) -> list[str]:
     """A warning for each entry whose method was changed after its first move. The subject keeps the recorded method until it is rolled back."""
     entries = {**{f"app/{name}": app.where for name, app in plan.apps.items()}, **{f"task/{name}": task.where for name, task in plan.tasks.items()}}
+    strategies = run_command.recorded_strategies(shared.state_folder)
+    planned = {id_: method_text(plan.method_of(id_), plan.strategy_of(id_)) for id_ in entries}
     return [
-        f"{entries[id_]}: method-is-the-recorded-one: {words.changed_method(id_, plan.method_of(id_), recorded)}"
-        for id_, recorded in run_command.recorded_methods(shared.state_folder).items()
-        if id_ in entries and plan.method_of(id_) != recorded
+        f"{entries[id_]}: method-is-the-recorded-one: {words.changed_method(id_, planned[id_], recorded)}"
+        for id_, method in run_command.recorded_methods(shared.state_folder).items()
+        if id_ in entries and planned[id_] != (recorded := method_text(method, strategies[id_]))
     ]

@@ -33,6 +33,7 @@ class Scenario:
     then: Literal["advance", "rollback"] = "advance"
     subject: Literal["app", "node"] = "app"
     methods: tuple[str, ...] = ()  # of the apps or machines that can meet it; (): all
+    strategy: str = ""  # with which they can meet it; "": any
     needs: tuple[app_facts.Feature, ...] = ()  # what an app must have, or the scenario changes nothing for it
     passes: bool = False  # no check has to refuse: the move succeeds, or is rolled back automatically
 

@@ -23,6 +23,7 @@ SCENARIO = Scenario(
     "Another Pod begins to use the volume when the app has ended.",
     apply,
     after="quiesced",
-    methods=("copy-at-once",),
+    methods=("copy",),
+    strategy="all-at-once",
     passes=True,
 )

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 MADE_BY = "portkey-migrate.io/made-by"
 #: In these states the source serves the users, in later ones the target.
+_AT_ONCE = "all-at-once"
 _SOURCE_STATES = frozenset({"planned", "prepared", "quiesced", "transferred", "started"})
 _EPSILON = 1e-6
 
@@ -34,7 +35,7 @@ _EPSILON = 1e-6
 def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
     """`{verdict: clean|not-clean, reasons, apps, double_effects, control_plane_outages, leftovers, world, seed}`.
 
-    request: `apps`: `[{name, method, state, outage_budget_seconds?}]`; `expected`: {subject: state}; `since`: time of the first command;
+    request: `apps`: `[{name, method, strategy?, state, outage_budget_seconds?}]`; `expected`: {subject: state}; `since`: time of the first command;
     `differences`: from `fingerprint.differences`, if the run was rolled back or interrupted; `blocked`: whether a check refused the run;
     `machines`: whether machines were converted; `leave_behind`: as in the plan.
     """
@@ -52,7 +53,7 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
         name = app["name"]
         if name in expected and app["state"] != expected[name]:
             reasons.append(f"{name} is {app['state']}, expected {expected[name]}")
-        waits = app["state"] == "transferred" and app["method"].endswith("-at-once")  # for Talos, and no cluster serves it
+        waits = app["state"] == "transferred" and app.get("strategy") == _AT_ONCE  # for Talos, and no cluster serves it
         for folder in app_facts.folders(environment_of(world).facts, name):
             _judge_clusters(world, folder, "" if waits else app["state"], reasons)
             _judge_backups(world, folder, app["state"], since, reasons)
@@ -158,7 +159,7 @@ def _judge_app(world: Simulation, app: Mapping[str, Any], since: float, reasons:
     outages, answered = user_requests.outages(name, since, world.now), user_requests.answered_requests(name, since, world.now)
     budget = float(app.get("outage_budget_seconds") or 0.0)
     seconds = [end - start for start, end in outages]
-    limit = 0.0 if app.get("method") in without_outage else budget
+    limit = 0.0 if app.get("method") in without_outage and app.get("strategy") != _AT_ONCE else budget
     if (longest := max(seconds, default=0.0)) > limit + _EPSILON:
         reasons.append(f"the longest outage of {name} took {longest:.1f} s (limit {limit:.0f} s)")
     failed_calls, longest_failure = user_requests.failed_calls(name, since, world.now)
@@ -169,7 +170,7 @@ def _judge_app(world: Simulation, app: Mapping[str, Any], since: float, reasons:
     if on_both > _EPSILON:
         reasons.append(f"both clusters ran {name} for {on_both:.1f} s, but only one may")
     # After a move of everything at once, K3s returns with its own files. The writes of Talos are lost, as `migrate` says before.
-    returned_without_copy = app.get("method") == "copy-at-once" and app.get("state") in _SOURCE_STATES
+    returned_without_copy = (app.get("method"), app.get("strategy")) == ("copy", _AT_ONCE) and app.get("state") in _SOURCE_STATES
     if unexpected := write_audit.lost_writes(world, name, since, "source") if returned_without_copy else lost:
         reasons.append(f"{name} has lost {unexpected} acknowledged writes: the volume in use does not contain them")
     if unfinished := write_audit.unfinished_copies(world, name):

@@ -190,7 +190,7 @@ class Transitions:
     def _what_stays(self, back: Transition) -> list[str]:
         """What the operator has to know after a rollback."""
         rows, subject = self.subjects.journal.rows(back.id), self.subjects.find(back.subject)
-        return [*leftovers(rows), *before_talos_returns(subject, rows, back.guarantee.get("data", ""))]
+        return [*leftovers(rows), *before_talos_returns(subject, rows, self.subjects.inventory(subject))]
 
     @contextmanager
     def _progress_in_errors(self, id_: str) -> Iterator[None]:

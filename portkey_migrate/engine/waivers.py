@@ -16,7 +16,7 @@ from portkey_migrate.engine.postponed_rows import is_postponed, needs_machine, n
 from portkey_migrate.engine.preconditions import Preconditions
 from portkey_migrate.errors import Refused, Unreachable
 from portkey_migrate.journal.rows import NewRow, Row, Subject
-from portkey_migrate.model import Host, Ref, value_at
+from portkey_migrate.model import AppInventory, Host, Inventory, Ref, value_at
 from portkey_migrate.systems.context import Context, is_node_ready
 from portkey_migrate.systems.machine_data import only_node, selects_node
 from portkey_migrate.systems.node_liveness import app_pods, nodes_of, recorded_nodes
@@ -198,14 +198,14 @@ def _answers(context: Context, address: str, host: Host) -> bool:
     return HTTPStatus.OK <= status < HTTPStatus.INTERNAL_SERVER_ERROR and status != HTTPStatus.NOT_FOUND
 
 
-def before_talos_returns(subject: Subject, rows: Sequence[Row], data: str) -> list[str]:
-    """What the operator has to do after a rollback that has postponed rows. `data`: from the guarantee of the method."""
+def before_talos_returns(subject: Subject, rows: Sequence[Row], inventory: Inventory | None) -> list[str]:
+    """What the operator has to do after a rollback that has postponed rows."""
     names = [row.name for row in rows if is_postponed(row)]
     if not names:
         return []
     lines = [f"{len(names)} steps and checks wait for Talos. As soon as it answers, run: migrate rollback {subject.id}"]
     if any(is_postponed(row) and items.effect_of(items.from_data(row.item)) == "stops:target" for row in rows):
-        shares_data = data.startswith("same-")
+        shares_data = isinstance(inventory, AppInventory) and bool(inventory.reused or inventory.shares)
         lines.append(
             f"Until then, Talos starts {subject.name} by itself when it is switched on, "
             + (

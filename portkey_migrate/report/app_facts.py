@@ -149,13 +149,16 @@ def _rollback(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None
 def _rollback_from_talos(facts: _RecordedFacts, subject: Any, end: RollbackEnd | None) -> str:
     if end is not None and end.needs:
         return f"{end.sentence(facts.now, facts.tz)}; first `migrate rollback node {end.needs}`"
-    guarantee = facts.past.moves[-1].guarantee
-    same = {"same-volume": "same RBD image", "same-files": "same files", "copied": "with the files copied back"}.get(str(guarantee.get("data")), "")
+    guarantee, volumes = facts.past.moves[-1].guarantee, facts.past.moves[-1].found.get("volumes")
+    # Only RBD has a check of its clients. CephFS and shares have the same files on both clusters.
+    has_only_files = guarantee.get("data") == "same-volume" and volumes and not any(volume.get("image") for volume in volumes)
+    data = "same-files" if has_only_files else str(guarantee.get("data"))
+    same = {"same-volume": "same RBD image", "same-files": "same files", "copied": "with the files copied back"}.get(data, "")
     if guarantee.get("data") == "none":
         return f"{_command(subject)}; the app has no data to keep"
     if not same or guarantee.get("writes") != "kept":
         return f"{_command(subject)}; it is not known whether writes since the switchover are kept"
-    if guarantee["data"] == "same-volume" and facts.row("one-writer:target") is None:
+    if data == "same-volume" and facts.row("one-writer:target") is None:
         return "unknown: no check recorded that Talos uses the same RBD image as K3s"
     takes = f"expected downtime {_expected_duration(outages.last_rollback(facts.past.moves))}"
     if end is not None:

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.discovery.assignment import propose
+from portkey_migrate.discovery.assignment import assign, propose
 from portkey_migrate.discovery.methods import propose_methods
 from portkey_migrate.discovery.mounts import list_mounts
 from portkey_migrate.discovery.objects import ClusterObjects
@@ -12,8 +12,10 @@ from portkey_migrate.discovery.volumes import read_data
 from portkey_migrate.discovery.workloads import read_workloads
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App
+from portkey_migrate.model.plan import Selector
 from portkey_migrate.model.ways import VolumeSettings
 from portkey_migrate.systems.databases import engine_of
+from tests.assignment.manifests import plan
 
 NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "attic"}, "status": {"addresses": [{"address": "192.168.1.10"}]}}
 BOUND = {"apiVersion": "v1", "status": {"phase": "Bound"}}
@@ -172,3 +174,20 @@ def test_method_copy_copies_all_but_shares_unless_the_plan_corrects_it():
 def test_move_that_would_lose_or_separate_data_is_refused(objects, method, settings, refusal):
     with pytest.raises(Blocked, match=refusal):
         recorded(objects, method, **settings)
+
+
+def test_plan_decides_whether_the_history_of_a_prometheus_is_copied():
+    dashboards, *history = app_with_claims("metrics", history=LONGHORN)
+    owner = {"apiVersion": "monitoring.coreos.com/v1", "kind": "Prometheus", "name": "main", "controller": True}
+    prometheus = {**owner, "metadata": {"name": "main", "namespace": "metrics"}, "spec": {"replicas": 0}}
+    created = {**dashboards, "kind": "StatefulSet", "metadata": {"name": "prometheus-main", "namespace": "metrics", "ownerReferences": [owner]}}
+    objects = ClusterObjects.from_manifests([workload("metrics"), prometheus, created, *history])
+
+    def history_with(*names, **settings):
+        written = plan({"metrics": {"select": (Selector("metrics", names=("metrics", *names)),)}}, **settings)
+        return [(mount.way, mount.apps) for mount in list_mounts(assign(objects, written), written)]
+
+    assert history_with() == [("copy", ())]
+    assert history_with("PersistentVolumeClaim/history") == [("copy", ("metrics",))]
+    assert history_with(leave_behind={"claims": ("metrics/history",)}) == [("left-behind", ())]
+    assert history_with("Prometheus/main") == [("operator", ("metrics",))]

@@ -8,8 +8,10 @@ import pytest
 import yaml
 
 from portkey_migrate.journal import read
+from portkey_migrate.lab import scenarios
 from portkey_migrate.rehearsal.rehearse import rehearse
 from tests.lab_operator import lab_operator
+from tests.moves.test_rollbacks_end import switch_off
 
 pytestmark = pytest.mark.world("fork")
 PLANS = Path(__file__).parents[1] / "plans"
@@ -76,7 +78,7 @@ def test_begun_app_keeps_its_recorded_strategy(tmp_path):
         migration.write_text(migration.read_text().replace("name: attic", "name: solo"))
         assert "which keeps copy (all-at-once) until" in " ".join(operator.run_command("lint").out.split())
         shown = json.loads(operator.run_command("status", "-o", "json").out)
-        assert [(app["method"], app["strategy"]) for app in shown["items"] if app["subject"] == "app/notes"] == [("copy", "all-at-once")]
+        assert [(app["method"], app["strategy"]) for app in shown["apps"] if app["subject"] == "app/notes"] == [("copy", "all-at-once")]
 
 
 @pytest.mark.parametrize("case", ["share", "folder"])
@@ -99,3 +101,14 @@ def test_apps_on_one_share_move_one_at_a_time_only_if_the_plan_says_so(tmp_path)
         with read.reading(operator.state / "journal.db") as db:
             (recorded,) = db.execute("SELECT json_extract(found, '$.concurrent_shares') FROM transitions ORDER BY id DESC").fetchone()
         assert recorded == '["192.168.1.5:/films"]'
+
+
+def test_rollback_without_talos_warns_of_the_share_beside_a_copy(tmp_path, monkeypatch):
+    monkeypatch.setattr(scenarios, "apply", lambda world, _name, app: switch_off(world, app, "talos"))
+    places = home_and_world(tmp_path, "attic", WORLDS["share"], notes={"method": "copy"})
+    with lab_operator(tmp_path, places["world"], places["home"]) as operator:
+        assert operator.run_command("advance", "app", "notes", "--to", "routed", "-y").code == 0
+        operator.lab.ask("scenario", name="switch-off", app="notes")
+        operator.wait(60)
+        result = operator.run_command("rollback", "app", "notes", "--talos-is-off", "-y", "--confirm", "attic")
+        assert "deny its machines access to the storage" in " ".join(f"{result.out} {result.err}".split()), result

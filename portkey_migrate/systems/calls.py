@@ -8,11 +8,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
 from typing import Any, Protocol
 
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import value_at
+from portkey_migrate.systems.computed_once import computed_once
 from portkey_migrate.systems.workloads import containers_of, is_on
 
 _WORKLOADS = {
@@ -55,7 +55,7 @@ class Calls:
     callers: list[Caller] = field(default_factory=list)
     unread: list[str] = field(default_factory=list)  # kinds that the role of `migrate` may not list
 
-    @cached_property
+    @computed_once
     def by_service(self) -> Mapping[Service, Sequence[Caller]]:
         """The callers of each Service that is named."""
         found: dict[Service, list[Caller]] = {}
@@ -64,7 +64,7 @@ class Calls:
                 found.setdefault(service, []).append(caller)
         return found
 
-    @cached_property
+    @computed_once
     def services_in(self) -> Mapping[str, Sequence[Service]]:
         """The Services that are named, by their namespace."""
         found: dict[str, list[Service]] = {}

@@ -9,11 +9,11 @@ import json
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cached_property
 from ipaddress import ip_address
 from typing import Any, NamedTuple, Protocol
 
 from portkey_migrate.model import App, Plan, value_at
+from portkey_migrate.systems.computed_once import computed_once
 from portkey_migrate.systems.drained_pods import matches_expression
 from portkey_migrate.systems.nfs import share_of
 from portkey_migrate.systems.workloads import node_folders
@@ -180,7 +180,7 @@ class MachineData:
             if machines := self.nfs_machines(share):
                 yield Data(NFS, share, f"NFS folder {self._server_text(share)} of {owner.what}", machines)
 
-    @cached_property
+    @computed_once
     def _own_owners(self) -> list[_PodOwner]:
         return list(self._read_owners(self.side))
 
@@ -246,7 +246,7 @@ class MachineData:
             targets |= {external, external.partition(".")[0], *(self.resolve(external) or ())}
         return frozenset(name for name, node in self._nodes.items() if targets & {name, *_addresses(node)})
 
-    @cached_property
+    @computed_once
     def _nodes(self) -> Mapping[str, Object]:
         deleted = {self.also: {"metadata": {"name": self.also}}} if self.also else {}
         return deleted | {node["metadata"]["name"]: node for node in self.cluster.list(self.side, "Node")}

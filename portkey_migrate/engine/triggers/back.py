@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass, field
-from functools import cached_property, partial
+from functools import partial
 from typing import ClassVar, NoReturn
 
 from portkey_migrate import items, kinds
@@ -20,6 +20,7 @@ from portkey_migrate.errors import MigrateError, Refused
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
 from portkey_migrate.kinds.lifecycles.triggers import ABORT, ADOPT, COMPLETE, ROLLBACK, WAIVE
 from portkey_migrate.state_machines import RESUME_ROLLBACK
+from portkey_migrate.systems.computed_once import computed_once
 from portkey_migrate.systems.context import Context
 
 
@@ -90,11 +91,11 @@ class Rollback(_Back):
     later_parts: Sequence[str]  # the states to which the same command rolls back afterwards
     _source_is_ready: str = field(init=False, default="")  # what the check `rollback-is-possible` has found
 
-    @cached_property
+    @computed_once
     def _context(self) -> Context:
         return self.subjects.context(self.subject)
 
-    @cached_property
+    @computed_once
     def _needs(self) -> RollbackNeeds | None:
         """None if the rollback changes nothing on Talos that it could lack."""
         needs = self.execution.rollback_needs(self.subject) if self.life.prepared else None

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime, timedelta
-from functools import cached_property
 from typing import NoReturn
 
 from portkey_migrate import items, kinds
@@ -18,6 +17,7 @@ from portkey_migrate.engine.triggers.model import Model
 from portkey_migrate.errors import MigrateError, Refused, Unreachable
 from portkey_migrate.journal.rows import CheckRecord, NewRow, Row, Subject, Transition
 from portkey_migrate.state_machines import ADVANCE, RESUME
+from portkey_migrate.systems.computed_once import computed_once
 from portkey_migrate.systems.context import Context
 
 
@@ -33,7 +33,7 @@ class _Forward(Model):
         self.subjects, self.preconditions = self.execution.subjects, self.execution.preconditions
         self.method = self.subjects.method(self.subject)
 
-    @cached_property
+    @computed_once
     def context(self) -> Context:
         """Connects to the clusters, so no rule of the plan uses it."""
         return self.subjects.context(self.subject)
@@ -46,7 +46,7 @@ class _Forward(Model):
     def applicable_checks(self) -> list[CheckDefinition]:
         return kinds.entry_checks(self.method, self.life, self.dest, self.context)
 
-    @cached_property
+    @computed_once
     def _checks(self) -> tuple[dict[str, CheckDefinition], datetime]:
         """By id, and one time for all: they share the results of LIST calls, so they see the same state."""
         return {check.id: check for check in self.applicable_checks()}, self.context.refresh().now()
@@ -100,7 +100,7 @@ class Advance(_Forward):
     trigger = ADVANCE
     goal: str  # the state at which the command stops
 
-    @cached_property
+    @computed_once
     def _recipe(self) -> items.Recipe:
         return self.method.forward(self.subjects.entry(self.subject), self.context.subject_inventory)
 

@@ -20,7 +20,7 @@ def read_assignment(context: Context, app: App | None = None) -> Assignment:
     name = "assignment"
     if app is not None and app.name not in plan.apps:
         plan, name = replace(plan, apps={**plan.apps, app.name: app}), f"assignment with {app}"
-    return context.remembered(name, lambda: assign(read_cluster(context, "source"), plan, _recorded_objects(context)))
+    return context.remembered(name, lambda: assign(read_cluster(context, "source"), plan, _recorded_objects(context, with_shared=False)))
 
 
 def require_all_kinds(context: Context) -> None:
@@ -46,11 +46,18 @@ def unassigned_objects(context: Context) -> list[str]:
     return [str(key) for key in sorted({*assignment.unaccounted(), *added})]
 
 
-def _recorded_objects(context: Context) -> Mapping[str, frozenset[ObjectKey]]:
-    """The objects of each app whose move has begun. A move changes references, for example from a route to its Service."""
+def _recorded_objects(context: Context, *, with_shared: bool = True) -> Mapping[str, frozenset[ObjectKey]]:
+    """The objects of each app whose move has begun. A move changes references, for example from a route to its Service.
+
+    A shared object would look like the app's own to the apps that have not begun.
+    """
     begun = (name for name in (context.plan.apps if context.plan is not None else ()) if context.reached(f"app/{name}", "prepared"))
     inventories = {name: context.recorded(f"app/{name}") for name in begun}
-    return {name: frozenset(_objects_of(inventory)) for name, inventory in inventories.items() if isinstance(inventory, AppInventory)}
+    return {
+        name: frozenset(_objects_of(inventory)).difference(() if with_shared else map(ObjectKey.parse, inventory.shared))
+        for name, inventory in inventories.items()
+        if isinstance(inventory, AppInventory)
+    }
 
 
 def _objects_of(inventory: AppInventory) -> Iterator[ObjectKey]:

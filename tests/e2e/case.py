@@ -31,15 +31,16 @@ class Case(Operator):
         self.start_users()
 
     def start_users(self):
-        """Waits for the apps of this case, and starts a user for each path of each Ingress. An app has the name of its namespace."""
+        """Waits for the apps of this case, and starts a user for each path of each Ingress. Its label, or else its namespace, names the app."""
         namespaces = sorted(self._namespaces(self.source) - self._namespaces_before[self.source])
         self.source.wait_for_workloads(*namespaces)
         addresses = {}
         for namespace in namespaces:
             for ingress in self.source.get(f"/apis/networking.k8s.io/v1/namespaces/{namespace}/ingresses")["items"]:
+                app = ingress["metadata"].get("labels", {}).get("app.kubernetes.io/name", namespace)
                 for rule in ingress["spec"]["rules"]:
                     self.site.set_address(rule["host"], self.source.machine.address)
-                    addresses |= {f"http://{rule['host']}{path['path']}": namespace for path in rule["http"]["paths"]}
+                    addresses |= {f"http://{rule['host']}{path['path']}": app for path in rule["http"]["paths"]}
         self.judge = Judge(addresses)
         self.judge.wait_for_requests()
 

@@ -5,19 +5,26 @@ import pytest
 from tests.e2e.case import CASES
 from tests.e2e.site.flux import API, Flux
 from tests.e2e.site.waiting import wait_for
+from tests.e2e.test_vaultwarden import BACKUP, backups, snapshots
 
+__all__ = ["backups"]
 URL = "http://notes.home.arpa/"
 
 
 @pytest.fixture
-def flux(case):
-    flux = Flux(case.site, case.source, case.target, {"notes": (CASES / "notes.yaml").read_text()})
+def app():
+    return "notes"
+
+
+@pytest.fixture
+def flux(case, app):
+    flux = Flux(case.site, case.source, case.target, {app: (CASES / f"{app}.yaml").read_text()})
     yield flux
     flux.remove()
 
 
-def is_applied(cluster):
-    kustomization = cluster.get(f"{API}/notes") or {}
+def is_applied(cluster, app="notes"):
+    kustomization = cluster.get(f"{API}/{app}") or {}
     return not kustomization.get("spec", {}).get("suspend") and kustomization.get("status", {}).get("lastAppliedRevision")
 
 
@@ -36,3 +43,22 @@ def test_flux_does_not_start_an_app_on_k3s_while_it_runs_on_talos(case):
     assert case.served_by(URL) == "attic"
     assert is_applied(case.source)
     assert case.faults() == []
+
+
+@pytest.mark.parametrize("app", ["vaultwarden"])
+@pytest.mark.usefixtures("backups", "flux")
+def test_backup_on_talos_keeps_its_own_repository_when_flux_resumes(case, app):
+    """Git has the ReplicationSource, and the Secret with the repository of K3s."""
+    wait_for("the first backup", lambda: (case.source.get(BACKUP) or {}).get("status", {}).get("lastSyncTime"))
+    case.start_users()
+    case.init()
+
+    case.migrate("advance app vaultwarden --to protected -y")
+    assert case.faults() == []
+    of_k3s = snapshots("vaultwarden")
+    case.migrate("advance app vaultwarden --to committed -y")
+    assert is_applied(case.target, app)
+
+    case.target.patch(BACKUP, {"spec": {"trigger": {"manual": "after-flux"}}})
+    wait_for("a backup on Talos", lambda: case.target.get(BACKUP)["status"].get("lastManualSync") == "after-flux")
+    assert (len(snapshots("vaultwarden-talos")), snapshots("vaultwarden")) == (2, of_k3s)

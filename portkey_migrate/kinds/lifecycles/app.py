@@ -38,6 +38,7 @@ PREPARATION = (
     "gitops-pause-is-tolerated",
     "hosts-answer-before-the-move",
     "image-names-are-plain",
+    "kinds-are-served",
     "nothing-else-mounts-the-volume",
     "permissions-suffice",
     "same-ceph",

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain, groupby
 from typing import Any
 
 from portkey_migrate.errors import Blocked
@@ -45,14 +46,13 @@ class Flux(NoGitOps):
             raise Blocked(f"Git contains routes for {source.name}, and Flux would apply them on the target, which has {target.name}")
         copied = []
         for name in inventory.deployed_by:
-            deployer = context.get(Ref("source", *name.split("/"))).object or {}
-            if not any(kind == "Kustomization" for kind, _, _ in _contents(deployer)):
-                self._require_source(name, deployer, context)
+            if "Kustomization" not in _deployed(name, context):
+                self._require_source(name, context.get(Ref("source", *name.split("/"))).object or {}, context)
                 copied.append(name)
         return objects_to_copy([*super().objects(inventory, context), *copied], inventory, context)
 
     def shared_deployers(self, inventory: AppInventory, context: Context) -> tuple[SharedDeployer, ...]:
-        others = {name: others_among(_deployed(name, context), inventory) for name in inventory.deployed_by}
+        others = {name: others_among(chain(*_deployed(name, context).values()), inventory) for name in inventory.deployed_by}
         return tuple(SharedDeployer(name, names) for name, names in others.items() if names)
 
     def _require_source(self, name: str, deployer: Mapping[str, Any], context: Context) -> None:
@@ -97,15 +97,25 @@ def _announce_restart(inventory: AppInventory) -> list[Item]:
     ]
 
 
-def _deployed(name: str, context: Context) -> Iterator[str]:
-    """What a Kustomization has applied, or the workloads of a HelmRelease."""
-    if kind_in(name) == "Kustomization":
-        yield from ("/".join(entry) for entry in _contents(context.get(Ref("source", *name.split("/"))).object or {}))
-        return
+def _deployed(name: str, context: Context) -> Mapping[str, Sequence[str]]:
+    """What a Kustomization has applied, or the workloads of a HelmRelease, by kind. Hundreds of apps can ask this of one Kustomization."""
+
+    def by_kind(names: Iterable[str]) -> dict[str, list[str]]:
+        return {kind: list(group) for kind, group in groupby(sorted(names), kind_in)}
+
+    if kind_in(name) == "HelmRelease":
+        return by_kind(context.remembered("workloads of HelmReleases", lambda: _workloads_by_release(context)).get(name, ()))
+    ref = Ref("source", *name.split("/"))
+    return context.remembered(f"objects of {name}", lambda: by_kind(map("/".join, _contents(context.get(ref).object or {}))))
+
+
+def _workloads_by_release(context: Context) -> dict[str, list[str]]:
+    releases: dict[str, list[str]] = {}
     for kind in BUILT_IN:
         for workload in context.list("source", kind):
-            if name in _deployer("HelmRelease", workload):
-                yield f"{kind}/{workload['metadata']['namespace']}/{workload['metadata']['name']}"
+            for release in _deployer("HelmRelease", workload):
+                releases.setdefault(release, []).append(f"{kind}/{workload['metadata']['namespace']}/{workload['metadata']['name']}")
+    return releases
 
 
 def _contents(deployer: Mapping[str, Any]) -> Iterator[tuple[str, str, str]]:

@@ -52,6 +52,14 @@ class MakeFolderVolume(Step):
         }
         return {MADE_BY_FIELD: context.key, **flatten(spec, "spec")}
 
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        """A claim binds at once only to a volume that is available already (facts/kubernetes#volume-before-claim)."""
+        result = super().verify(change, context)
+        phase = value_at(context.get(change.ref).object, "status.phase")
+        if change.after is None or not result.passes or phase in ("Available", "Bound"):
+            return result
+        return not_yet(f"phase {phase}", watch=Ref("source", change.ref.kind, change.ref.namespace, ""), waits_for="the binder")
+
     def _volume(self, context: Context) -> Volume:
         for volume in context.inventory.folders if context.inventory is not None else ():
             if (volume.namespace, volume.folder) == (self.namespace, self.folder):
@@ -86,13 +94,6 @@ class MakeFolderClaim(MakeFolderVolume):
                 what = f"{member.kind} {member.name} on K3s mounts claim {undo.ref.name}, which this rollback deletes"
                 raise Blocked(what, why=f"let it mount the folder {self.folder} with hostPath again")
         return undo
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        result = super().verify(change, context)
-        phase = value_at(context.get(change.ref).object, "status.phase")
-        if change.after is None or not result.passes or phase == "Bound":
-            return result
-        return not_yet(f"phase {phase}", watch=Ref("source", change.ref.kind, self.namespace, ""), waits_for="the binder to bind the claim")
 
 
 @dataclass(frozen=True)

@@ -112,3 +112,22 @@ def test_rollback_without_talos_warns_of_the_share_beside_a_copy(tmp_path, monke
         operator.wait(60)
         result = operator.run_command("rollback", "app", "notes", "--talos-is-off", "-y", "--confirm", "attic")
         assert "deny its machines access to the storage" in " ".join(f"{result.out} {result.err}".split()), result
+
+
+def test_argo_cd_is_not_resumed_while_git_mounts_the_folder(tmp_path):
+    products = {"source": ["k3s", "servicelb"], "target": ["talos", "metallb"]}
+    clusters = {
+        side: {"products": [*own, "traefik", "local-path", "argocd"], "flux": None, "applications": ["notes"]} for side, own in products.items()
+    }
+    notes = {"deployed": "argocd", "image": f"ghcr.io/home/notes:1.4.2@sha256:{'1a' * 32}", "volume": {"folder": "/srv/notes"}}
+    apps = {"notes": notes, "photos": None, "blog": None, "feeds": None}
+    places = home_and_world(tmp_path, "attic", {"clusters": clusters, "apps": apps}, notes={"method": "copy", "soak": "1s"})
+    migration = places["home"] / "phases" / "migration.yaml"
+    migration.write_text(migration.read_text().replace("flux", "argocd"))
+    with lab_operator(tmp_path, places["world"], places["home"]) as operator:
+        moved = operator.run_command("advance", "app", "notes", "--to", "protected", "-y")
+        assert moved.code == 0, moved
+        operator.wait(300)
+        refused = operator.run_command("advance", "app", "notes", "-y")
+        assert "Argo CD would change Deployment notes" in " ".join(refused.err.split()), refused
+        assert operator.apps_down() == []

@@ -16,7 +16,8 @@ METHODS = (
         "copy",
         Guarantee(data="copied", writes="kept"),
         180.0,
-        moves="The files are copied to new volumes on Talos: first while the app runs, then what has changed after it stopped.",
+        moves="The files are copied to new volumes on Talos: first while the app runs, then what has changed after it stopped. "
+        "Shares are mounted again.",
         rollback="copies what was written on Talos back to K3s",
     ),
     _method(
@@ -38,7 +39,7 @@ METHODS = (
         "shared",
         Guarantee(data="same-files", writes="kept"),
         60.0,
-        moves="K3s and Talos mount the same NFS folders, one after the other. Everything that writes there moves together.",
+        moves="K3s and Talos mount the same NFS or SMB shares, one after the other. Others may write there only if the plan says so.",
         rollback="keeps all writes (same files), about 1 minute of downtime",
     ),
     _method(

@@ -13,6 +13,7 @@ from portkey_migrate.model import NEW_NODE
 SCREENS_WITH_SECTIONS = {
     "announcement.py",
     "app_facts.py",
+    "inventory.py",
     "next_commands.py",
     "overview.py",
     "rollback_end.py",

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from portkey_migrate.errors import Unreachable
+from portkey_migrate.errors import NotServed, Unreachable
 from portkey_migrate.model import Observation, Ref
 from portkey_migrate.systems.context import Context
 
@@ -54,6 +54,17 @@ class SharedContext(Context):
         return (ref.kind, ref.namespace, ref.name) in self._remembered.get(OBJECTS_OF.format(ref.system), ()) or super().exists(ref)
 
     def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Mapping[str, Any]]:
+        """A cluster is asked once for a kind that it does not serve: each question makes it list all its kinds again."""
+        missing = self.remembered("kinds that are not served", dict[tuple[str, str], NotServed])
+        if (system, kind) in missing:
+            raise missing[system, kind].with_traceback(None)
+        try:
+            return self._list(system, kind, namespace)
+        except NotServed as error:
+            missing[system, kind] = error
+            raise
+
+    def _list(self, system: str, kind: str, namespace: str) -> Sequence[Mapping[str, Any]]:
         if not self.all_namespaces or system not in _CLUSTERS or (system, kind) in self._refused:
             return super().list(system, kind, namespace)
         if (read := self._remembered.get(OBJECTS_OF.format(system))) is not None and read.has_whole(kind):

@@ -66,7 +66,6 @@ def plan(apps: int) -> Plan:
         tasks={},
         phases=(Phase("1-all", "all of them", tuple((PhaseItem(f"app/{name}", "committed"),) for name in names)),),
         at_once={"prepare": 1, "cutover": 1},
-        not_built=frozenset(),
         hash="0" * 64,
         home=".",
     )

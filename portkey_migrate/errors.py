@@ -4,8 +4,8 @@
       Usage                          2   a wrong argument, or a question without a terminal to ask on
         PlanInvalid                  2   errors in phases/, with file, line and column
         NoPlan, NoKubeconfig         2
-      Refused                        3   a check failed, a window is closed, or something is not built
-        NotBuilt, WrongCluster, NoTarget, OutsideWindow, UnfinishedMove, Blocked
+      Refused                        3   a check failed, a window is closed, or a task has no commands
+        NoMethod, WrongCluster, NoTarget, OutsideWindow, UnfinishedMove, Blocked
           NotServed                  a cluster has no API for a kind
       Locked                         5   another operator holds the lock
       RolledBack                     6   a move failed and was rolled back
@@ -78,7 +78,7 @@ class NotServed(Blocked):
     code = "PKM-0343"
 
 
-class NotBuilt(Refused):
+class NoMethod(Refused):
     code = "PKM-0310"
 
 

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 
 from portkey_migrate import kinds, platforms, recipes
-from portkey_migrate.recipes import all_at_once, notbuilt
+from portkey_migrate.recipes import all_at_once
 
 _HEAD = """# What `migrate` supports
 
@@ -17,11 +17,10 @@ _STATES = """`migrate advance` stops at each gate.
 No method reaches the state `reclaimed` yet."""
 
 
-def _table(title: str, about: str, columns: str, rows: Iterable[tuple[str, ...]], missing: Iterable[str] = ()) -> str:
+def _table(title: str, about: str, columns: str, rows: Iterable[tuple[str, ...]]) -> str:
     names = columns.split(" | ")
     lines = [f"## {title}", "", about, "", f"| {columns} |", "|" + "---|" * len(names), *("| " + " | ".join(row) + " |" for row in rows)]
-    later = ", ".join(f"`{name}`" for name in sorted(missing))
-    return "\n".join([*lines, *(["", f"Not built yet: {later}."] if later else [])])
+    return "\n".join(lines)
 
 
 def _states(kind: str) -> Iterator[tuple[str, str, str]]:
@@ -54,19 +53,11 @@ def page() -> str:
         _HEAD.strip(),
         _table("Kinds of subjects", _STATES, "kind | states in order | gates", states),
         _table("States", "A method can skip states.", "kind | state | meaning", meanings),
-        _table(
-            "Methods",
-            "The key `method:` of an app in `phases/apps.yaml`.",
-            "method | kind | how it moves | a rollback",
-            moves,
-            notbuilt.NOT_BUILT_METHODS.difference(methods),
-        ),
+        _table("Methods", "The key `method:` of an app in `phases/apps.yaml`.", "method | kind | how it moves | a rollback", moves),
         _table("Methods for everything at once", "The same keys, in a plan with `all-at-once`.", "method | how it moves | a rollback", at_once),
         _table("GitOps engines", clusters.format("gitops"), "product | what happens", _products(products["gitops"])),
         _table("Ingress controllers", clusters.format("ingress"), "product | what happens", _products(products["ingress"])),
     ]
-    if later := notbuilt.NOT_BUILT_PRODUCTS.difference(*products.values()):
-        parts.append(f"Products that are not built yet: {', '.join(f'`{name}`' for name in sorted(later))}.")
     return "\n\n".join(parts) + "\n"
 
 

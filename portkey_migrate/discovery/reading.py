@@ -16,7 +16,7 @@ from portkey_migrate.systems.context import Context
 
 def read_assignment(context: Context, app: App | None = None) -> Assignment:
     """Where each object of K3s belongs. `app`: one that has to be among the apps, even if the plan does not have it."""
-    plan = context.plan or Plan("", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, frozenset(), "", "")
+    plan = context.plan or Plan("", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, "", "")
     name = "assignment"
     if app is not None and app.name not in plan.apps:
         plan, name = replace(plan, apps={**plan.apps, app.name: app}), f"assignment with {app}"

@@ -22,7 +22,7 @@ _LASTING = ("app-keeps-no-data", "statefulsets-keep-their-claims")
 def blockers(subjects: Subjects) -> dict[str, list[CheckRecord]]:
     """The failed checks of each app of the plan, by its name. An app whose move has begun has none. `subjects`: as from `Subjects.of_source`."""
     apps = (subjects.find(id_) for id_ in subjects.plan.subjects() if isinstance(subjects.plan.entry(id_), App))
-    return {app.name: _of_app(subjects, app) if subjects.is_built(app) and not subjects.recorded_method(app) else [] for app in apps}
+    return {app.name: [] if subjects.recorded_method(app) else _of_app(subjects, app) for app in apps}
 
 
 def stranded_apps(subjects: Subjects) -> dict[str, str]:

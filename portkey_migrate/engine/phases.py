@@ -1,6 +1,6 @@
 """Moves phases: `advance` without a subject continues the open phase until an item stops at a gate; `rollback phase` undoes a phase.
 
-Items are moved in the plan's order, those of an inner list in parallel. The command also stops at an item that is not built or is refused.
+Items are moved in the plan's order, those of an inner list in parallel. The command also stops at an item that is refused.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from portkey_migrate.engine.triggers.phase import AdvancePhase, RollBackPhase
 from portkey_migrate.engine.undos import refuse_rollback_that_skips
 from portkey_migrate.engine.unfinished import unfinished
 from portkey_migrate.engine.waivers import TALOS_IS_OFF
-from portkey_migrate.errors import SAFE_UNCHANGED, Blocked, Interrupted, MigrateError, NotBuilt, Refused
+from portkey_migrate.errors import SAFE_UNCHANGED, Blocked, Interrupted, MigrateError, Refused
 from portkey_migrate.kinds.lifecycles.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
 from portkey_migrate.model import Need, Task
 from portkey_migrate.quoting import listed
@@ -183,8 +183,8 @@ class Phases:
 
     def _begin_items(self, phase: Phase, todo: Sequence[PhaseItem]) -> list[str]:
         """Everything that is asked or refused once for all items of a group."""
-        self._refuse_unbuilt(todo)  # before the phase opens
-        if any(self.subjects.method(self.subjects.find(item.subject)).connects for item in todo):
+        methods = [self.subjects.method(self.subjects.find(item.subject)) for item in todo]  # raises `NoMethod` before the phase opens
+        if any(method.connects for method in methods):
             self.subjects.connect()  # the first run asks the operator to confirm the clusters: once, not in each thread
         commands = self._own_commands(todo)
         if any("{target}" in word for command in commands for word in command.words):
@@ -204,11 +204,6 @@ class Phases:
 
     def _own_commands(self, todo: Sequence[PhaseItem]) -> list[OwnCommand]:
         return [command for item in todo if isinstance(entry := self.plan.entry(item.subject), Task) for command in entry.commands.of(entry.name)]
-
-    def _refuse_unbuilt(self, todo: Sequence[PhaseItem]) -> None:
-        for item in todo:
-            if not self.subjects.is_built(self.subjects.find(item.subject)):
-                raise NotBuilt(f"{item.subject} is next, but this version cannot move it yet", why=item.where, hint="migrate plan")
 
     def _in_parallel(self, todo: Sequence[PhaseItem]) -> list[Outcome]:
         if len(todo) == 1:

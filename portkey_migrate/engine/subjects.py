@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate import checks, items, kinds, platforms, recipes
+from portkey_migrate import aliases, checks, items, kinds, platforms, recipes
 from portkey_migrate.discovery.reading import unassigned_objects
 from portkey_migrate.engine.blockers import stranded_apps
 from portkey_migrate.engine.copies_back import target_has_writes
@@ -15,7 +15,7 @@ from portkey_migrate.engine.planned_calls import calls_of
 from portkey_migrate.engine.rollback_recipes import RollbackRecipe, decode
 from portkey_migrate.engine.rollback_rows import step_without_undo, switchover_attempted
 from portkey_migrate.engine.shared_steps import SharedSteps
-from portkey_migrate.errors import NotBuilt, UnknownName, Usage
+from portkey_migrate.errors import NoMethod, UnknownName, Usage
 from portkey_migrate.journal.rows import Row, Subject, Transition, recorded_method
 from portkey_migrate.kinds.node import last_server
 from portkey_migrate.model import App, Entry, Inventory, Node, Plan, Task
@@ -70,10 +70,6 @@ class Subjects:
     def _strategy(self, subject: Subject) -> str:
         return self.journal.transitions(subject.id)[-1].strategy if self.recorded_method(subject) else self.plan.strategy_of(subject.id)
 
-    def is_built(self, subject: Subject) -> bool:
-        """Whether this version can move the subject. One that was begun no longer depends on the plan."""
-        return kinds.by_name(subject.kind).has_steps and (subject.id not in self.plan.not_built or bool(self.recorded_method(subject)))
-
     def method(self, subject: Subject) -> Method:
         """The method of a subject. One that was begun has the rollback that its move has stored."""
         if (stored := self.rollback_recipe(subject)) is not None:
@@ -100,8 +96,12 @@ class Subjects:
                 why=f"portkey-migrate {version} began it, and only that method can continue{'' if can_return else ' or roll back'}",
                 hint=f"migrate {'rollback' if can_return else 'history'} {subject.id}",
             )
-        if built is None or not self.is_built(subject):
-            raise NotBuilt(f"this version cannot move {subject.id} yet{f' (method {subject.method})' if subject.method else ''}", hint="migrate plan")
+        if built is None and subject.method in aliases.TASKS_WITHOUT_COMMANDS:
+            raise NoMethod(
+                f"{subject.id} has no commands", why=f"{self.plan.tasks[subject.name].where}: give it `run` and `done`", hint="migrate lint"
+            )
+        if built is None:
+            raise NoMethod(f"{subject.id} has no steps{f' (method {subject.method})' if subject.method else ''}", hint="migrate plan")
         return built
 
     def full_lifecycle(self, subject: Subject) -> Lifecycle:

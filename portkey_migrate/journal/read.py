@@ -72,10 +72,6 @@ class Snapshot:
         """Whether the subject's state is `first`, `prepared`, `done` or `one_way` in its lifecycle."""
         return subject.state in self.plan.get("kinds", {}).get(subject.kind, {}).get(meaning, ())
 
-    def is_built(self, subject: Subject) -> bool:
-        """Whether the version that wrote the journal can move the subject."""
-        return subject.id in self.recorded or subject.id not in self.plan.get("not_built", ())
-
 
 @dataclass(frozen=True)
 class HistoryEntry:

@@ -36,7 +36,6 @@ def summary(plan: Plan, lifecycles: Lifecycles) -> str:
             "nodes": len(plan.nodes),
             "tasks": len(plan.tasks),
             "phases": [{"name": phase.name, "goal": phase.goal} for phase in plan.phases],
-            "not_built": sorted(plan.not_built),
             "kinds": known,
         }
     )

@@ -224,7 +224,6 @@ class Plan:
     tasks: Mapping[str, Task]
     phases: tuple[Phase, ...]
     at_once: Mapping[str, int]  # prepare, cutover
-    not_built: frozenset[str]  # subjects and checks that this version cannot do yet, e.g. "node/metal2"
     hash: str  # sha256 of the files as read
     home: str  # the folder that holds phases/
     doubts: tuple[str, ...] = ()  # open questions about the plan, shown by `migrate lint`

@@ -71,7 +71,6 @@ class _Loader:
         self.folder, self.names = folder, names
         self.faults: list[Fault] = []
         self.hash = hashlib.sha256()
-        self.not_built: set[str] = set()
         self.tasks: dict[str, Task] = {}
         self.others: dict[str, Task] = {}
         self.strategy: AllAtOnce | None = None
@@ -131,7 +130,6 @@ class _Loader:
                 "prepare": apps.defaults.at_once.prepare,
                 "cutover": max(apps.defaults.at_once.prepare, _TOGETHER) if self.strategy else apps.defaults.at_once.cutover,
             },
-            not_built=frozenset(self.not_built),
             hash=self.hash.hexdigest(),
             home=str(self.folder),
             doubts=tuple(migration.doubts),
@@ -171,10 +169,8 @@ class _Loader:
         clusters = {"source": file.source, "target": file.target} if file is not None else {}
         for side, role in itertools.product(clusters, self.names.products):
             name, known = getattr(clusters[side], role), self.names.products[role]
-            if name in self.names.not_built_products:
-                self.faults.append(doc.fault((side, role), f"is not built yet (built: {', '.join(known)})", repr(name)))
-            elif name not in known:
-                self.faults.append(doc.fault((side, role), f"unknown product{did_you_mean(name, known)} (built: {', '.join(known)})", repr(name)))
+            if name not in known:
+                self.faults.append(doc.fault((side, role), f"unknown product{did_you_mean(name, known)} (products: {', '.join(known)})", repr(name)))
 
     def _machines(self, file: MigrationFile | None, doc: Document) -> None:
         """A machine must be recognizable: by its VM, or by its MAC address."""
@@ -200,10 +196,8 @@ class _Loader:
 
     def _app(self, name: str, entry: AppEntry, defaults: Defaults, doc: Document, order: Order) -> App:
         loc = ("apps", name)
-        if entry.method in self.names.not_built_methods:
-            self.not_built.add(f"app/{name}")
-        elif entry.method not in self.names.methods:
-            known = [*sorted(self.names.methods), *sorted(self.names.not_built_methods)]
+        if entry.method not in self.names.methods:
+            known = sorted(self.names.methods)
             self.faults.append(
                 doc.fault((*loc, "method"), f"unknown method{did_you_mean(entry.method, known)} (methods: {', '.join(known)})", repr(entry.method))
             )
@@ -259,7 +253,8 @@ class _Loader:
                 self.faults.append(doc.fault(("do", n), "empty list; add an item or remove the list"))
         done_when = tuple(aliases.CHECKS.get(check, check) for check in file.done_when)
         for n, check in enumerate(done_when):
-            self._check(check, doc, ("done-when", n))
+            if check not in aliases.CHECKS_THAT_ARE_TASKS:  # refused when the phase closes
+                self._check(check, doc, ("done-when", n))
         for rule in file.accept:
             if rule not in rules.RULES:
                 self.faults.append(doc.fault(("accept", rule, KEY), f"unknown warning{did_you_mean(rule, rules.RULES)}", repr(rule)))
@@ -323,12 +318,10 @@ class _Loader:
             kind = entry.done
         elif given:
             kind, text = ("check", entry.done) if entry.run is None and isinstance(entry.done, str) else ("run", "")
-            if isinstance(entry.done, str) and not self._check(entry.done, doc, (*loc, spelled.get("done", "done"))):
-                self.not_built.add(f"task/{name}")
-        elif name in self.names.not_built_tasks:
-            self.not_built.add(f"task/{name}")
-        elif kind not in self.names.tasks:
-            close = did_you_mean(name, [*self.names.tasks, *self.names.not_built_tasks])
+            if isinstance(entry.done, str):
+                self._check(entry.done, doc, (*loc, spelled.get("done", "done")))
+        elif kind not in self.names.tasks and name not in aliases.TASKS_WITHOUT_COMMANDS:
+            close = did_you_mean(name, sorted(self.names.tasks))
             self.faults.append(doc.fault((*loc, "task"), f"unknown task{close} (your own tasks need ask, run or done)", repr(name)))
         needs = order.read_needs(f"task/{name}", entry.needs, doc, loc, self.faults)
         run, undo = (commands.read(getattr(entry, key), doc, (*loc, key), self.faults) for key in ("run", "undo"))
@@ -362,16 +355,12 @@ class _Loader:
         needs = order.read_needs(subject, entry.needs, doc, loc, self.faults)
         self.others[subject] = Task(name, method, needs=needs, where=_where(doc, (*loc, kind)))
 
-    def _check(self, name: str, doc: Document, loc: Loc) -> bool:
-        """Whether a check is built. Adds a fault if its name is unknown."""
-        if name in self.names.checks:
-            return True
-        if name in self.names.not_built_checks:
-            self.not_built.add(f"check:{name}")
-        else:
-            close = did_you_mean(name, [*self.names.checks, *self.names.not_built_checks])
-            self.faults.append(doc.fault(loc, f"unknown check{close}", repr(name)))
-        return False
+    def _check(self, name: str, doc: Document, loc: Loc) -> None:
+        """Adds a fault if no check has this name."""
+        if name in aliases.CHECKS_THAT_ARE_TASKS:
+            self.faults.append(doc.fault(loc, f"is a task; list it under `do` as `task: {name}`", repr(name)))
+        elif name not in self.names.checks:
+            self.faults.append(doc.fault(loc, f"unknown check{did_you_mean(name, sorted(self.names.checks))}", repr(name)))
 
 
 def _why_not_here(key: str, kind: str) -> str:

@@ -1,4 +1,4 @@
-"""The names that a plan may use. The session passes them, from the registries and the list of what is not built."""
+"""The names that a plan may use. The session passes them, from the registries."""
 
 from __future__ import annotations
 
@@ -8,14 +8,11 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True)
 class Names:
-    """The names that this version knows. A plan can contain names that are not built yet, but commands refuse them."""
+    """The names that this version knows."""
 
     methods: frozenset[str]
     checks: frozenset[str]
     tasks: frozenset[str]
-    not_built_methods: frozenset[str] = frozenset()
-    not_built_tasks: frozenset[str] = frozenset()
-    not_built_checks: frozenset[str] = frozenset()
     #: The states of each kind in order; `new-node` for nodes that do not exist yet. States of other kinds are not checked.
     states: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     #: By kind: the state to which a phase takes a subject without `to:`.
@@ -26,7 +23,6 @@ class Names:
     app_gates: tuple[str, ...] = ()
     #: The products that a cluster can have, by role: `gitops` and `ingress`.
     products: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    not_built_products: frozenset[str] = frozenset()
 
     @property
     def kinds(self) -> tuple[str, ...]:

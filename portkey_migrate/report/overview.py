@@ -25,13 +25,12 @@ class PlanItem(NamedTuple):
     state: str
     to: str
     reached: bool
-    built: bool
     parallel: bool  # runs in parallel with the item before it
     runs: str = ""  # the operator's own commands
 
     @property
     def symbol(self) -> str:
-        return "✔" if self.reached else "○" if self.built else "·"
+        return "✔" if self.reached else "○"
 
 
 class PlanOverview(NamedTuple):
@@ -52,12 +51,11 @@ class PlanOverview(NamedTuple):
                     kind, name = item.subject.split("/", 1)
                     method = recorded.get(item.subject) or plan.method_of(item.subject)
                     life = lifecycle(kind, method)
-                    built = item.subject not in plan.not_built or item.subject in recorded
                     now = states.get(item.subject, life.first)
                     shown = "" if method == name else method  # the method of a task often only repeats its name
                     own = getattr(plan.entry(item.subject), "commands", None)
                     runs = "; ".join(shell_line(words) for words in own.run) if own is not None else ""
-                    items.append(PlanItem(phase.name, item.subject, shown, now, item.to, life.reached(now, item.to), built, n > 0, runs))
+                    items.append(PlanItem(phase.name, item.subject, shown, now, item.to, life.reached(now, item.to), n > 0, runs))
         goals = tuple((phase.name, phase.goal, states.get(phase.id, PENDING)) for phase in phases)
         return cls(plan.name, goals, tuple(items))
 
@@ -85,7 +83,7 @@ class PlanOverview(NamedTuple):
                             "state": item.state,
                             "to": item.to,
                             "there": item.reached,
-                            "built": item.built,
+                            "built": True,  # an earlier release printed it
                             "side_by_side": item.parallel,
                         }
                         for item in self.items
@@ -111,16 +109,10 @@ class PlanOverview(NamedTuple):
             Line(),
             Table((*_COLUMNS, _NOTE) if wide else _COLUMNS, tuple(rows)),
         ]
-        if not wide and not all(item.built for item in self.items):
-            out.append(Line("not built yet", prefix="· "))
-        following = next((item.subject for item in self.items if not item.reached and item.built), "")
+        following = next((item.subject for item in self.items if not item.reached), "")
         more = [Command(f"migrate plan {words.arguments(following)}", "shows its steps, each with its undo", "or:  ")] if following else []
         return [*out, Line(), Command("migrate advance", "continues the next phase"), *more]
 
 
 def _note(item: PlanItem) -> str:
-    return ", ".join(
-        text
-        for text, true in (("not built yet", not item.built), ("in parallel with the item above", item.parallel), (f"runs {item.runs}", item.runs))
-        if true
-    )
+    return ", ".join(text for text, true in (("in parallel with the item above", item.parallel), (f"runs {item.runs}", item.runs)) if true)

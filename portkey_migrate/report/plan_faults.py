@@ -16,7 +16,7 @@ class Faults(NamedTuple):
     plan: str
     subjects: int
     warnings: Sequence[str]
-    not_built: Sequence[str]
+    tasks_without_commands: Sequence[str]
     products: str
 
     def names(self) -> list[str]:
@@ -30,14 +30,15 @@ class Faults(NamedTuple):
             "subjects": self.subjects,
             "faults": [],
             "warnings": list(self.warnings),
-            "not_built": list(self.not_built),
+            "tasks_without_commands": list(self.tasks_without_commands),
+            "not_built": [],  # an earlier release printed it
             "products": self.products,
         }
 
     def blocks(self, *, wide: bool) -> list[Block]:
         out: list[Block] = [Line(warning, prefix="! ") for warning in self.warnings]
-        if self.not_built:
-            names = listed(list(self.not_built), len(self.not_built) if wide else 4)
-            out.append(Line(f"not built yet, commands refuse these: {names}", prefix="· "))
+        if self.tasks_without_commands:
+            names = listed(list(self.tasks_without_commands), len(self.tasks_without_commands) if wide else 4)
+            out.append(Line(f"these tasks need `run` and `done` before their turn: {names}", prefix="· "))
         warnings = f", {words.count(len(self.warnings), 'warning')}" if self.warnings else ""
         return [*out, Line(f"plan {self.plan}: {words.count(self.subjects, 'subject')}, {self.products}, no faults{warnings}", prefix="✔ ")]

@@ -50,8 +50,6 @@ def switch_unconfirmed(moving: OpenTransition | None) -> bool:
 
 def rollback_note(snapshot: Any, subject: Any, serves: str, moving: OpenTransition | None, end: RollbackEnd | None) -> str:
     """How the app can be rolled back. It says nothing about data, because that needs a recorded check."""
-    if not snapshot.is_built(subject):
-        return "not built yet"
     if moving is not None and moving.transition.direction == "back":
         return "rollback is running"
     if snapshot.means(subject, "one_way"):

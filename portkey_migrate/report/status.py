@@ -173,7 +173,7 @@ class Report(NamedTuple):
     def _current_apps(self) -> list[SubjectStatus]:
         """What is happening, the app that was completed last, and the next one."""
         done = max((one for one in self.apps if one.symbol == "✔" and one.since), key=lambda one: str(words.utc(one.since)), default=None)
-        following = next((one for one in self.apps if one.symbol == "○" and not one.back), None)  # `back` says whether it is not built yet
+        following = next((one for one in self.apps if one.symbol == "○"), None)
         shown = [one for one in self.apps if one in (done, following) or one.symbol in "✖◐‖" or (one.note and one.symbol != "✔")]
         return [one._replace(note="next") if one is following and not one.note else one for one in shown]
 

@@ -48,7 +48,7 @@ class Result(NamedTuple):
     settings: str = ""  # the settings file, if it was written
     has_target: bool = True  # whether a Talos cluster was read
     undecided: int = 0  # values that only the operator can decide
-    faults: Sequence[str] = ()  # other faults, such as a product that is not built yet
+    faults: Sequence[str] = ()  # other faults, such as an unknown product
     changes: Sequence[str] | None = None  # since the plan was written; None: this run has written it
     is_example: bool = False
     entries: Sequence[str] = ()  # lines for apps.yaml, for new apps
@@ -107,7 +107,7 @@ def _connect(name: str, folder: Path, options: Options) -> Connections:
 
 
 def _empty_plan(name: str, folder: Path) -> Plan:
-    return Plan(name, "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, frozenset(), "", str(folder))
+    return Plan(name, "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, "", str(folder))
 
 
 def _read(name: str, connections: Connections) -> Home:

@@ -8,7 +8,6 @@ from portkey_migrate import checks, kinds, platforms, recipes
 from portkey_migrate import plan as plans
 from portkey_migrate.kinds.phase import KIND as PHASE
 from portkey_migrate.model import NEW_NODE, Plan
-from portkey_migrate.recipes.notbuilt import NOT_BUILT_CHECKS, NOT_BUILT_METHODS, NOT_BUILT_PRODUCTS, NOT_BUILT_TASKS
 
 #: Kinds with a section or a syntax of their own in the plan.
 _OWN_SYNTAX = ("app", "node", "task", PHASE.name)
@@ -21,22 +20,18 @@ def home(start: Path, chosen: str = "") -> Path:
 
 def names() -> plans.Names:
     """The names that a plan may use: of methods, tasks, checks, kinds and states."""
-    built = recipes.methods()
+    methods = recipes.methods()
     products = {role: tuple(found) for role, found in platforms.registry().items()}
     states = {name: kind.lifecycle("") for name, kind in kinds.registry().items()}
     return plans.Names(
-        methods=frozenset(name for name, method in built.items() if method.kind == "app"),
+        methods=frozenset(name for name, method in methods.items() if method.kind == "app"),
         checks=frozenset(checks.registry()),
-        tasks=frozenset(name for name, method in built.items() if method.kind == "task" and name not in ("ask", "check", "run")),
-        not_built_methods=NOT_BUILT_METHODS - frozenset(built),
-        not_built_tasks=NOT_BUILT_TASKS - frozenset(built),
-        not_built_checks=NOT_BUILT_CHECKS - frozenset(checks.registry()),
+        tasks=frozenset(name for name, method in methods.items() if method.kind == "task" and name not in ("ask", "check", "run")),
         states={**{name: life.states for name, life in states.items()}, "new-node": kinds.lifecycle("node", NEW_NODE).states},
         goals={name: life.gates[-1] for name, life in states.items()},
         products=products,
-        not_built_products=NOT_BUILT_PRODUCTS.difference(*products.values()),
         app_gates=states["app"].gates,
-        others={name: tuple(method.name for method in built.values() if method.kind == name) for name in states if name not in _OWN_SYNTAX},
+        others={name: tuple(method.name for method in methods.values() if method.kind == name) for name in states if name not in _OWN_SYNTAX},
     )
 
 

@@ -59,7 +59,7 @@ class Viewer:
     _reads_all_namespaces: bool = False
 
     def preflight(self, subject: str | None) -> list[CheckRecord]:
-        """Runs every entry check of the subject's next move once. Without a subject: of every app that this version can move.
+        """Runs every entry check of the subject's next move once. Without a subject: of every app.
 
         Until Talos is known, it runs the checks that K3s alone can answer.
 
@@ -68,7 +68,7 @@ class Viewer:
         if subject is None:
             self._look_at_all_apps()
             context, apps = self.subjects.phase_context("K3s"), [self.subjects.find(f"app/{name}") for name in self.plan.apps]
-            of_apps = [record for app in apps if self.subjects.is_built(app) for record in self.preflight(app.id)]
+            of_apps = [record for app in apps for record in self.preflight(app.id)]
             return [*run_checks(context, "K3s", self._checks_of_k3s(context), lambda _: None), *of_apps]
         known = self.subjects.find(subject)
         return [*self._entry_checks(known), *self._written(known)]

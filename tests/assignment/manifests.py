@@ -74,7 +74,6 @@ def plan(apps, *, gitops="none", leave_behind=None):
         tasks={},
         phases=(),
         at_once={},
-        not_built=frozenset(),
         hash="",
         home="",
         leave_behind=leave_behind or {},

@@ -26,7 +26,7 @@ def neighbour(clusters):
 
 def context_of(clusters, app=SPEEDTEST):
     context = clusters.context()
-    context.plan = Plan("home", "UTC", Cluster("k3s"), Cluster("talos"), {}, {app.name: app, "neighbour": NEIGHBOUR}, {}, (), {}, frozenset(), "", "")
+    context.plan = Plan("home", "UTC", Cluster("k3s"), Cluster("talos"), {}, {app.name: app, "neighbour": NEIGHBOUR}, {}, (), {}, "", "")
     return context
 
 

@@ -9,7 +9,7 @@ from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Cluster, Node, Plan
 
 NODES = {name: Node(name, 100, "controlplane") for name in ("metal0", "metal1")}
-PLAN = Plan("home", "UTC", Cluster("k3s"), Cluster("talos"), NODES, {}, {}, (), {}, frozenset(), "", "")
+PLAN = Plan("home", "UTC", Cluster("k3s"), Cluster("talos"), NODES, {}, {}, (), {}, "", "")
 
 
 @pytest.fixture

@@ -130,7 +130,7 @@ class Console:
         """Returns None if the command was killed."""
         journal = Journal.open(self.state, world=self.world, clock=self.clock, ids=Ids())
         tasks = {task.name: task for task in (*self.other_tasks, self.task)} if self.is_planned else {}
-        plan = Plan("toy", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, tasks, (), {}, frozenset(), "h", "/plan")
+        plan = Plan("toy", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, tasks, (), {}, "h", "/plan")
         unused: Any = None
         ports = Ports(self.clock, unused, type("T", (), {"fetch": None})(), self.machine.run, Ids(), self.operator)
         commands = Commands(ports, self.settings, Path(plan.home), self.state, self.settings.contexts, self.events.append, lambda: self.stopping)

@@ -97,7 +97,6 @@ def test_commands_for_talos_are_refused_before_the_question_while_that_has_no_co
         method=lambda _: SimpleNamespace(connects=False),
     )
     phases = Phases(SimpleNamespace(subjects=subjects, say=None))  # type: ignore[arg-type] # the part that this test uses
-    monkeypatch.setattr(phases, "_refuse_unbuilt", lambda _: None)
     monkeypatch.setattr(phases, "_own_commands", lambda _: [SimpleNamespace(words=("kubectl", "--context={target}"))])
     monkeypatch.setattr(own_commands, "confirm", lambda *_: pytest.fail("the operator was asked"))
     with pytest.raises(NoTarget):

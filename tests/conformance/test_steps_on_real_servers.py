@@ -50,7 +50,7 @@ LEFT_OUT = frozenset({"pause-sync", "staged-sync", "resume-sync", "sync-source",
 #: Objects that follow from others, and objects that a controller creates in each namespace.
 DERIVED = frozenset({"Event", "Pod", "ReplicaSet", "Lease", "EndpointSlice", "Endpoints"})
 DEFAULT_OBJECTS = frozenset({("ConfigMap", "kube-root-ca.crt"), ("ServiceAccount", "default")})
-PLAN = Plan("there", "UTC", Side("k3s"), Side("talos"), {}, {APP.name: APP}, {}, (), {}, frozenset(), "h", "")
+PLAN = Plan("there", "UTC", Side("k3s"), Side("talos"), {}, {APP.name: APP}, {}, (), {}, "h", "")
 SUBJECT = f"app/{APP.name}"
 
 

@@ -23,9 +23,7 @@ class Installer:
 
     def __init__(self, talos, folder):
         machine, talosctl = talos.machine, str(programs.find("talosctl"))
-        plan = Plan(
-            "home", "UTC", Cluster("k3s"), Cluster("talos", facts={"vip": VIP, "talos": VERSION}), {}, {}, {}, (), {}, frozenset(), "", str(folder)
-        )
+        plan = Plan("home", "UTC", Cluster("k3s"), Cluster("talos", facts={"vip": VIP, "talos": VERSION}), {}, {}, {}, (), {}, "", str(folder))
         self.system = Talos(RealRun(), RealClock(), plan, talosctl=[talosctl], credentials=folder / "private", backup=None, snapshots=folder)
         self.address = machine.address
         self.setup = Setup(machine.name, "controlplane", f"{machine.address}/24", machine.mac, "/dev/sda", "home", VIP, VERSION, "v1.34.3", COMPUTER)

@@ -57,7 +57,7 @@ class Conversion:
         self.host, self.talos, machine = host, talos, host.machine
         node = Node(machine.name, 0, "controlplane", **{"mac": machine.mac, **settings})
         target = Cluster("talos", facts={**FACTS, **(facts or {})})
-        plan = Plan("home", "UTC", Cluster("k3s"), target, {node.name: node}, {}, {}, (), {}, frozenset(), "", str(folder))
+        plan = Plan("home", "UTC", Cluster("k3s"), target, {node.name: node}, {}, {}, (), {}, "", str(folder))
         systems = {"source": K3s(machine), "hosts": connect(host, folder, "admin", "sudo"), "talos": connect_talos(plan, folder)}
         self.context = Context(f"node/{node.name}", "pm-1a2b-3", RealClock(), systems, None, RealRun(), plan=plan, node=node)
         self.context.machine = KIND.restore(loads(dumps(asdict(KIND.discover(node, self.context, "")))))

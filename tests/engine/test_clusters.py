@@ -78,7 +78,7 @@ class Workspace:
     messages: list[str] = field(default_factory=list)
 
     def clusters(self) -> Clusters:
-        plan = Plan("portkey", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, frozenset(), "h", "")
+        plan = Plan("portkey", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, "h", "")
         ports = Ports(ToyClock(), RealTasks(), RealTransport(), RealRun(), RealIds(), self.operator)
         identity = {side: (api.uid, api.ca) for side, api in self.apis.items()}
         connected: Any = self.apis, identity
@@ -94,7 +94,7 @@ def workspace(tmp_path: Path) -> Iterator[Workspace]:
     with Journal.open(tmp_path / "state", world="real", clock=ToyClock(), ids=RealIds()) as journal:
         apps, tasks = {"a": App("a", "stateless", (), 0.0, 0.0)}, {"agree": Task("agree", "ask"), "live": Task("live", "check")}
         phases = (Phase("1", "", ()),)
-        journal.seed(Plan("portkey", "UTC", Cluster("k3s"), Cluster("talos"), {}, apps, tasks, phases, {}, frozenset(), "h", ""), lifecycle)
+        journal.seed(Plan("portkey", "UTC", Cluster("k3s"), Cluster("talos"), {}, apps, tasks, phases, {}, "h", ""), lifecycle)
         yield Workspace(journal, {"source": Api("k3s", K3S, ca="c1"), "target": Api("talos", KUBERNETES, [TALOS], ca="c2")})
 
 

@@ -26,7 +26,7 @@ from tests.inventories import make_inventory
 
 APP = App("x", "toy", ("x",), outage=60.0, soak=0.0)
 FOUND = make_inventory("x")
-PLAN = Plan("toy", "UTC", Cluster("k3s"), Cluster("talos"), {}, {"x": APP}, {}, (), {}, frozenset(), "h", "")
+PLAN = Plan("toy", "UTC", Cluster("k3s"), Cluster("talos"), {}, {"x": APP}, {}, (), {}, "h", "")
 OLD = Ref("source", "Thing", "", "old")
 
 

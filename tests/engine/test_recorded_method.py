@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate import recipes
-from portkey_migrate.errors import NotBuilt, UnknownName
+from portkey_migrate.errors import NoMethod, UnknownName
 from tests.engine import test_interrupted_moves as interrupted_moves
 from tests.engine.test_interrupted_moves import Harness, advance, rollback, run_until_done
 
@@ -34,4 +34,4 @@ def test_unknown_recorded_method_can_only_be_rolled_back(harness: Harness, monke
 
 def test_method_that_is_not_implemented_is_refused(harness: Harness) -> None:
     set_method_in_plan(harness, "not-implemented")
-    assert isinstance(harness.run(advance("prepared")), NotBuilt)
+    assert isinstance(harness.run(advance("prepared")), NoMethod)

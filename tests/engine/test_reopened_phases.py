@@ -23,7 +23,7 @@ def _subjects(**states: str) -> Any:
     first = SimpleNamespace(name="first", id="phase/first", done_when=("nodes",), needs=(), soak=0.0)
     second = SimpleNamespace(name="second", id="phase/second", done_when=(), needs=(Need("phase/first", "soaking"),))
     return SimpleNamespace(
-        plan=SimpleNamespace(phases=[first, second], phase_of=lambda _: "first", not_built=()),
+        plan=SimpleNamespace(phases=[first, second], phase_of=lambda _: "first"),
         find=lambda id_: SimpleNamespace(id=id_, state=states.get(id_.removeprefix("phase/"), "prepared")),
         method=lambda _: SimpleNamespace(outage_task=""),
         goal=lambda _: "committed",

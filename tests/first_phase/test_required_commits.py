@@ -36,7 +36,6 @@ def test_each_check_is_a_task_that_the_apps_wait_for(shipped: Plan) -> None:
         if task.method == "check" and any(f"task/{task.name}" in subjects for subjects in phases[: first_app + 1])
     }
     assert set(EXPECTED_TEXT) | {"target-repository-is-its-own"} <= named
-    assert not phases[0] & shipped.not_built
 
 
 @pytest.mark.parametrize("check", CHECKS, ids=lambda check: check.id)

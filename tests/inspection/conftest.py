@@ -62,4 +62,4 @@ def load(folder: Path) -> Plan:
     """Load a plan as a version does that has all products."""
     known = names()
     products = {role: tuple({*found, "flux", "none", "traefik", "local-path", "longhorn"}) for role, found in known.products.items()}
-    return plans.load(folder, replace(known, products=products, not_built_products=frozenset()))
+    return plans.load(folder, replace(known, products=products))

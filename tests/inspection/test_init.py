@@ -132,7 +132,7 @@ def test_example_for_one_evening_has_the_same_apps_and_machines(tmp_path: Path, 
     assert main(["init", "--example", "all-at-once"]) == 0
     plan, shipped = load_plan(tmp_path), load_plan(repo)
     assert plan.all_at_once is not None
-    assert (plan.apps.keys(), plan.nodes.keys(), plan.not_built) == (shipped.apps.keys(), shipped.nodes.keys(), frozenset())
+    assert (plan.apps.keys(), plan.nodes.keys()) == (shipped.apps.keys(), shipped.nodes.keys())
     assert all(plan.phase_of(subject) for subject in [*(f"app/{name}" for name in plan.apps), *(f"node/{name}" for name in plan.nodes)])
 
 

@@ -45,7 +45,6 @@ def test_plan_loads_after_only_its_decisions_were_made(home_of: HomeOf, tmp_path
     plan = load(folder)
     assert {app.name for app in home_of(world).apps} == set(plan.apps)
     assert all(plan.phase_of(f"app/{name}") for name in plan.apps)
-    assert plan.not_built <= {f"app/{name}" for name, app in plan.apps.items() if app.method == "copy"}
 
 
 def test_plan_for_one_evening_exports_everything_before_a_machine_is_touched(home_of: HomeOf, tmp_path: Path) -> None:

@@ -67,7 +67,6 @@ def plan_of(*apps: str, **more: Any) -> Plan:
         "tasks": {"agree": Task("agree", "ask")},
         "phases": (Phase("1-first", "the apps move", ((PhaseItem("task/agree", "done"),), *items)),),
         "at_once": {},
-        "not_built": frozenset(),
         "hash": "8f2c",
         "home": "",
     }

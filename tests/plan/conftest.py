@@ -11,6 +11,7 @@ from portkey_migrate import kinds
 from portkey_migrate.errors import PlanInvalid
 from portkey_migrate.model import NEW_NODE, Plan
 from portkey_migrate.plan import Names, load
+from portkey_migrate.session.plan_files import names
 
 REPOSITORY = Path(__file__).parents[2]
 STATES: Mapping[str, tuple[str, ...]] = {
@@ -19,12 +20,9 @@ STATES: Mapping[str, tuple[str, ...]] = {
 }
 
 NAMES = Names(
-    methods=frozenset({"stateless"}),
-    checks=frozenset({"gitops-stays-paused"}),
-    tasks=frozenset({"install-tea"}),
-    not_built_methods=frozenset({"handover", "shared", "database", "copy", "singleton"}),
-    not_built_tasks=frozenset({"vm-snapshots"}),
-    not_built_checks=frozenset({"retain-is-rendered"}),
+    methods=frozenset({"stateless", "handover", "shared", "database", "copy", "singleton"}),
+    checks=frozenset({"gitops-stays-paused", "retain-is-rendered"}),
+    tasks=frozenset({"install-tea", "vm-snapshots"}),
     states=STATES,
     app_gates=kinds.lifecycle("app", "").gates,
 )
@@ -58,54 +56,6 @@ do:
   - app: beta
 """,
 }
-
-#: The names that the shipped plan may use. Most of them are not implemented yet.
-SHIPPED = Names(
-    methods=frozenset({"stateless"}),
-    checks=frozenset(),
-    tasks=frozenset(),
-    not_built_methods=NAMES.not_built_methods,
-    not_built_tasks=frozenset(
-        [
-            "argocd-under-its-own-name",
-            "bootstrap-etcd",
-            "free-k3s-disks",
-            "k3s-etcd-snapshot",
-            "pause-k3s-reboots",
-            "move-ingress-address",
-            "prepare-zigbee-mapping",
-            "retire-k3s-kubeconfig",
-            "retire-vip-100",
-            "seed-ceph-access",
-            "seed-global-secrets",
-            "seed-tls-secrets",
-            "settle-load-balancer-pool",
-            "storage-carries-a-write",
-            "download-charts",
-            "talos-etcd-snapshot",
-            "vm-snapshots",
-        ]
-    ),
-    not_built_checks=frozenset(
-        [
-            "addresses-have-one-owner",
-            "control-planes-accept-pods",
-            "applicationsets-tolerate-a-pause",
-            "claims-are-never-pruned",
-            "images-are-by-digest",
-            "k3s-etcd-has-1-of-1",
-            "k3s-etcd-has-2-of-2",
-            "retain-is-rendered",
-            "source-is-frozen",
-            "talos-etcd-has-3-of-3",
-            "talos-nodes-are-ready",
-            "target-follows-an-allow-list",
-            "target-repository-is-its-own",
-        ]
-    ),
-    states=STATES,
-    app_gates=kinds.lifecycle("app", "").gates,
-)
 
 Write = Callable[[Mapping[str, str | bytes | None]], Path]
 Faults = Callable[[Mapping[str, str | bytes | None]], list[str]]
@@ -147,10 +97,10 @@ def load_plan(write: Write) -> Callable[[Mapping[str, str | bytes | None]], Plan
 @pytest.fixture
 def shipped() -> Plan:
     """The plan in `phases/`."""
-    return load(REPOSITORY, SHIPPED)
+    return load(REPOSITORY, names())
 
 
 @pytest.fixture
 def two_apps() -> Plan:
     """The plan with two apps that the end-to-end tests complete."""
-    return load(REPOSITORY / "tests" / "plans" / "two-apps", SHIPPED)
+    return load(REPOSITORY / "tests" / "plans" / "two-apps", names())

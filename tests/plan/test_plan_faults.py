@@ -49,7 +49,7 @@ CASES: Mapping[str, tuple[str, str | bytes | None, str]] = {
         "apps:\n  alpha: {method: statelss}\n  beta: {method: stateless}\n",
         (
             "phases/apps.yaml:2:19: apps.alpha.method: unknown method, did you mean stateless? (methods: "
-            "stateless, copy, database, handover, shared, singleton) (got 'statelss')"
+            "copy, database, handover, shared, singleton, stateless) (got 'statelss')"
         ),
     ),
     "a bad name": (

@@ -106,12 +106,6 @@ def test_speedtest_and_vaultwarden_have_these_settings(shipped: Plan) -> None:
     assert shipped.phase_of("app/speedtest") == "2-platform-and-first-apps"
 
 
-def test_entries_that_are_not_implemented_are_listed(shipped: Plan) -> None:
-    """They can be apps, tasks and checks."""
-    assert {"app/vaultwarden", "task/vm-snapshots", "task/source-renders-retain", "check:retain-is-rendered"} <= shipped.not_built
-    assert not {"app/speedtest", "task/users-are-informed"} & shipped.not_built
-
-
 def test_last_server_moves_after_all_apps(shipped: Plan) -> None:
     """The K3s cluster does not exist without metal0."""
     order = shipped.subjects()
@@ -125,9 +119,7 @@ def test_position_of_an_entry_is_known(shipped: Plan) -> None:
 
 
 def test_small_plan_contains_two_apps_and_a_question(two_apps: Plan) -> None:
-    """All of it is implemented."""
     assert two_apps.subjects() == ["phase/1-first", "task/users-are-informed", "app/alpha", "phase/2-second", "app/beta"]
-    assert not two_apps.not_built
 
 
 def test_hash_depends_on_the_contents_of_the_files(load_plan: LoadPlan) -> None:

@@ -18,7 +18,7 @@ def test_cluster_without_names_has_the_default_products(write: Write) -> None:
 @pytest.mark.parametrize(
     ("product", "fault"),
     [
-        ("gitops: argo", "source.gitops: unknown product, did you mean argocd? (built: argocd, flux, none) (got 'argo')"),
+        ("gitops: argo", "source.gitops: unknown product, did you mean argocd? (products: argocd, flux, none) (got 'argo')"),
     ],
 )
 def test_unknown_product_is_a_fault(write: Write, product: str, fault: str) -> None:

@@ -174,9 +174,7 @@ def test_detached_disk_is_deleted_by_its_volume() -> None:
     fake = FakeVms()
     fake.vms["104"] |= {"unused0": "local-lvm:vm-104-disk-8", "unused1": "local-lvm:vm-104-disk-9"}
     context = context_for(fake)
-    context.plan = Plan(
-        "portkey", "UTC", Cluster("k3s"), Cluster("talos"), {"metal2": Node("metal2", 104, "worker")}, {}, {}, (), {}, frozenset(), "", ""
-    )
+    context.plan = Plan("portkey", "UTC", Cluster("k3s"), Cluster("talos"), {"metal2": Node("metal2", 104, "worker")}, {}, {}, (), {}, "", "")
     context.recorded = lambda _: replace(INVENTORY, volume="local-lvm:vm-104-disk-9")
     run([DeleteK3sDisk("metal2")], context)
     assert fake.destroyed == ["local-lvm:vm-104-disk-9"]

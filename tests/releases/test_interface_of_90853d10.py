@@ -10,6 +10,7 @@ import yaml
 
 from portkey_migrate import aliases, checks, errors, recipes
 from portkey_migrate.cli import main
+from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.lab import faults, scenarios, worlds
 from portkey_migrate.plan import rules
 from portkey_migrate.session.plan_files import load_plan
@@ -55,7 +56,6 @@ def test_each_check_can_be_named_in_a_task_and_in_done_when(tmp_path):
     names = [name for name in OFFERED["checks"] if name not in aliases.CHECKS_THAT_ARE_TASKS]
     plan = plan_with(tmp_path, do=[{"task": name, "seen": name} for name in names], **{"done-when": names})
     assert {task.text for task in plan.tasks.values()} == set(plan.phases[0].done_when) <= set(checks.registry())
-    assert plan.not_built == frozenset()
 
 
 def test_check_that_became_a_task_runs_that_task(tmp_path):
@@ -63,21 +63,31 @@ def test_check_that_became_a_task_runs_that_task(tmp_path):
     assert plan.tasks["storage-works"].method == "storage-carries-a-write"
 
 
-def test_each_task_is_built_in_or_waits_for_its_commands(tmp_path):
+def test_each_task_is_built_in_or_waits_for_its_commands(tmp_path, capsys):
     plan = plan_with(tmp_path, do=[{"task": name} for name in OFFERED["tasks"]])
     waiting = {name for name, task in plan.tasks.items() if task.method not in recipes.methods()}
-    assert waiting == aliases.TASKS_WITHOUT_COMMANDS == {subject.removeprefix("task/") for subject in plan.not_built}
+    assert main(["lint", "-C", str(tmp_path), "-o", "json"]) == 0
+    assert waiting == aliases.TASKS_WITHOUT_COMMANDS == set(json.loads(capsys.readouterr().out)["tasks_without_commands"])
     assert plan.tasks["k3s-reboots-held"].method == "pause-k3s-reboots"
+
+
+def test_task_without_commands_is_refused_with_its_place(tmp_path):
+    plan = plan_with(tmp_path, do=[{"task": "install-cilium"}])
+    subjects = SimpleNamespace(plan=plan, strategy=lambda _: "rolling", recorded_method=lambda _: "")
+    task = SimpleNamespace(id="task/install-cilium", name="install-cilium", method=plan.method_of("task/install-cilium"))
+    with pytest.raises(errors.NoMethod, match="task/install-cilium has no commands") as raised:
+        Subjects.todays_method(subjects, task)
+    assert raised.value.why == "phases/1-all.yaml:2: give it `run` and `done`"
 
 
 def test_task_without_commands_runs_once_it_has_them(tmp_path):
     plan = plan_with(tmp_path, do=[{"task": "install-cilium", "run": ["helm", "version"], "done": ["true"]}])
-    assert (plan.tasks["install-cilium"].method, plan.not_built) == ("run", frozenset())
+    assert plan.tasks["install-cilium"].method == "run"
 
 
 def test_each_method_and_warning_can_be_named(tmp_path):
     apps = {name: {"method": name} for name in OFFERED["methods"]}
-    assert plan_with(tmp_path, do=[{"app": name} for name in apps], apps=apps).not_built == frozenset()
+    assert plan_with(tmp_path, do=[{"app": name} for name in apps], apps=apps).apps.keys() == apps.keys()
     assert set(OFFERED["warnings"]) <= set(rules.RULES)
 
 

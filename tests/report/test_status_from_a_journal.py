@@ -50,7 +50,7 @@ def _plan() -> Plan:
     }
     items = tuple((PhaseItem(f"app/{name}", "committed"),) for name in apps)
     cluster = Cluster("k3s")
-    return Plan("portkey", "UTC", cluster, cluster, {}, apps, {}, (Phase("4-critical", "", items),), {}, frozenset(), "0" * 64, ".")
+    return Plan("portkey", "UTC", cluster, cluster, {}, apps, {}, (Phase("4-critical", "", items),), {}, "0" * 64, ".")
 
 
 def _to_prepared(journal: Journal) -> None:

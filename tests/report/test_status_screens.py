@@ -151,16 +151,6 @@ def with_fields(snapshot: Any, **fields: Any) -> Any:
     return copied
 
 
-def test_app_whose_method_is_not_implemented_has_no_facts(snapshots: Any, now: datetime) -> None:
-    """The journal of another version can contain such an app."""
-    snapshot = snapshots["handover-in-the-soak"]()
-    plan = {**snapshot.plan, "not_built": ["app/vaultwarden"]}
-    report = status_page.build(with_fields(snapshot, plan=plan, past={}), state_folder="state/", now=now, tz=UTC)
-    text = formats.render(report, "wide", Terminal())
-    assert (report.apps[0].back, report.apps[0].facts) == ("not built yet", ())
-    assert [word for word in ("lossless", "same image", "same RBD image") if word in text] == []
-
-
 def test_rollback_and_writer_are_unknown_without_recorded_checks(snapshots: Any, now: datetime) -> None:
     """The state of an app and the names of its steps prove nothing."""
     snapshot = snapshots["handover-in-the-soak"]()

@@ -140,7 +140,7 @@ def pages(builders: Mapping[str, Callable[[], Any]], text: str) -> list[Page]:
     moves = [move for snapshot in snapshots for move in [*snapshot.open, *snapshot.last.values()]]
     failed_checks = [HistoryEntry(NOW, f"app/a{text}", None, _preflight(text).results)]
     entries = [*failed_checks, *(HistoryEntry(move.transition.begun, move.transition.subject, Move(move.transition, move.rows)) for move in moves)]
-    stops = (PlanItem("1", "app/a", "handover", "planned", "committed", reached=False, built=True, parallel=True),)
+    stops = (PlanItem("1", "app/a", "handover", "planned", "committed", reached=False, parallel=True),)
     return [
         *(status_page.build(snapshot, state_folder=f"state{text}/", now=NOW + timedelta(seconds=3), tz=UTC) for snapshot in snapshots),
         status_page.nothing_begun(f"state{text}/", f"plan{text}"),

@@ -54,7 +54,7 @@ class Home:
             "metal2": Node("metal2", 104, "controlplane", machine=SETTINGS),
             "metal3": Node("metal3", 114, "worker", new={"ip": "192.168.0.14", "host": "rivendell"}, machine=SETTINGS),
         }
-        self.plan = Plan("portkey", "UTC", Cluster("k3s"), Cluster("talos", facts=FACTS), nodes, {}, {}, (), {}, frozenset(), "h", str(self.folder))
+        self.plan = Plan("portkey", "UTC", Cluster("k3s"), Cluster("talos", facts=FACTS), nodes, {}, {}, (), {}, "h", str(self.folder))
         self.macs = {107: "bc:24:11:00:00:01", 104: "bc:24:11:00:00:02", 114: "bc:24:11:00:00:03"}
         self.talosctl.machines = {address: Machine(mac) for address, mac in zip(self.addresses.values(), self.macs.values(), strict=True)}
         self.systems: dict[str, Any] = {"talos": self.new_talos(), "proxmox": Proxmox(self.macs)}

@@ -33,9 +33,7 @@ NODES = {
     name: Node(name, vm, "controlplane", new={"ip": address, "host": "gondor"}, machine=SETTINGS)
     for name, vm, address in (("metal2", 104, "192.168.0.12"), ("metal1", 107, "192.168.0.11"))
 }
-PLAN = Plan(
-    "portkey", "UTC", Cluster("k3s"), Cluster("talos", facts=FACTS), NODES, {}, {BOOTSTRAP: Task(BOOTSTRAP, BOOTSTRAP)}, (), {}, frozenset(), "h", ""
-)
+PLAN = Plan("portkey", "UTC", Cluster("k3s"), Cluster("talos", facts=FACTS), NODES, {}, {BOOTSTRAP: Task(BOOTSTRAP, BOOTSTRAP)}, (), {}, "h", "")
 
 
 @dataclass

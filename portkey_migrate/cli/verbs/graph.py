@@ -53,7 +53,7 @@ def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> Stat
 
 
 def _lifecycle_of(kind: str, method_name: str, strategy: str, name: str) -> Lifecycle:
-    """The states and the checks of one method. All of its kind if the method is not built yet."""
+    """The states and the checks of one method. All of its kind if this version does not know the method."""
     from portkey_migrate import kinds, recipes
     from portkey_migrate.model import App, Entry, Node, Task
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from portkey_migrate import aliases
 from portkey_migrate.cli import options, printing, run_command
 from portkey_migrate.report import words
 from portkey_migrate.report.plan_faults import Faults
@@ -31,7 +32,8 @@ def command(strict: bool, **values: Any) -> int:  # noqa: FBT001 - click passes 
     run_command.warn_unverified(shared.state_folder)
     plan = session.load_plan(shared.plan_folder)
     warnings = [*plans.lint(plan), *_changed_methods(plan, shared)]
-    printing.result(Faults(plan.name, len(plan.subjects()), warnings, sorted(plan.not_built), products(plan.platforms)), shared.output)
+    without_commands = [name for name, task in plan.tasks.items() if task.method in aliases.TASKS_WITHOUT_COMMANDS]
+    printing.result(Faults(plan.name, len(plan.subjects()), warnings, without_commands, products(plan.platforms)), shared.output)
     return ONLY_WARNINGS if strict and warnings else 0
 
 

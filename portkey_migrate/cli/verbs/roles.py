@@ -91,8 +91,6 @@ def _contexts(viewer: Viewer) -> tuple[list[Context], str]:
     out, incomplete = [], ""
     for name, app in viewer.plan.apps.items():
         subject = viewer.subjects.find(f"app/{name}")
-        if not viewer.subjects.is_built(subject):
-            continue
         if not incomplete:
             try:
                 context = viewer.subjects.context(subject)

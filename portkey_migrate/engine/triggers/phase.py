@@ -8,9 +8,9 @@ from datetime import datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
-from portkey_migrate import checks
+from portkey_migrate import aliases, checks
 from portkey_migrate.engine.triggers.model import Model
-from portkey_migrate.errors import Blocked, NotBuilt, Refused
+from portkey_migrate.errors import Blocked, NoMethod, Refused
 from portkey_migrate.kinds.lifecycles.phase import PENDING, SOAKING
 from portkey_migrate.kinds.lifecycles.triggers import ROLLBACK
 from portkey_migrate.state_machines import ADVANCE
@@ -41,8 +41,8 @@ class AdvancePhase(Model):
                 self.keep_refusal(partial(self._run_done_when, id_))
 
     def _run_done_when(self, id_: str) -> None:
-        if f"check:{id_}" in self.subjects.plan.not_built:
-            raise NotBuilt(f"{self.phase.id} needs the check {id_}, which this version does not have yet", hint="migrate plan")
+        if id_ in aliases.CHECKS_THAT_ARE_TASKS:
+            raise NoMethod(f"{self.phase.id}: {id_} is a task", why=f"move it from `done-when` to `do`, as `task: {id_}`", hint="migrate plan")
         result = checks.by_id(id_).run(self.subjects.phase_context(self.phase.id).refresh())
         if not result.passes:
             raise Blocked(f"{self.phase.id}: {id_}: {result.message}", why=result.fix, hint="migrate advance", check=id_, result=result)

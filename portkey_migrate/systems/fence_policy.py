@@ -22,7 +22,7 @@ _HAS_WORKLOAD = 'owner.kind in ["ReplicaSet", "StatefulSet", "DaemonSet"] || (ow
 def policy(inventory: AppInventory, namespace: str) -> Fields:
     """The spec of the policy. Its message is what people see in the events of a workload."""
     label = f"{fence_label(inventory.own_name)}={OPEN_FENCE}"
-    message = f"migrate blocks the Pods of app {inventory.own_name} in this cluster while the namespace lacks the label {label}"
+    message = f"`migrate` blocks the Pods of app {inventory.own_name} in this cluster while the namespace lacks the label {label}"
     return {
         "spec.failurePolicy": "Fail",
         "spec.matchConstraints.resourceRules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}],

@@ -81,7 +81,7 @@ def test_policy_refuses_only_the_pods_of_its_app(fence, name, eventually):
     eventually(lambda: "denied request" in offer(pod(LABELS)).message)
     assert offer(pod(LABELS)).message == (
         f"""pods "tried" is forbidden: ValidatingAdmissionPolicy '{policy}' with binding '{policy}' denied request: """
-        "migrate blocks the Pods of app films in this cluster while the namespace lacks the label portkey-migrate.io/fence-films=open"
+        "`migrate` blocks the Pods of app films in this cluster while the namespace lacks the label portkey-migrate.io/fence-films=open"
     )
     replies = {what: offer(offered) for what, offered in (REFUSED | ADMITTED).items()}
     assert {what: reply.status for what, reply in replies.items()} == dict.fromkeys(REFUSED, 403) | dict.fromkeys(ADMITTED, 201)

@@ -35,7 +35,7 @@ def test_apps_of_one_namespace_move_and_return_in_mixed_order(case):
     assert servers() == ["cellar", "attic"]
     deleted_pod_returns(source, "indexer")
     refused = source.request("POST", f"{MEDIA}/pods?dryRun=All", pod_with_claim("films"))
-    assert "migrate blocks the Pods of app films" in refused.text
+    assert "`migrate` blocks the Pods of app films" in refused.text
     assert source.request("POST", f"{MEDIA}/pods?dryRun=All", pod_with_claim("music")).ok
 
     case.kill_in_downtime("advance app music --to protected -y", "scale-to-0:source")

@@ -120,6 +120,7 @@ def test_removal_of_any_guard_would_fail_a_test(repo):
 
 def test_all_lifecycles_are_tested():
     used = {kinds.lifecycle(kind, method) for kind in kinds.registry() for method in ("", *recipes.methods())}
+    used |= {lifecycle for kind in kinds.registry().values() for lifecycle in kind.by_strategy.values()}
     assert used == set(LIFECYCLES.values())
 
 

@@ -139,10 +139,10 @@ def test_runbook_from_the_outage_restores_the_source(lab_folder: Path, verb: str
 
 
 def test_partly_followed_runbook_is_completed_by_a_rollback(lab_folder: Path) -> None:
-    """Only the quota was removed by hand. To continue the move would start the app on both clusters."""
+    """Only the fence on K3s was opened by hand. To continue the move would start the app on both clusters."""
     _move_to(lab_folder, "transferred")
     commands = _commands((_state() / "undo" / "app-vaultwarden.md").read_text())
-    _run_command(next(argv for argv in commands if "patch" in argv and any(word.startswith("resourcequota") for word in argv)))
+    _run_command(next(argv for argv in commands if "patch" in argv and any("fence" in word for word in argv)))
     result = run_migrate(lab_folder, "advance", "app", "vaultwarden")
     assert result.code == 6, result.err
     assert "was undone outside of `migrate`" in result.err

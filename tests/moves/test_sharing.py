@@ -108,7 +108,7 @@ def test_last_app_that_returns_deletes_what_both_have_used(start, namespace, fir
     world = operator.world()
     assert running(world, namespace) == {"films": "target", "music": "source"}
     assert [*neighbour_audit.reasons(world)] == []
-    assert "migrate blocks the Pods of app films" in start_refusal(
+    assert "`migrate` blocks the Pods of app films" in start_refusal(
         world, "source", next_pod(world.store.get("source", "Deployment", namespace, "films"))
     )
 

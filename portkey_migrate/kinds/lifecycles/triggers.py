@@ -17,12 +17,12 @@ RESET: Final = "reset"
 
 FIRED_BY: Final = {
     ADVANCE: "`migrate advance`",
-    ROLLBACK: "`migrate rollback`",
+    ROLLBACK: "`migrate rollback KIND NAME`",
     ABORT: "a failure before the switchover: the automatic rollback",
-    WAIVE: "`migrate rollback` with `--talos-is-off` or `--without-copy`",
-    COMPLETE: "`migrate rollback`, for the steps that were postponed while Talos was off",
+    WAIVE: "`migrate rollback KIND NAME` with `--talos-is-off` or `--without-copy`",
+    COMPLETE: "`migrate rollback KIND NAME`, for the steps that were postponed while Talos was off",
     ADOPT: "`migrate advance`, if the operator has begun a rollback with the runbook",
-    RESOLVE: "`migrate resolve`",
+    RESOLVE: "`migrate resolve ROW --as done`",
     REOPEN: "the rollback of an item of the phase",
     RESET: "`migrate pin --replace`, or the rollback of the last app that had stopped together with all others",
 }

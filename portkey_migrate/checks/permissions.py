@@ -62,7 +62,12 @@ def optional_permissions(context: Context) -> list[Permission]:
     logs = [Permission("get", side, "Pod", namespace, "log", "messages about Pods do not include the end of their log") for side, namespace in places]
     operated = [Permission("list", "source", kind, without_it="apps that an operator runs are not found") for kind in OPERATED]
     drivers = Permission("get", "target", "CSIDriver", without_it="a volume whose driver has no StorageClass on Talos is refused")
-    return [*events, *logs, drivers, *operated, *(Permission("list", "source", kind, without_it="callers of the app are not found") for kind in READ)]
+    callers = [Permission("list", "source", kind, without_it="callers of the app are not found") for kind in READ]
+    of_helm = [
+        Permission("patch", "target", kind, namespace, without_it="the first `helm upgrade` on Talos needs --force-conflicts")
+        for kind, namespace, _ in (name.split("/", 2) for name in inventory_of(context).helm_objects)
+    ]
+    return [*events, *logs, drivers, *operated, *callers, *of_helm]
 
 
 def uses_rbd(context: Context) -> bool:
@@ -87,6 +92,10 @@ def _sent(context: Context) -> Iterator[Permission]:
             continue
         if call.verb == "annotate":  # a patch that the subresource `scale` does not allow
             yield Permission("patch", side, kind, namespace)
+            continue
+        if call.verb == "patch-status":  # the role for a move of an earlier release lacks it
+            is_needed = bool(inventory_of(context).versions)
+            yield Permission("patch", side, kind, namespace, "status", "" if is_needed else "a CronJob can repeat its last run on the other cluster")
             continue
         if kind == "Drain":
             yield Permission("create", side, "Pod", subresource="eviction")

@@ -20,6 +20,7 @@ from portkey_migrate.discovery.references import References
 from portkey_migrate.discovery.routes import ROUTE_KINDS
 from portkey_migrate.discovery.selection import Problem, Selecting, Selection
 from portkey_migrate.model import Plan, value_at
+from portkey_migrate.steps.object_rules import is_untouched_account
 from portkey_migrate.systems.names import ARGOCD
 
 __all__ = ["AssignedApp", "Assignment", "Category", "Place", "Pods", "Problem", "assign", "propose"]
@@ -166,7 +167,7 @@ class Assignment:
             return self._cluster.deployers.source_of(key) is None
         if key.kind == "Endpoints":
             return bool(value_at(self.objects.get(ObjectKey("Service", key.namespace, key.name)), "spec.selector"))
-        return (key.kind, key.name) == ("ServiceAccount", "default")
+        return key.kind == "ServiceAccount" and is_untouched_account(self.objects[key])
 
 
 def propose(objects: ClusterObjects) -> Assignment:

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from portkey_migrate import platforms
+from portkey_migrate.discovery.arrival import with_arrival
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.calls import read_calls
 from portkey_migrate.discovery.hosts import read_hosts
@@ -65,6 +66,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     inventory = replace(inventory, databases=_running_databases(inventory))
     try:
         inventory = inventory if app.installed else replace(inventory, objects=target.gitops.objects(inventory, context))
+        inventory = with_arrival(inventory, assignment.objects)
         return replace(inventory, shared_deployers=source.gitops.shared_deployers(inventory, context))
     except Blocked as error:
         refuse(app, error.what, error.why)

@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from fnmatch import translate
 from functools import cache
+from typing import Any
 
 from portkey_migrate.discovery.deployers import INSTANCE, Deployers
 from portkey_migrate.discovery.object_index import CLAIM, CONTROLLERS, ObjectIndex, Pods, annotations_of, labels_of, prefixes, short_kind
@@ -133,8 +134,13 @@ def is_platform_object(key: ObjectKey, index: ObjectIndex) -> bool:
         or (key.kind == "PriorityClass" and key.name.startswith("system-"))
         or (key.kind, key.name) == ("ConfigMap", "kube-root-ca.crt")
         or (key.namespace, key.name) == ("default", "kubernetes")
-        or (key.kind == "Secret" and "kubernetes.io/service-account.name" in annotations_of(manifest) and not labels_of(manifest))
+        or (key.kind == "Secret" and _is_generated_token(key, manifest))
     )
+
+
+def _is_generated_token(key: ObjectKey, manifest: Mapping[str, Any]) -> bool:
+    """Before 1.24, Kubernetes made a Secret for each ServiceAccount. A token with any other name was requested for an app."""
+    return key.name.rpartition("-token-")[0] == annotations_of(manifest).get("kubernetes.io/service-account.name")
 
 
 def platform_workloads(index: ObjectIndex, references: References, deployers: Deployers) -> dict[ObjectKey, str]:

@@ -13,13 +13,19 @@ from portkey_migrate.systems.workloads import (
     containers_of,
 )
 
+_ACCOUNT = r"metadata.annotations.kubernetes\.io/service-account\.name"
+
 
 def required_secrets(workload: Workload, assignment: Assignment) -> set[str]:
-    """The Secrets that the Pods use. Optional ones are included only if they exist."""
+    """The Secrets that the Pods use. Optional ones are included only if they exist.
+
+    A token of a ServiceAccount is not among them. Talos issues its own, and deletes one that is created before its account.
+    """
     return {
         name
         for name, optional in _secret_references(workload.pods)
-        if not optional or ObjectKey("Secret", workload.namespace, name) in assignment.objects
+        for secret in [assignment.objects.get(ObjectKey("Secret", workload.namespace, name))]
+        if (secret is not None or not optional) and not value_at(secret, _ACCOUNT)
     }
 
 

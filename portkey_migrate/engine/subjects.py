@@ -8,6 +8,7 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate import aliases, checks, items, kinds, platforms, recipes
+from portkey_migrate.discovery.changes import changes_since_prepared
 from portkey_migrate.discovery.reading import unassigned_objects
 from portkey_migrate.engine.blockers import stranded_apps
 from portkey_migrate.engine.copies_back import target_has_writes
@@ -219,6 +220,7 @@ class Subjects:
         )  # fmt: skip
         context.discover = cache(partial(kind.discover, entry, context, self.method(subject).guarantee.data))
         context.target_has_writes = partial(target_has_writes, self.journal, subject.id, self.full_lifecycle(subject).first)
+        context.changed_objects = partial(changes_since_prepared, context)
         context.other_users = partial(self.shared_steps.other_users, subject.id)
         context.run_check = lambda id_: checks.by_id(id_).run(context.refresh())
         recorded = kind.restore(transition.found) if transition is not None else None

@@ -28,6 +28,7 @@ class Member:
     running: Fields = field(default_factory=dict)  # of a kind without replicas: the fields with which it runs, as on the source before the move
     qualified: bool = False  # another member has the same name
     pod_labels: Mapping[str, str] = field(default_factory=dict)  # that all its Pods have, for the fence
+    tagged_images: tuple[str, ...] = ()  # those of its images that K3s names without a digest
 
     @property
     def label(self) -> str:
@@ -145,6 +146,8 @@ class AppInventory:
     fences: Mapping[str, str] = field(default_factory=dict)  # by side: the kind of its fence
     common_claims: tuple[str, ...] = ()  # "namespace/name" of its claims for shares that other workloads mount too
     strategy: str = ROLLING
+    versions: tuple[tuple[str, str], ...] = ()  # "KIND/namespace/name" and `version_of` of each object, to notice a later change
+    helm_objects: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects that `helm upgrade` changes
 
     def shared_deployer(self, kind: str, namespace: str, name: str) -> SharedDeployer | None:
         return next((deployer for deployer in self.shared_deployers if deployer.name == f"{kind}/{namespace}/{name}"), None)

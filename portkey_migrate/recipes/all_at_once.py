@@ -11,7 +11,7 @@ from dataclasses import replace
 from portkey_migrate import platforms
 from portkey_migrate.items import Check, Recipe, undo
 from portkey_migrate.model import App, AppInventory
-from portkey_migrate.recipes import Method, volumes
+from portkey_migrate.recipes import Method, arrival, volumes
 from portkey_migrate.recipes.all_at_once_tasks import BEGIN
 from portkey_migrate.recipes.stop_and_start import (
     OUTAGE_STATES,
@@ -57,15 +57,19 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *volumes.restore(inventory),
             *([] if inventory.installed else target.gitops.create_app(inventory)),
             *volumes.mount_claims(inventory),
+            *arrival.pin_images(inventory),
             *scale("target", inventory, up=False),
             *open_fence("target", inventory),
             *scale("target", inventory, up=True, switchover=True),
             *([Check("database-is-complete")] if is_counted else []),
         ],
         "routed": [Check("app-answers-on-new-address" if inventory.hosts else "app-runs-on-target")],
-        "protected": [*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else [],
+        "protected": [
+            *arrival.give_to_helm(inventory),
+            *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
+        ],
         "committed": [
-            *([] if inventory.installed else volumes.before_resume(inventory, target.gitops.resume(inventory))),
+            *([] if inventory.installed else volumes.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])),
             *(RemoveTemporary(*place) for place in objects_of_fence(inventory)),
         ],
     }
@@ -83,6 +87,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
         "prepared": [
             *undo(close_fence("source", always_fenced(inventory)), required_checks=SOURCE_HAS_ENDED),
             *by_hand(app, "k3s"),
+            *arrival.carry_last_runs("source", inventory, other_has_ended=True),
             *start_source(inventory),
             *([Check("source-answers")] if inventory.hosts else []),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),

@@ -10,7 +10,7 @@ from portkey_migrate import platforms
 from portkey_migrate.durations import as_in_a_plan
 from portkey_migrate.items import Check, Confirm, Item, Question, Recipe, Undo, undo
 from portkey_migrate.model import App, AppInventory
-from portkey_migrate.recipes import volumes
+from portkey_migrate.recipes import arrival, volumes
 from portkey_migrate.steps.calls import lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
 from portkey_migrate.steps.command import SnapshotFiles
 from portkey_migrate.steps.database import DumpDatabase
@@ -71,6 +71,8 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *prepare_fence("source", inventory, closed=False),  # now, so that the downtime needs only a patch to close it
             *([] if inventory.installed else _create(inventory)),
             *scale("target", inventory, up=False),
+            Check("node-selectors-match"),
+            Check("target-admits-the-pods"),
             *(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             *prepare_called_services(inventory),
             *source.ingress.prepare_forwarding(inventory),
@@ -96,6 +98,8 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             ),
             # Again, because the operator may answer much later.
             *platforms.check_paused(source, target),
+            Check("objects-are-as-prepared"),
+            *arrival.compare_images(inventory),
             *([Check("rows-are-counted")] if is_counted else []),
             *close_fence("source", inventory),
             *scale("source", inventory, up=False),
@@ -107,6 +111,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "started": [
             *(Check(check) for check in volumes.no_writer(inventory, "source")),
             *stop_leading_to_source(inventory),
+            *arrival.carry_last_runs("target", inventory),
             *open_fence("target", inventory),
             *_start_target(inventory),
             *volumes.check_one_writer(inventory, "target"),
@@ -118,10 +123,13 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *lead_to_target(inventory),
             Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
         ],
-        "protected": [*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else [],
+        "protected": [
+            *arrival.give_to_helm(inventory),
+            *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
+        ],
         "committed": [
             *release_fence(inventory),
-            *([] if inventory.installed else volumes.before_resume(inventory, target.gitops.resume(inventory))),
+            *([] if inventory.installed else volumes.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])),
             *volumes.check_one_writer(inventory, "target"),
         ],
     }
@@ -144,6 +152,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(volumes.block_writer(inventory), required_checks=SOURCE_HAS_ENDED),
             *undo(close_fence("source", inventory), required_checks=SOURCE_HAS_ENDED),
             *by_hand(app, "k3s"),
+            *arrival.carry_last_runs("source", inventory),
             *start_source(inventory),
             *volumes.check_one_writer(inventory, "source"),
             *undo(stop_leading_to_source(inventory)),
@@ -183,8 +192,7 @@ def _create(inventory: AppInventory) -> list[Item]:
         *volumes.create_claims(inventory),
         *target.gitops.create_app(inventory),
         *volumes.mount_claims(inventory),
-        # Without data, the versions may differ.
-        *([Check("images-are-equal")] if inventory.volumes or inventory.shares else []),
+        *arrival.compare_images(inventory),
     ]
 
 

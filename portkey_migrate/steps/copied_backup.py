@@ -80,9 +80,9 @@ class CopyBackupSchedule(CopyObject):
     def effect(self) -> str:
         return "backs-up:target"
 
-    def _content(self, context: Context) -> Fields:
+    def content(self, context: Context) -> Fields:
         """Leaves out the trigger of the safety backup, which would switch the schedule off (facts/volsync#manual-trigger)."""
-        content = {path: value for path, value in super()._content(context).items() if not (path == MANUAL and str(value).startswith("pm-"))}
+        content = {path: value for path, value in super().content(context).items() if not (path == MANUAL and str(value).startswith("pm-"))}
         if content.get(_SECRET):
             content[_SECRET] = secret_on_target(context, self.namespace, content[_SECRET])
         return content | (_NOT_RECONCILED if is_deployed_by_flux(context) else {})

@@ -14,12 +14,11 @@ from portkey_migrate.steps.object_rules import carried_metadata, cleaned, rule_o
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.images import running_digests
 from portkey_migrate.systems.machine_data import folders_left_behind
-from portkey_migrate.systems.names import ARGOCD, MADE_BY_FIELD
+from portkey_migrate.systems.names import ACCOUNT_TOKEN, ARGOCD, MADE_BY_FIELD
 from portkey_migrate.systems.volume_place import with_claims
 from portkey_migrate.systems.workloads import WORKLOADS
 
 _ANNOTATIONS = "metadata.annotations."
-_ACCOUNT_TOKEN = "kubernetes.io/service-account-token"  # noqa: S105 (the type of a Secret)
 
 
 @dataclass(frozen=True)
@@ -51,19 +50,21 @@ class CopyObject(Step):
         is_ours = bool(value_at(observed.object, MADE_BY_FIELD))
         if rule_of(self.object_kind).target_may_differ or (is_ours and context.uses("target", ARGOCD) and context.other_users(self.ref(context))):
             return {}  # in the second case, Argo CD has given it the values in Git
-        content = self._content(context)
+        content = self.content(context)
         if self.object_kind == "Service" and is_ours and not value_at(observed.object, "spec.selector"):
             # It was created for callers that have moved before (`MakeCalledService`).
             return {path: value for path, value in content.items() if path.startswith("spec.selector.")}
-        if (self.object_kind, self.object) == ("ServiceAccount", "default") and not observed.object.get("imagePullSecrets"):
-            return {"imagePullSecrets": content.get("imagePullSecrets")}  # Kubernetes has created it with the namespace
+        if (self.object_kind, self.object) == ("ServiceAccount", "default"):  # Kubernetes has created it with the namespace
+            missing = {path: value for path, value in content.items() if value_at(observed.object, path) is None}
+            if contains(observed.object, {path: value for path, value in content.items() if path not in missing}):
+                return missing
         if matches(observed.object, self._stopped) and (self._stopped or contains(observed.object, content)):
             return {}
         raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} is on the target already, with other values", why="delete it there")
 
     def sent_only(self, context: Context) -> Fields:
         """Of a custom resource, the journal gets only the labels and a digest. The copy has the version in which the original was read."""
-        content = self._content(context)
+        content = self.content(context)
         if "." not in self.object_kind:
             return content
         annotations = [split_path(path)[-1] for path in content if path.startswith(_ANNOTATIONS)]
@@ -90,7 +91,8 @@ class CopyObject(Step):
     def _original(self) -> Ref:
         return Ref("source", self.object_kind, self.namespace, self.object)
 
-    def _content(self, context: Context) -> Fields:
+    def content(self, context: Context) -> Fields:
+        """The field paths and values that a copy would get now."""
         original = context.get(self._original).object
         if original is None:
             raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} is not on the source any more")
@@ -123,8 +125,8 @@ class CopyLabelledSecret(CopySecret):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object
-        if original is not None and original.get("type") == _ACCOUNT_TOKEN:  # the target fills it with a token of its own
-            return {} if observed.object is not None else {"type": _ACCOUNT_TOKEN, MADE_BY_FIELD: context.key}
+        if original is not None and original.get("type") == ACCOUNT_TOKEN:  # the target fills it with a token of its own
+            return {} if observed.object is not None else {"type": ACCOUNT_TOKEN, MADE_BY_FIELD: context.key}
         return super().desired(observed, context)
 
     def sent_only(self, context: Context) -> Fields:

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from portkey_migrate.model import Fields, flatten, value_at
-from portkey_migrate.systems.workloads import WORKLOADS
+from portkey_migrate.model import Fields, escape_key, flatten, value_at
+from portkey_migrate.systems.workloads import REPLICAS, WORKLOADS
 
 Manifest = Mapping[str, Any]
 SUSPENDED: Fields = {"spec.suspend": True}
@@ -125,3 +125,16 @@ def cleaned(kind: str, original: Manifest) -> dict[str, Any]:
     if clean := rule_of(kind).clean:
         clean(content)
     return flatten(content) | carried_metadata(original)
+
+
+def comparable(kind: str, content: Fields) -> dict[str, Any]:
+    """The fields of `cleaned` that say what an object does. Controllers keep notes in annotations, which are settings only for an Ingress."""
+    ignored = (REPLICAS, *rule_of(kind).stopped, f"spec.template.metadata.annotations.{escape_key('kubectl.kubernetes.io/restartedAt')}")
+    has_notes = kind != "Ingress"
+    kept = {path: value for path, value in content.items() if path not in ignored and value not in (None, {}, [])}
+    return {path: value for path, value in kept.items() if not (has_notes and path.startswith("metadata.annotations."))}
+
+
+def is_untouched_account(account: Manifest) -> bool:
+    """Whether a ServiceAccount is the `default` that each namespace gets, and nobody has added anything to it."""
+    return account["metadata"]["name"] == "default" and not cleaned("ServiceAccount", account)

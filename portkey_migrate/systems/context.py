@@ -58,6 +58,7 @@ class Context:
     expected: Callable[[str], Inventory | None] = lambda _: None  # the same, but read from K3s for a subject that was not begun; can raise `Blocked`
     stranded: Callable[[], Mapping[str, str]] = dict  # the apps of the plan that are on K3s and cannot move, each with the reason
     unassigned: Callable[[], Sequence[str]] = tuple  # the workloads, claims and routes that would end with K3s; can raise `Blocked`
+    changed_objects: Callable[[], Sequence[str]] = tuple  # what has changed in the app on K3s since it was prepared; can raise `Blocked`
     reached: Callable[[str, str], bool] = lambda *_: False  # whether any subject has reached a state
     target_has_writes: Callable[[], bool] = lambda: False  # whether a rollback has left writes on the volumes of Talos that K3s lacks
     #: The other apps whose moves need an object, or with a second argument the step of that name on it (`engine/shared_steps.py`).

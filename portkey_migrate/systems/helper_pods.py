@@ -13,6 +13,7 @@ from portkey_migrate.ports import Clock, System
 from portkey_migrate.systems.context import is_finished
 from portkey_migrate.systems.names import FENCE, FENCE_OFF, FENCE_ON, WITHOUT_HELPER_PODS
 from portkey_migrate.systems.node_liveness import claims_of
+from portkey_migrate.systems.pod_resources import OF_A_HELPER, QUOTA_IS_NEW, with_demanded_resources
 
 T = TypeVar("T")
 
@@ -20,6 +21,7 @@ PATIENCE = 60.0  # seconds in which a Pod has to begin
 PAUSE = 0.5  # seconds between two looks
 DEADLINE = 365 * 24 * 3600  # seconds; it only has to exist, and must not end a long copy
 _POD_LIMIT = "spec.hard.pods"
+_CONTAINERS = "spec.containers"
 _LAST_LINES = 20  # a result can be followed by warnings
 
 
@@ -52,7 +54,10 @@ class HelperPods:
                 raise SendRefused(0, "VolumeInUse", f"Pod {pod['metadata']['name']} on the {own.system} uses claim {claim}")
 
     def start(self, ref: Ref, content: Fields, token: str) -> None:
-        """Creates a Pod. Its annotation `made-by` lets it pass the policy of a fence, and its deadline the quota."""
+        """Creates a Pod. Its annotation `made-by` lets it pass the policy of a fence, and its deadline the quota.
+
+        It gets requests and limits if the namespace refuses it without them.
+        """
         content = {**content, "spec.activeDeadlineSeconds": DEADLINE}
         self.scope_earlier_fence(ref, part(token, "scope"))
         until = self.clock.monotonic() + PATIENCE
@@ -60,9 +65,12 @@ class HelperPods:
             try:
                 self.create(ref, content, f"{token}.{attempt}" if attempt else token)
             except SendRefused as error:
-                if f"exceeded quota: {FENCE}," not in str(error) or self.clock.monotonic() > until:
+                if containers := with_demanded_resources(content.get(_CONTAINERS) or (), str(error), OF_A_HELPER):
+                    content = {**content, _CONTAINERS: containers}
+                    continue
+                if not any(text in str(error) for text in (f"exceeded quota: {FENCE},", QUOTA_IS_NEW)) or self.clock.monotonic() > until:
                     raise
-                self.clock.sleep(PAUSE / 5)  # the API server has not seen the new scope yet
+                self.clock.sleep(PAUSE / 5)  # the API server has not seen the new scope or the new status yet
             else:
                 return
 

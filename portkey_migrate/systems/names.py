@@ -44,6 +44,7 @@ UPDATE_TIMERS = (
 _LONGEST_OWN_NAME = 40  # with `pm-closed-` and a digest, the name of a Service stays below 64 characters
 _KEY = re.compile(r"pm-[0-9a-f]{4}-\d+")  # a transition's key
 
+ACCOUNT_TOKEN = "kubernetes.io/service-account-token"  # noqa: S105 (the type of a Secret)
 MADE_BY_FIELD = f"metadata.annotations.{escape_key(MADE_BY)}"
 MARK_FIELD = f"metadata.annotations.{escape_key(MARK)}"
 

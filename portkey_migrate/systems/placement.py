@@ -64,7 +64,7 @@ class Place:
 
     def why_not(self, pod: Mapping[str, Any]) -> str:
         """Why a Pod cannot run here; "" if it can."""
-        if not _selected(pod, self.node):
+        if not is_selected(pod, self.node):
             return "its node selector"
         forbidding = [one for one in value_at(self.node, "spec.taints") or () if one.get("effect") != "PreferNoSchedule"]
         taint = next((one["key"] for one in forbidding if not _tolerates(pod, one)), "")
@@ -91,7 +91,8 @@ def place(pods: Iterable[Mapping[str, Any]], places: Sequence[Place]) -> list[tu
     return left
 
 
-def _selected(pod: Mapping[str, Any], node: Mapping[str, Any]) -> bool:
+def is_selected(pod: Mapping[str, Any], node: Mapping[str, Any]) -> bool:
+    """Whether a node matches the node selector and the required node affinity of a Pod."""
     labels = value_at(node, "metadata.labels") or {}
     if not (value_at(pod, "spec.nodeSelector") or {}).items() <= labels.items():
         return False

@@ -13,8 +13,10 @@ from typing import Any
 from portkey_migrate.model import Fields, Member, Ref, escape_key, value_at
 
 REPLICAS = "spec.replicas"
+LAST_RUN = "status.lastScheduleTime"  # of a CronJob
 #: A DaemonSet is stopped by asking for a label that no node has (facts/kubernetes#daemonsets).
-ON_NO_NODE = f"spec.template.spec.nodeSelector.{escape_key('portkey-migrate.io/stopped')}"
+STOPPED_LABEL = "portkey-migrate.io/stopped"
+ON_NO_NODE = f"spec.template.spec.nodeSelector.{escape_key(STOPPED_LABEL)}"
 
 
 @dataclass(frozen=True)

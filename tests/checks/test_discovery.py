@@ -20,7 +20,7 @@ DEPLOYMENT, INGRESS, SERVICE = ("Deployment", "speedtest", "speedtest"), ("Ingre
 def test_inventory_is_read_from_the_source(clusters: Clusters) -> None:
     """It contains members, host, Service, Secrets and both addresses."""
     found = read_inventory(APP, clusters.context(), "none")
-    assert replace(found, owned=()) == INVENTORY
+    assert replace(found, owned=(), versions=()) == INVENTORY
     assert {"Deployment/speedtest/speedtest", "Ingress/speedtest/speedtest", "Secret/speedtest/keys"} <= set(found.owned)
 
 
@@ -36,7 +36,7 @@ def test_namespace_comes_from_the_argo_cd_application(clusters: Clusters) -> Non
 def test_source_without_argo_cd_can_be_planned(clusters: Clusters) -> None:
     """The namespace is then the name of the app. The checks report the missing API."""
     clusters.source.unserved = {"Application"}
-    assert replace(read_inventory(APP, clusters.context(), "none"), owned=()) == INVENTORY
+    assert replace(read_inventory(APP, clusters.context(), "none"), owned=(), versions=()) == INVENTORY
 
 
 def test_app_with_data_is_rejected_if_the_volsync_api_is_missing(clusters: Clusters) -> None:

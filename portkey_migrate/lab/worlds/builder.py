@@ -131,6 +131,7 @@ ROLE = (
     Rule((*_READ, "patch"), ("argoproj.io",), ("applications",)),
     Rule(_READ, ("argoproj.io",), ("applicationsets",)),
     Rule((*_READ, "patch", "delete"), ("batch",), ("cronjobs",)),
+    Rule(("patch",), ("batch",), ("cronjobs/status",)),
     Rule((*_READ, "delete"), ("batch",), ("jobs",)),
     Rule((*_READ, "patch", "delete"), ("actions.github.com",), ("autoscalingrunnersets",)),
     Rule((*_READ, "patch", "delete"), ("k8s.mariadb.com",), ("mariadbs",)),

@@ -10,7 +10,7 @@ from portkey_migrate.model import AppInventory, Ref, value_at
 from portkey_migrate.platforms import clusters_of
 from portkey_migrate.quoting import listed
 from portkey_migrate.steps.copied_object import CopyLabelledSecret, CopyObject
-from portkey_migrate.steps.object_rules import in_order, is_unknown, rule_of
+from portkey_migrate.steps.object_rules import in_order, is_unknown, is_untouched_account, rule_of
 from portkey_migrate.systems.context import Context
 
 
@@ -61,10 +61,11 @@ def _backup_repositories(inventory: AppInventory, context: Context) -> Iterator[
 
 
 def _is_made_by_kubernetes(name: str, context: Context) -> bool:
-    """Each namespace gets a ServiceAccount `default`. Only a registry login in it has to be carried over."""
+    """Each namespace gets a ServiceAccount `default`. Only what somebody has added to it is carried over."""
     ref = _on_source(name)
     if (ref.kind, ref.name) == ("ServiceAccount", "default"):
-        return not value_at(context.get(ref).object, "imagePullSecrets")
+        account = context.get(ref).object
+        return account is None or is_untouched_account(account)
     return (ref.kind, ref.name) == ("ConfigMap", "kube-root-ca.crt")
 
 

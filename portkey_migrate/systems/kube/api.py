@@ -20,6 +20,7 @@ from portkey_migrate.systems.kube.catalog import Catalog, ServedKinds, discover,
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, HttpClient, RequestFailed
 from portkey_migrate.systems.kube.kinds import NOT_LISTED, Kind, kind_of
 from portkey_migrate.systems.settings import KubeContext
+from portkey_migrate.systems.workloads import LAST_RUN
 
 READ, WRITE = 15.0, 60.0  # seconds without data; with a frozen etcd, the server replies with a 504 after 60
 _RETRY_DELAYS = (0.01, 1.2)  # seconds before a read is repeated; a single error must not lengthen a downtime
@@ -190,7 +191,8 @@ class Kube:
                 fields = {} if ref.kind == "Operation" else self._fields(change)
                 patch = operation.patch(change, seen.object or {}) if ref.kind == "Operation" else unflatten(fields)
                 patch["metadata"] = {**patch.get("metadata", {}), "resourceVersion": seen.version}
-                self._write(ref, "PATCH", f"{path}/scale" if kubectl_commands.is_scale(ref.kind, fields) else path, patch, headers, MERGE_PATCH)
+                subresource = "/scale" if kubectl_commands.is_scale(ref.kind, fields) else "/status" if set(fields) == {LAST_RUN} else ""
+                self._write(ref, "PATCH", path + subresource, patch, headers, MERGE_PATCH)
             case "delete":
                 options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": seen.uid}, "propagationPolicy": "Background"}
                 self._write(ref, "DELETE", path, options, headers)

@@ -11,6 +11,7 @@ from portkey_migrate.quoting import shell_line
 from portkey_migrate.systems.kube import operation
 from portkey_migrate.systems.kube.delete_command import delete_command, look_up_kind
 from portkey_migrate.systems.kube.kinds import Kind, kind_of
+from portkey_migrate.systems.workloads import LAST_RUN
 
 Commands = list[list[str]]
 
@@ -56,7 +57,8 @@ def _patch(change: Change, front: list[str], kind: Kind) -> list[str]:
         return [*front, "scale", f"{kind.argument}/{change.ref.name}", f"--replicas={wanted['spec.replicas']}"]
     # Flux removes labels that kubectl has set, and without its label a fence is closed.
     manager = ["--field-manager=portkey-migrate"] if change.ref.kind == "Namespace" else []
-    return [*front, "patch", f"{kind.argument}/{change.ref.name}", *manager, "--type=merge", "-p", _json(unflatten(wanted))]
+    subresource = ["--subresource=status"] if LAST_RUN in wanted else []
+    return [*front, "patch", f"{kind.argument}/{change.ref.name}", *manager, *subresource, "--type=merge", "-p", _json(unflatten(wanted))]
 
 
 def _create(change: Change, front: list[str], kubectl: Mapping[str, Sequence[str]], kind: Kind) -> list[str]:

@@ -13,26 +13,22 @@ from portkey_migrate.systems.kube.all_objects import all_objects
 from portkey_migrate.systems.kube.container_log import for_display, log_end, log_records
 from portkey_migrate.systems.kube.contents import contents, kinds
 from portkey_migrate.systems.kube.kinds import url
+from portkey_migrate.systems.pod_resources import OF_A_DRY_RUN, Resources, with_demanded_resources
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.api import Kube
 
 #: A Pod that every Pod security level allows, so that only a fence can refuse it.
-_TEST_POD = {
-    "apiVersion": "v1",
-    "kind": "Pod",
-    "spec": {
-        "automountServiceAccountToken": False,
-        "securityContext": {"runAsNonRoot": True, "runAsUser": 65535, "seccompProfile": {"type": "RuntimeDefault"}},
-        "containers": [
-            {
-                "name": "tried",
-                "image": "registry.k8s.io/pause:3.10",
-                "resources": {"requests": {"cpu": "1m", "memory": "1Mi"}, "limits": {"cpu": "1m", "memory": "1Mi"}},
-                "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
-            }
-        ],
-    },
+_TEST_POD: Mapping[str, Any] = {
+    "automountServiceAccountToken": False,
+    "securityContext": {"runAsNonRoot": True, "runAsUser": 65535, "seccompProfile": {"type": "RuntimeDefault"}},
+    "containers": [
+        {
+            "name": "tried",
+            "image": "registry.k8s.io/pause:3.10",
+            "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+        }
+    ],
 }
 _NO_NAMESPACE = "-"  # no namespace can have this name, so no RoleBinding applies
 _MAX_BODY = 4096  # characters of a reply through the Pod proxy
@@ -74,12 +70,23 @@ def _allows(rule: Mapping[str, Any], verb: str, group: str, resource: str, subre
     return bool(matches) and not rule.get("resourceNames")
 
 
-def dry_run_pod(kube: Kube, *, namespace: str, metadata: Mapping[str, Any] | None = None) -> Mapping[str, Any]:
-    """Creates a Pod as a dry run: {status, message}. A fence and a missing permission are both 403, but the message differs."""
-    pod = {**_TEST_POD, "metadata": {"generateName": "pm-dry-run-", **(metadata or {})}}
-    reply = kube.read_request("POST", url("Pod", namespace), "a dry run of a Pod", query={"dryRun": "All"}, body=pod)
-    whole = reply.json.get("message") if isinstance(reply.json, dict) else ""  # `reply.message` is cut for display
-    return {"status": reply.status, "message": str(whole or "")}
+def dry_run_pod(
+    kube: Kube, *, namespace: str, metadata: Mapping[str, Any] | None = None, spec: Mapping[str, Any] | None = None, amounts: Resources = OF_A_DRY_RUN
+) -> Mapping[str, Any]:
+    """Creates a Pod as a dry run: {status, message, spec}. A fence and a missing permission are both 403, but the message differs.
+
+    A `spec` with containers is sent as it is. Any other adds to a Pod of our own, which gets those of `amounts` that the namespace demands.
+    The `spec` of the answer is that of the admitted Pod, and empty for a refused one.
+    """
+    is_own = "containers" not in (spec or {})
+    sent = {**(_TEST_POD if is_own else {}), **(spec or {})}
+    while True:
+        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "pm-dry-run-", **(metadata or {})}, "spec": sent}
+        reply = kube.read_request("POST", url("Pod", namespace), "a dry run of a Pod", query={"dryRun": "All"}, body=pod)
+        message = str(value_at(reply.json, "message") or "")  # `reply.message` is cut for display
+        if not is_own or not (containers := with_demanded_resources(sent["containers"], message, amounts)):
+            return {"status": reply.status, "message": message, "spec": value_at(reply.json, "spec") or {}}
+        sent = {**sent, "containers": containers}
 
 
 def version(kube: Kube) -> Mapping[str, Any]:

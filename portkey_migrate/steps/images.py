@@ -1,0 +1,97 @@
+"""Images that Git names by a tag, in workloads that Argo CD creates. They have the digest that ran on K3s until Argo CD takes over."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from portkey_migrate.model import Change, Fields, Observation, Ref, value_at
+from portkey_migrate.results import CheckResult, not_yet, ok
+from portkey_migrate.steps import Step
+from portkey_migrate.systems.context import Context, is_ready
+from portkey_migrate.systems.images import running_digests
+from portkey_migrate.systems.names import ARGOCD
+from portkey_migrate.systems.shared_deployers import resource_name
+from portkey_migrate.systems.workloads import WORKLOADS, containers_of, pod_spec, wanted_pods
+
+
+@dataclass(frozen=True)
+class PinImages(Step):
+    """Adds the digest that runs on K3s to each image of a stopped workload on Talos that has the same tag as on K3s."""
+
+    kind: ClassVar[str] = "pin-images"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "annotate")
+    workload: str
+    namespace: str
+    member: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:target/{self.workload}/{self.namespace}/{self.member}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", self.workload, self.namespace, self.member)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        original = Ref("source", self.workload, self.namespace, self.member)
+        digests = running_digests(context, original)
+        tags = {container["name"]: container["image"] for container in containers_of(pod_spec(self.workload, context.get(original).object))}
+
+        def pinned(name: str, image: str) -> str:
+            return f"{image}@{digests[name]}" if name in digests and "@" not in image and image == tags.get(name) else image
+
+        return self._with_images(observed, pinned)
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """A rollback deletes the workload, or leaves it prepared."""
+        return ()
+
+    def _with_images(self, observed: Observation, image_of: Callable[[str, str], str]) -> Fields | None:
+        """The lists of containers that change."""
+        if observed.object is None:
+            return None
+        fields = {}
+        for path in (f"{WORKLOADS[self.workload].template}.spec.{part}" for part in ("initContainers", "containers")):
+            containers = value_at(observed.object, path) or []
+            if (wanted := [{**container, "image": image_of(container["name"], container["image"])} for container in containers]) != containers:
+                fields[path] = wanted
+        return fields
+
+
+@dataclass(frozen=True)
+class UnpinImages(PinImages):
+    """Gives the images their tags back, which restarts the Pods. It changes nothing if Git has the digests."""
+
+    kind: ClassVar[str] = "unpin-images"
+    timeout: ClassVar[float] = 300.0
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        members = context.inventory.members if context.inventory is not None and self._differs_from_git(context) else ()
+        tags = {image for member in members if member.ref("target") == self.ref(context) for image in member.tagged_images}
+        return self._with_images(observed, lambda _, image: tag if (tag := image.partition("@")[0]) in tags else image)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.is_noop:
+            return ok("its images are those in Git")
+        if self._differs_from_git(context):
+            what = f"Argo CD reports that {self.workload} {self.member} differs from Git"
+            return not_yet(what, watch=Ref("target", "Application", ARGOCD, ""), waits_for="Argo CD to compare")
+        workload, pods = context.get(change.ref).object or {}, context.pods(change.ref)
+        if self.workload == "CronJob" or value_at(workload, "spec.updateStrategy.type") == "OnDelete":
+            return ok("its next Pods get the images in Git")
+        new = [pod for pod in pods if is_ready(pod) and _images(pod["spec"]) >= _images(pod_spec(self.workload, workload))]
+        if len(new) == len(pods) == wanted_pods(workload):
+            return ok("its Pods run the images in Git")
+        return not_yet(f"{len(new)} of {len(pods)} Pods are new and ready", Ref("target", "Pod", self.namespace, ""), "Pods to be ready")
+
+    def _differs_from_git(self, context: Context) -> bool:
+        resources: Sequence[Mapping[str, Any]] = [
+            resource for application in context.list("target", "Application", ARGOCD) for resource in value_at(application, "status.resources") or []
+        ]
+        name = f"{self.workload}/{self.namespace}/{self.member}"
+        return any(resource_name(resource) == name and resource.get("status") == "OutOfSync" for resource in resources)
+
+
+def _images(pods: Mapping[str, Any]) -> set[str]:
+    return {str(container["image"]) for container in containers_of(pods)}

@@ -1,0 +1,53 @@
+"""What the clusters make of a Pod, and what the Pods of `migrate` add when a namespace refuses them."""
+
+import pytest
+
+from portkey_migrate.checks.admission import differences_by_admission
+from portkey_migrate.systems.pod_resources import OF_A_HELPER, with_demanded_resources
+
+PLAIN = {"containers": [{"name": "web"}]}
+LIMITED = {"containers": [{"name": "web", "resources": {"limits": {"memory": "64Mi"}}}]}
+WITH_SIDECAR = {"containers": [{"name": "web"}, {"name": "mesh", "resources": {"limits": {"cpu": "1"}}}]}
+WITH_LOGIN = {**PLAIN, "imagePullSecrets": [{"name": "login"}]}
+
+
+@pytest.mark.parametrize(
+    ("on_k3s", "on_talos", "first"),
+    [
+        (PLAIN, LIMITED, "memory limit of web: none on K3s, 64Mi on Talos"),
+        (LIMITED, PLAIN, "memory limit of web: 64Mi on K3s, none on Talos"),
+        (WITH_LOGIN, PLAIN, "registry login login: present on K3s, none on Talos"),
+        (WITH_SIDECAR, PLAIN, "container mesh: present on K3s, none on Talos"),
+        ({**PLAIN, "priority": 1000}, {**PLAIN, "priority": 5}, "priority: 1000 on K3s, 5 on Talos"),
+    ],
+)
+def test_pods_of_one_template_must_not_differ(on_k3s, on_talos, first):
+    assert next(differences_by_admission((PLAIN, PLAIN), (on_k3s, on_talos))) == first
+
+
+@pytest.mark.parametrize("on_talos", [WITH_LOGIN, WITH_SIDECAR, {**PLAIN, "priority": 0}])
+def test_talos_may_add_a_login_or_a_container(on_talos):
+    assert list(differences_by_admission((PLAIN, PLAIN), (PLAIN, on_talos))) == []
+
+
+def test_limit_that_the_owner_states_for_talos_is_no_difference():
+    assert list(differences_by_admission((PLAIN, LIMITED), (PLAIN, LIMITED))) == []
+
+
+@pytest.mark.parametrize(
+    ("refusal", "demanded"),
+    [
+        ("failed quota: share: must specify limits.cpu for: web; requests.memory for: web", ["cpu", "memory"]),
+        ("failed quota: share: must specify memory for: web", ["memory"]),
+        ("maximum memory usage per Pod is 1Gi.  No limit is specified", ["memory"]),
+    ],
+)
+def test_helper_states_only_what_is_demanded_and_only_once(refusal, demanded):
+    containers = with_demanded_resources(PLAIN["containers"], refusal, OF_A_HELPER)
+    assert {part: list(values) for part, values in containers[0]["resources"].items()} == {"requests": demanded, "limits": demanded}
+    assert with_demanded_resources(containers, refusal, OF_A_HELPER) is None
+
+
+def test_full_quota_demands_nothing():
+    refusal = "exceeded quota: share, requested: limits.cpu=1,limits.memory=1Gi"
+    assert with_demanded_resources(PLAIN["containers"], refusal, OF_A_HELPER) is None

@@ -7,6 +7,7 @@ import yaml
 
 from tests.e2e.case import CASES
 from tests.e2e.site.flux import API, Flux
+from tests.e2e.site.node import file_server
 from tests.e2e.site.waiting import wait_for
 
 BLOCKED = 3
@@ -32,16 +33,19 @@ def define_people(cluster):
 
 @pytest.fixture
 def flux(case):
+    (file_server(case.source) / "originals").mkdir(parents=True, exist_ok=True)
     define_people(case.source)
     flux = Flux(case.site, case.source, case.target, {"house": (CASES / "house.yaml").read_text()})
-    wait_for("Flux on K3s", lambda: is_applied(case.source))
-    case.start_users()
-    case.init()
-    yield flux
-    case.stop_users()
-    flux.remove()
-    for cluster in case.clusters:
-        cluster.kubectl("delete", "--ignore-not-found", "--filename=-", stdin=PEOPLE)
+    try:
+        wait_for("Flux on K3s", lambda: is_applied(case.source))
+        case.start_users()
+        case.init()
+        yield flux
+    finally:
+        case.stop_users()
+        flux.remove()
+        for cluster in case.clusters:
+            cluster.kubectl("delete", "--ignore-not-found", "--filename=-", stdin=PEOPLE)
 
 
 def is_applied(cluster):

@@ -21,7 +21,7 @@ spec:
   accessModes: [ReadWriteMany]
   capacity: {storage: 4Ti}
   storageClassName: ""
-  nfs: {server: 192.168.1.1, path: /originals}
+  nfs: {server: 192.168.1.5, path: /originals}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim

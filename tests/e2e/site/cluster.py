@@ -4,7 +4,6 @@ import base64
 import json
 import secrets
 from dataclasses import dataclass
-from pathlib import Path
 
 import requests
 
@@ -165,8 +164,7 @@ class Cluster:
         keys = {"service_account_private_key_file": self.folder / "accounts.key", "root_ca_file": self.folder / "ca.crt"}
         self._start_server("kube-controller-manager", **shared, **keys)
         self._start_server("kube-scheduler", **shared)
-        path = f"{Path(__file__).with_name('node_programs')}:{programs.find('kubelet').parent}:{SYSTEM_PATH}"
-        self.machine.start("node", prepare_node(self), {"PATH": path, "SHARES": str(self.machine.logs.parent / "shares")})
+        self.machine.start("node", prepare_node(self), {"PATH": f"{programs.find('kubelet').parent}:{SYSTEM_PATH}"})
         self._load_balancer = Repeated(lambda: platforms.assign_load_balancers(self), 0.5)
         platforms.install(self, ("coredns", "traefik", "local-path") if platform else ("coredns",))
         wait_for(f"the node {self.machine.name}", lambda: self.get("/api/v1/nodes")["items"])

@@ -11,7 +11,7 @@ from portkey_migrate.durations import as_in_a_plan
 from portkey_migrate.items import Check, Confirm, Item, Question, Recipe, Undo, undo
 from portkey_migrate.model import App, AppInventory
 from portkey_migrate.recipes import arrival, volumes
-from portkey_migrate.steps.calls import lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
+from portkey_migrate.steps.calls import end_leading_to_source, lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
 from portkey_migrate.steps.command import SnapshotFiles
 from portkey_migrate.steps.database import DumpDatabase
 from portkey_migrate.steps.fence import close_fence, open_fence, prepare_fence, release_fence
@@ -224,7 +224,8 @@ def by_hand(app: App, where: str) -> list[Item]:
 
 def undo_called_services(inventory: AppInventory) -> list[Item]:
     """The namespaces are deleted last, with those of the app."""
-    return undo(step for step in prepare_called_services(inventory) if not isinstance(step, MakeNamespace))
+    steps = (step for step in prepare_called_services(inventory) if not isinstance(step, MakeNamespace))
+    return [*end_leading_to_source(inventory), *undo(steps)]
 
 
 def prepare_namespaces(inventory: AppInventory) -> list[Item]:

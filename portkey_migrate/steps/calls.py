@@ -16,7 +16,7 @@ from portkey_migrate.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.namespace import MakeNamespace
 from portkey_migrate.systems.context import RETRY_AFTER, Context, is_node_ready
-from portkey_migrate.systems.names import MADE_BY_FIELD, calls_name
+from portkey_migrate.systems.names import MADE_BY_FIELD, calls_name, lineage_of
 
 _SERVICE_NAME = f"metadata.labels.{escape_key('kubernetes.io/service-name')}"
 _MANAGED_BY = f"metadata.labels.{escape_key('endpointslice.kubernetes.io/managed-by')}"
@@ -201,6 +201,27 @@ class StopLeadingCalls(_CallStep):
 
 
 @dataclass(frozen=True)
+class EndLeadingCalls(_CallStep):
+    """In a rollback: deletes the EndpointSlice on Talos when no app needs it. A rollback of the called app creates it, and no undo knows that one."""
+
+    kind: ClassVar[str] = "end-leading-calls"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "delete")
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "EndpointSlice", self.namespace, calls_name(self.service))
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return any((change.ref.namespace, change.ref.name) == (self.namespace, calls_name(self.service)) for change in recorded_changes.values())
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        is_ours = lineage_of(value_at(observed.object, MADE_BY_FIELD) or "") == lineage_of(context.key)
+        return None if observed.object is None or (is_ours and not context.other_users(self.ref(context))) else {}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()
+
+
+@dataclass(frozen=True)
 class MakeCalledService(_CallStep):
     """Creates a Service without a selector on the target, for an app that has not moved yet. GitOps completes it when that app moves."""
 
@@ -263,6 +284,12 @@ def lead_back_to_source(inventory: AppInventory) -> list[Step]:
 def stop_leading_to_source(inventory: AppInventory) -> list[Step]:
     """For callers that have moved before the app."""
     return [StopLeadingCalls("target", one.namespace, one.name) for one in inventory.called]
+
+
+def end_leading_to_source(inventory: AppInventory) -> list[Step]:
+    """For an app that leaves Talos, as a caller or as the called one."""
+    places = dict.fromkeys((service.namespace, service.name) for service in (*inventory.calls, *inventory.called))
+    return [EndLeadingCalls("target", *place) for place in places]
 
 
 def lead_to_target(inventory: AppInventory) -> list[Step]:

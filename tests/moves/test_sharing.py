@@ -14,7 +14,7 @@ import yaml
 from portkey_migrate.lab import copies, worlds
 from portkey_migrate.lab.api.rights import Rule
 from portkey_migrate.lab.controllers.admission import next_pod, start_refusal
-from portkey_migrate.lab.initial_objects import make
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make
 from portkey_migrate.lab.verdict import leftovers, neighbour_audit
 from portkey_migrate.rehearsal import processes
 from tests.lab_operator import REPO, LabOperator
@@ -182,6 +182,30 @@ def test_share_of_two_apps_is_bound_once(start):
     assert running(world, "hall") == {"films": "source", "music": "target"}
     assert "deletionTimestamp" not in world.store.get("target", "PersistentVolumeClaim", "hall", "library")["metadata"]
     operator.migrate("rollback app music --to planned")
+    assert_nothing_is_left(operator.world())
+
+
+@pytest.mark.parametrize(("first", "last"), [APPS, APPS[::-1]])
+def test_service_that_a_neighbour_calls_stays_until_both_have_returned(start, first, last):
+    """The move of the caller creates the Service on Talos, and that of the called app completes it."""
+
+    def add_call(world):
+        spec = {"selector": {"app": "music"}, "ports": [{"name": "http", "port": 80, "protocol": "TCP", "targetPort": 3001}]}
+        make(world, "source", {"kind": "Service", "metadata": {"name": "music", "namespace": "hall"}, "spec": spec})
+        (container,) = world.store.get("source", "Deployment", "hall", "films")["spec"]["template"]["spec"]["containers"]
+        pod = {"containers": [{**container, "env": [{"name": "MUSIC_URL", "value": "http://music/"}]}]}
+        world.store.patch("source", "Deployment", "hall", "films", {"spec": {"template": {"spec": pod}}}, INITIAL_WRITER)
+
+    operator = start("hall", change=add_call)
+    operator.migrate("advance app films --to protected")
+    assert operator.world().store.get("target", "EndpointSlice", "hall", "pm-calls-music") is not None
+    operator.migrate("advance app music --to protected")
+    operator.migrate(f"rollback app {first} --to planned")
+    store = operator.world().store
+    caller_is_on = "source" if first == "films" else "target"
+    assert store.get("target", "Service", "hall", "music") is not None
+    assert store.get(caller_is_on, "EndpointSlice", "hall", "pm-calls-music") is not None
+    operator.migrate(f"rollback app {last} --to planned")
     assert_nothing_is_left(operator.world())
 
 

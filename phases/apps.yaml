@@ -38,8 +38,9 @@ apps:
   esphome:
     method: handover
     tell: "The dashboard is not available for about 3 minutes. Devices keep working."
-  navidrome: # also reads /nfs/plex
+  navidrome:
     method: handover
+    concurrent-shares: ["192.168.0.41:/nfs/plex"] # it has the music there, and mounts it writable like jellyfin
     tell: "Music is not available for about 3 minutes."
   grocy:
     method: handover
@@ -52,7 +53,7 @@ apps:
     tell: "Documents cannot be opened or scanned for about 3 minutes."
   ollama:
     method: handover
-    members: [ollama, ollama-ui]
+    select: [{ namespace: ollama }] # the version of the chart decides whether the server is named ollama or ollama-main
     outage: 10m # it loads a model before it answers
     tell: "The assistant is not available for about 5 minutes."
   kanidm:
@@ -90,7 +91,8 @@ apps:
   # ---- apps with files on NFS; both clusters can reach them ----
   jellyfin: # these apps share their files, so they move together
     method: shared
-    members: [jellyfin, transmission, prowlarr, radarr, sonarr, lidarr, jellyseerr, rdtclient]
+    select: [{ namespace: jellyfin }] # with transmission, prowlarr, radarr, sonarr, lidarr, jellyseerr and rdtclient
+    concurrent-shares: ["192.168.0.41:/nfs/plex"] # navidrome mounts it too
     outage: 10m
     tell: "Films and downloads are not available for about 5 minutes."
   nextcloud:
@@ -110,7 +112,11 @@ apps:
     tell: "Photos are not available for about 10 minutes. New ones stay on the phone until then."
   case10: # WordPress and three MariaDB servers, which the MariaDB operator would restart
     method: database
-    members: [mariadb, wordpress]
+    select: [{ namespace: case10 }]
+    leave-behind: # the volumes hold all three, and deleting a copy in a rollback could drop them. Argo CD creates them when the move is committed
+      - Database.k8s.mariadb.com/case10/case10
+      - Grant.k8s.mariadb.com/case10/case10-grant
+      - User.k8s.mariadb.com/case10/case10-user
     outage: 10m
     window: Tue 19:00-23:00
     tell: "The site is not available for about 10 minutes."

@@ -31,6 +31,18 @@ target:
     nameserver: 192.168.0.1
     patches: [talos/all.yaml]
 
+copy-kinds: # custom resources that move with their apps
+  - Issuer.cert-manager.io # of kanidm; it is self-signed
+  - ClusterSecretStore.external-secrets.io # of global-secrets
+
+leave-behind:
+  objects: # install-monitoring-system runs them on Talos; they keep no data
+    - Deployment/monitoring-system/adguard-exporter
+    - Deployment/monitoring-system/opnsense-exporter
+    - Deployment/monitoring-system/proxmox-exporter
+    - Deployment/monitoring-system/proxmox-thermal-exporter
+    - Deployment/monitoring-system/proxmox-zfs-exporter
+
 etcd-snapshots: ~/portkey-etcd-snapshots # on your machine; contains secrets
 database-dumps: ~/portkey-database-dumps # on your machine
 
@@ -54,3 +66,5 @@ doubts:
   - "third phase: a document calls it highly available; Talos then has 2 etcd members, and neither cluster survives the loss of one until metal0 joins"
   - "load balancer pool: 192.168.0.224/27 contains the broadcast address 192.168.0.255"
   - "loki, dex and grafana: no document lists volumes for them; check the running cluster"
+  - "case10: its Ingress has the annotation rewrite-target, and migrate refuses the app until it is removed in Git"
+  - "akri: it runs on K3s, but no workload requests its devices, so this plan does not install it on Talos"

@@ -21,7 +21,7 @@ _COMMIT = "commit to the ApplicationSet: spec: {ignoreApplicationDifferences: [{
 
 def objects(context: Context, side: str, kind: str) -> Sequence[Mapping[str, Any]]:
     """All objects of a kind of Argo CD on one side. Empty if this cluster has another GitOps engine."""
-    return context.list(side, kind, ARGOCD) if context.uses(side, ARGOCD) else ()
+    return context.list(side, kind, context.names(side).argocd_namespace) if context.uses(side, ARGOCD) else ()
 
 
 def _applications(context: Context, side: str) -> dict[str, Mapping[str, Any] | None]:
@@ -133,7 +133,7 @@ def no_drift_before_release(context: Context) -> CheckResult:
 
 
 def _drift(context: Context, name: str, application: Mapping[str, Any] | None) -> CheckResult:
-    watch = Ref("target", "Application", ARGOCD, "")
+    watch = context.application("target", "")
     if application is None:
         return block(f"Application {name} is not on the target", cluster="target")
     status = value_at(application, "status.sync.status")
@@ -151,12 +151,12 @@ def _differences(context: Context, name: str, application: Mapping[str, Any]) ->
         for resource in value_at(application, "status.resources") or []
         if resource.get("status") not in (None, "Synced") or resource.get("requiresPruning")
     ]
-    inventory, waiting = inventory_of(context), waiting_for(context, Ref("target", "Application", ARGOCD, name), f"resume-sync:target/{name}")
+    inventory, waiting = inventory_of(context), waiting_for(context, context.application("target", name), f"resume-sync:target/{name}")
     if waiting:  # sync stays off, and the last app compares all objects
         drift = [resource for resource in drift if resource_name(resource) in inventory.owned]
     refs = [ref for resource in drift if ((ref := Ref("target", *resource_name(resource).split("/", 2))).kind, ref.name) not in made]
     created = []
-    if inventory.shared_deployer("Application", ARGOCD, name) is not None:
+    if inventory.shared_deployer("Application", context.names("source").argocd_namespace, name) is not None:
         on_target = {ref: context.get(ref).object for ref in refs}
         # Objects that the moves of the other apps have created, and objects of no app, which no move has synced.
         created = [f"{ref.kind} {ref.name}" for ref in refs if on_target[ref] is None]

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.errors import NotServed
-from portkey_migrate.model import Ref, value_at
+from portkey_migrate.model import value_at
 from portkey_migrate.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.quoting import listed
 from portkey_migrate.results import CheckResult, block, ok, skip, warn
@@ -46,7 +46,7 @@ def _created_objects(context: Context) -> Iterator[str]:
         return
     for name in inventory.applications:
         try:
-            application = context.get(Ref("target", "Application", ARGOCD, name)).object
+            application = context.get(context.application("target", name)).object
         except NotServed:
             return  # `target-gitops-is-paused` reports it
         yield from (name for name in map(resource_name, value_at(application, "status.resources") or []) if name in inventory.owned)

@@ -9,7 +9,6 @@ from portkey_migrate.checks import check, shares, storage
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.checks.namespace import RUNS
 from portkey_migrate.model import Node
-from portkey_migrate.model.ways import REBIND
 from portkey_migrate.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.systems.calls import READ
 from portkey_migrate.systems.context import Context
@@ -119,8 +118,8 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
         if inventory.volumes or inventory.shares:
             yield from (Permission("list", side, kind) for kind in _OF_STORAGE)
             yield Permission("list", side, "Lease", LEASE_NAMESPACE)
-        if any(inventory.way_of(volume) == REBIND for volume in inventory.volumes):
-            yield Permission("get", side, "ConfigMap", storage.MONITORS[0])
+        if rook := storage.rook_namespace(context):
+            yield Permission("get", side, "ConfigMap", rook)
         if inventory.shares:
             yield from (Permission("list", side, kind) for kind in shares.READ)
     for namespace in inventory.namespaces:

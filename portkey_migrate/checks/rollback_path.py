@@ -26,7 +26,7 @@ def rollback_is_possible(context: Context) -> CheckResult:
     if not schedulable:
         missing.append(f"none of {len(nodes)} nodes of the source can run Pods")
     wanted = [ref for host in inventory.hosts for ref in (host.ref("source"), Ref("source", "Service", host.namespace, host.service))]
-    wanted += [Ref("source", "Application", ARGOCD, name) for name in inventory.applications] if context.uses("source", ARGOCD) else []
+    wanted += [context.application("source", name) for name in inventory.applications] if context.uses("source", ARGOCD) else []
     wanted += [Ref("source", *name.split("/")) for name in inventory.deployed_by]
     wanted += [member.ref("source") for member in inventory.members]
     wanted += [Ref("source", "PersistentVolumeClaim", volume.namespace, volume.claim) for volume in inventory.volumes]

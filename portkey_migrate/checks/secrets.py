@@ -7,8 +7,6 @@ from portkey_migrate.model import value_at
 from portkey_migrate.results import CheckResult, block, ok
 from portkey_migrate.systems.context import Context
 
-_GENERATOR = "secret-generator"
-
 
 @check(
     data=WITH_DATA,
@@ -16,12 +14,12 @@ _GENERATOR = "secret-generator"
     sources="facts/certificates-and-secrets#generated-passwords",
 )
 def secret_generator_is_quiet(context: Context) -> CheckResult:
-    """No Job of the secret generator is running. Without Vaultwarden it would generate new passwords and write them to the clusters."""
+    """No Job of `secret-generators` in the plan is running. While its password store is down, it would write new passwords to the clusters."""
     active = [
         f"{job['metadata']['namespace']}/{job['metadata']['name']} on the {side}"
         for side in ("source", "target")
         for job in context.list(side, "Job")
-        if job["metadata"]["name"].startswith(_GENERATOR) and value_at(job, "status.active")
+        if job["metadata"]["name"].startswith(context.names("source").secret_generators) and value_at(job, "status.active")
     ]
     values = {"value": len(active), "threshold": 0, "cluster": "both"}
     if active:

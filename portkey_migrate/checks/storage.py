@@ -14,12 +14,11 @@ from portkey_migrate.model.ways import REBIND
 from portkey_migrate.quoting import PLAIN_NAME_RULE, is_plain, shell_word
 from portkey_migrate.results import CheckResult, block, ok, skip
 from portkey_migrate.systems.context import Context, is_finished
-from portkey_migrate.systems.names import MADE_BY_FIELD
+from portkey_migrate.systems.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
 from portkey_migrate.systems.neighbours import neighbours
 from portkey_migrate.systems.node_liveness import claims_of
 
 _POLICY = "spec.persistentVolumeReclaimPolicy"
-MONITORS = ("rook-ceph", "rook-ceph-mon-endpoints")
 
 
 def _with_claims(context: Context) -> list[Volume]:
@@ -229,10 +228,17 @@ def storage_drivers_are_on_target(context: Context) -> CheckResult:
     return ok(f"Talos has {', '.join(sorted(filter(None, needed)))}" if any(needed) else "no volume needs a CSI driver", cluster="target")
 
 
+def rook_namespace(context: Context) -> str:
+    """The namespace of Rook, which holds the Secrets that the app's volumes name. "": they are not Rook's."""
+    secrets = (name.partition("/") for volume in _on_ceph(context) for name in volume.csi_secrets)
+    return next((namespace for namespace, _, secret in secrets if secret.startswith(ROOK_CSI_SECRETS)), "")
+
+
 def _monitors(context: Context, side: str) -> set[str]:
     """The addresses of the monitors that Rook uses. Empty if they are not known."""
-    namespace, name = MONITORS
-    data = str(value_at(context.get(Ref(side, "ConfigMap", namespace, name)).object or {}, "data.data") or "")
+    if not (namespace := rook_namespace(context)):
+        return set()
+    data = str(value_at(context.get(Ref(side, "ConfigMap", namespace, ROOK_MONITORS)).object or {}, "data.data") or "")
     return {entry.partition("=")[2] for entry in data.split(",") if "=" in entry}
 
 

@@ -14,7 +14,6 @@ from portkey_migrate.discovery.arrival import with_arrival
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.calls import read_calls
 from portkey_migrate.discovery.hosts import read_hosts
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.reading import read_assignment, require_all_kinds
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.secrets import required_secrets
@@ -23,7 +22,6 @@ from portkey_migrate.discovery.workloads import Workload, claims_of, members_of,
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, AppInventory, Database
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import ARGOCD
 from portkey_migrate.systems.workloads import is_off
 
 
@@ -75,10 +73,11 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
 def _applications(app: App, assignment: Assignment) -> tuple[str, ...]:
     """The Applications that deploy its workloads or have its name, or else those of its members. The entry checks refuse a missing one."""
     deploying = [key.name for key in assignment.apps[app.name].deployed_by if key.kind == "Application"]
-    if ObjectKey("Application", ARGOCD, app.name) in assignment.objects:
+    existing = {key.name for key in assignment.index.of_kind("Application")}
+    if app.name in existing:
         return tuple(dict.fromkeys([app.name, *deploying]))
-    named = [name for name in app.members if ObjectKey("Application", ARGOCD, name) in assignment.objects]
-    is_beside_argo_cd = bool(assignment.index.of_kind("Application"))  # somebody has deployed it without Argo CD, and it is copied
+    named = [name for name in app.members if name in existing]
+    is_beside_argo_cd = bool(existing)  # somebody has deployed it without Argo CD, and it is copied
     return tuple(dict.fromkeys([*named, *deploying])) or (() if is_beside_argo_cd else (app.name,))
 
 

@@ -41,6 +41,7 @@ class Selecting:
     def __init__(self, index: ObjectIndex, platform: Collection[ObjectKey], gitops: str) -> None:
         self._index, self._platform, self._gitops = index, platform, gitops
         self._labels = LabelIndex((key, labels_of(index.objects[key])) for key in index.workloads)
+        self._applications = {key.name: index.objects[key] for key in index.of_kind("Application")}
         self._by_name: dict[str, list[ObjectKey]] = {}
         for key in dict.fromkeys([*index.of_kind(*CONTROLLERS[:4], "Kustomization"), *index.workloads]):
             self._by_name.setdefault(key.name, []).append(key)
@@ -78,7 +79,7 @@ class Selecting:
         objects = self._index.objects
         if self._gitops == ARGOCD:
             for names in ((app.name,), app.members):
-                applications = {name: objects.get(ObjectKey("Application", ARGOCD, name)) for name in names}
+                applications = {name: self._applications.get(name) for name in names}
                 if any(applications.values()):
                     return list(dict.fromkeys(value_at(found, "spec.destination.namespace") or name for name, found in applications.items()))
         if self._gitops == FLUX:

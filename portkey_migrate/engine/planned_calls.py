@@ -14,7 +14,7 @@ from portkey_migrate.systems.context import Context, PlannedCall
 def calls_of(method: Method, entry: Entry, context: Context) -> list[PlannedCall]:
     """All calls that the recipe may send, forward and in a rollback, and what the products of both clusters read."""
     out = {}
-    for call in platforms.reads(context.inventory) if context.inventory is not None else ():
+    for call in platforms.reads(context.inventory, context) if context.inventory is not None else ():
         out[call.verb, call.ref.system, call.ref.kind, call.ref.namespace] = call
     forward, back = (recipe(entry, context.subject_inventory) for recipe in (method.forward, method.back))
     if method.before_target and not context.has_target:  # on a new cluster, `migrate` is its administrator

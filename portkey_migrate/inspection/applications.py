@@ -8,8 +8,8 @@ from typing import Any
 
 from portkey_migrate.discovery.object_index import Object
 from portkey_migrate.model import value_at
+from portkey_migrate.model.plan import PlatformNames
 from portkey_migrate.plan.secrets import hide
-from portkey_migrate.systems.names import ARGOCD
 
 #: The fields of a source that hold no secrets, by their parent.
 _PLAIN_FIELDS = {
@@ -36,7 +36,8 @@ def for_talos(application: Object) -> dict[str, Any]:
         "destination": {"server": "https://kubernetes.default.svc", "namespace": value_at(application, "spec.destination.namespace") or name},
         "syncPolicy": {"syncOptions": ["ServerSideApply=true", "CreateNamespace=true"]},
     }
-    return {"apiVersion": "argoproj.io/v1alpha1", "kind": "Application", "metadata": {"name": name, "namespace": ARGOCD}, "spec": spec}
+    metadata = {"name": name, "namespace": PlatformNames.argocd_namespace}
+    return {"apiVersion": "argoproj.io/v1alpha1", "kind": "Application", "metadata": metadata, "spec": spec}
 
 
 def _sources(application: Object) -> list[Object]:

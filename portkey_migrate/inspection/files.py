@@ -19,6 +19,7 @@ from portkey_migrate.inspection.home import Home, describe, left_out
 from portkey_migrate.inspection.installs import Item
 from portkey_migrate.inspection.machines import Machine, roles
 from portkey_migrate.inspection.phases import Phase, Row, phases
+from portkey_migrate.inspection.products import unusual_names
 from portkey_migrate.model import API_VERSION, Selector
 from portkey_migrate.plan.secrets import is_secret_key
 from portkey_migrate.systems.machine_data import CLAIMS
@@ -51,6 +52,8 @@ def migration(home: Home) -> str:
     lines += [f"schema: {API_VERSION}", entry("name", home.name), entry("timezone", home.timezone, "of all times in this plan"), ""]
     for side, kind, products in (("source", "k3s", source), ("target", "talos", target)):
         lines += [f"{side}:", f"  kind: {kind}", f"  gitops: {products.gitops}", f"  ingress: {products.ingress}"]
+        if (contents := home.source if side == "source" else home.target) is not None:
+            lines += [f"  {entry(key, name)}" for key, name in unusual_names(contents, products).items()]
         if side == "source" and not home.converts_machines and (vms := {machine.name: machine.vm for machine in home.machines if machine.vm}):
             lines += [f"  {entry('vms', vms, 'in Proxmox; each needs a snapshot before data moves')}"]
         if side == "target" and home.converts_machines:

@@ -15,7 +15,7 @@ from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.products import LONGHORN
 from portkey_migrate.model import value_at
 from portkey_migrate.model.ways import REBIND
-from portkey_migrate.systems.names import ARGOCD
+from portkey_migrate.systems.names import ARGOCD, ROOK_CSI_SECRETS
 
 _OF_PRODUCT = {ARGOCD: "argocd", "flux": "flux-system", "local-path": "local-path-provisioner"}
 _GITOPS = ("argocd", "flux-system")
@@ -145,7 +145,7 @@ def _has_keys(home: Home) -> bool:
 
 def _storage(home: Home) -> Iterator[Item]:
     if home.target is None and any(mount.way == REBIND and mount.apps for mount in home.mounts):
-        if any(one["metadata"]["name"] == "rook-ceph" for one in home.source.all("Namespace")):
+        if any(secret["metadata"]["name"].startswith(ROOK_CSI_SECRETS) for secret in home.source.all("Secret")):
             yield Item({"task": "seed-ceph-access"}, "the Secrets with which K3s reaches Ceph")
         question = "Can Pods on Talos use volumes of your Ceph cluster, through ceph-csi or Rook, with the same StorageClass as on K3s?"
         yield Item({"task": "ceph-works-on-talos", "ask": question})

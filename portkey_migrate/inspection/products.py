@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from typing import NamedTuple
 
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.ways import LONGHORN, NFS, storage_of
 from portkey_migrate.inspection.components import components
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.model import value_at
-from portkey_migrate.systems.names import ARGOCD, CEPH_RBD, INGRESS_SERVICE, LOCAL_PATH
+from portkey_migrate.model.plan import PlatformNames
+from portkey_migrate.systems.ingress_address import is_controller_service
+from portkey_migrate.systems.names import ARGOCD, CEPH_RBD, LOCAL_PATH
 
 __all__ = ["LOCAL_PATH", "LONGHORN", "NFS", "NONE", "Products", "recognize"]
 
@@ -35,6 +36,24 @@ def recognize(contents: Contents) -> Products:
     return Products(_gitops(contents), _ingress(contents), _volumes(contents))
 
 
+def unusual_names(contents: Contents, products: Products) -> dict[str, str]:
+    """The keys of a cluster in the plan for parts of its platform that are not where their charts put them."""
+    names = {}
+    namespaces = Counter(application["metadata"]["namespace"] for application in contents.all("Application"))
+    if products.gitops == ARGOCD and namespaces and PlatformNames.argocd_namespace not in namespaces:
+        names["argocd-namespace"] = namespaces.most_common(1)[0][0]
+    services = _ingress_services(contents)
+    if products.ingress == "ingress-nginx" and len(services) == 1 and services != [PlatformNames.ingress_service]:
+        names["ingress-service"] = services[0]
+    return names
+
+
+def _ingress_services(contents: Contents) -> list[str]:
+    """The Services through which users reach ingress-nginx, as NAMESPACE/NAME."""
+    services = {f"{service['metadata']['namespace']}/{service['metadata']['name']}": service for service in contents.all("Service")}
+    return [name for name, service in services.items() if name == PlatformNames.ingress_service or is_controller_service(service, "ingress-nginx")]
+
+
 def _gitops(contents: Contents) -> str:
     running = components(contents)
     if "argocd" in running or contents.all("Application"):
@@ -44,7 +63,7 @@ def _gitops(contents: Contents) -> str:
 
 def _ingress(contents: Contents) -> str:
     found = {"traefik", "ingress-nginx"} & set(components(contents))
-    found |= {"ingress-nginx"} if ObjectKey("Service", *INGRESS_SERVICE) in contents.cluster else set()
+    found |= {"ingress-nginx"} if _ingress_services(contents) else set()
     classes = Counter(dict.fromkeys(sorted(found), 0))
     for one in contents.all("Ingress"):
         name = "traefik" if "traefik" in str(value_at(one, "spec.ingressClassName") or "") else "ingress-nginx"

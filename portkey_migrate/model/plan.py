@@ -196,12 +196,23 @@ class Phase:
 
 
 @dataclass(frozen=True)
+class PlatformNames:
+    """Where the parts of a cluster's platform are. The defaults are what a plan without these keys has always meant."""
+
+    argocd_namespace: str = "argocd"
+    ingress_service: str = "ingress-nginx/ingress-nginx-controller"  # of ingress-nginx, as NAMESPACE/NAME
+    global_secrets: tuple[str, ...] = ("global-secrets",)  # the namespaces whose Secrets `seed-global-secrets` copies
+    secret_generators: tuple[str, ...] = ("secret-generator",)  # how the names of Jobs begin that generate passwords
+
+
+@dataclass(frozen=True)
 class Cluster:
     kind: str  # k3s | talos
     uid: str = ""  # "": only the pin in the journal counts
     facts: Mapping[str, str] = field(default_factory=dict)  # vip, pods, services, versions
     products: Mapping[str, str] = field(default_factory=dict)  # `gitops` and `ingress`, see `platforms/`
     vms: Mapping[str, int] = field(default_factory=dict)  # the VM ids of its machines that are not among the plan's nodes
+    names: PlatformNames = PlatformNames()
 
 
 @dataclass(frozen=True)

@@ -15,6 +15,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, ValidationError, create_model
 
 from portkey_migrate.model import API_VERSION
+from portkey_migrate.model.plan import PlatformNames
 from portkey_migrate.plan import durations, windows
 from portkey_migrate.plan.document import Undecided
 from portkey_migrate.plan.faults import did_you_mean
@@ -160,6 +161,9 @@ class Entry(BaseModel):
 PRODUCTS = ("gitops", "ingress")
 
 
+NamespacedName = Annotated[str, AfterValidator(_matches(r"[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/NAME"))]
+
+
 class ClusterEntry(Entry):
     """One of the two clusters. `migrate lint` compares the facts of both, and screens show them."""
 
@@ -174,10 +178,15 @@ class ClusterEntry(Entry):
 
     gitops: Name = Field("argocd", description="The GitOps engine that deploys the apps.")
     ingress: Name = Field("ingress-nginx", description="The ingress controller that the users reach.")
+    argocd_namespace: Name = Field(PlatformNames.argocd_namespace, description="The namespace of the Applications of Argo CD.")
+    ingress_service: NamespacedName = Field(PlatformNames.ingress_service, description="The Service of ingress-nginx, as NAMESPACE/NAME.")
     volumes: Text | None = Field(None, description="Has no effect: each volume has its own way.", json_schema_extra={"deprecated": True})
 
     def facts(self) -> dict[str, str]:
-        return self.model_dump(exclude={"kind", "uid", "machines", "vms", "volumes", *PRODUCTS}, exclude_none=True)
+        return self.model_dump(exclude={"kind", "uid", "machines", "vms", "volumes", *PRODUCTS, *vars(PlatformNames())}, exclude_none=True)
+
+    def names(self) -> PlatformNames:
+        return PlatformNames(self.argocd_namespace, self.ingress_service)
 
 
 class SourceEntry(ClusterEntry):
@@ -185,6 +194,13 @@ class SourceEntry(ClusterEntry):
     vms: dict[Name, Annotated[int, Field(ge=100)]] = Field(
         default_factory=dict, description="VM ids in Proxmox VE of the machines of K3s that are not converted. They need a snapshot like the `nodes`."
     )
+    global_secrets: list[Name] = Field(list(PlatformNames.global_secrets), description="The namespaces whose Secrets `seed-global-secrets` copies.")
+    secret_generators: list[Name] = Field(
+        list(PlatformNames.secret_generators), description="How the names of Jobs begin that generate passwords. They block apps with data."
+    )
+
+    def names(self) -> PlatformNames:
+        return PlatformNames(self.argocd_namespace, self.ingress_service, tuple(self.global_secrets), tuple(self.secret_generators))
 
 
 class MachineEntry(Entry):
@@ -256,7 +272,6 @@ class AllAtOnceEntry(Entry):
     )
 
 
-ClaimName = Annotated[str, AfterValidator(_matches(r"[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/NAME"))]
 _OBJECT = r"[A-Za-z][A-Za-z0-9.-]*/([a-z0-9-]+/)?[^/\s]+"
 ObjectName = Annotated[str, AfterValidator(_matches(_OBJECT, "should be KIND/NAMESPACE/NAME, or KIND/NAME for an object without a namespace"))]
 FolderOrObject = Annotated[str, AfterValidator(_matches(rf"/\S*|{_OBJECT}", f"{_PATH_RULE}, or an object as KIND/NAMESPACE/NAME"))]
@@ -269,7 +284,7 @@ NfsFolder = Annotated[str, AfterValidator(_matches(r"\S+:/.*", "should be SERVER
 class LeaveBehindEntry(Entry):
     """What does not move on purpose. Its data may be lost when the machines of K3s get Talos."""
 
-    claims: list[ClaimName] = Field(default_factory=list, description="PersistentVolumeClaims, each as NAMESPACE/NAME.")
+    claims: list[NamespacedName] = Field(default_factory=list, description="PersistentVolumeClaims, each as NAMESPACE/NAME.")
     volumes: list[Text] = Field(default_factory=list, description="PersistentVolumes that have no claim.")
     host_paths: list[Annotated[str, AfterValidator(_matches(r"/.*", _PATH_RULE))]] = Field(
         default_factory=list, description="Folders and files that Pods mount with `hostPath`."

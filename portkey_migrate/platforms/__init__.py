@@ -28,7 +28,7 @@ class Product:
     name: ClassVar[str]
     side: Side
 
-    def reads(self) -> Iterable[PlannedCall]:
+    def reads(self, context: Context) -> Iterable[PlannedCall]:
         """What its checks and steps read."""
         return ()
 
@@ -164,11 +164,11 @@ def names(platforms: Mapping[str, Mapping[str, str]]) -> dict[str, frozenset[str
     return out
 
 
-def reads(inventory: AppInventory) -> list[PlannedCall]:
+def reads(inventory: AppInventory, context: Context) -> list[PlannedCall]:
     """What the checks and steps of both clusters' products read for an app."""
     clusters = clusters_of(inventory.platforms)
     products = [product for one in clusters for product in (one.gitops, one.ingress)]
-    return [call for product in products for call in product.reads()]
+    return [call for product in products for call in product.reads(context)]
 
 
 def listing(side: Side, namespace: str, *kinds: str) -> list[PlannedCall]:

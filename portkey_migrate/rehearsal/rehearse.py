@@ -50,7 +50,8 @@ def rehearse(
     processes.import_modules()
     with folders(home, request, folder) as (state, scratch):
         facts = worlds.facts(world)
-        left_out = own_home.left_out(facts, subjects.load_plan(home).apps if run.moves_machines(subject) else ())
+        plan = subjects.load_plan(home)
+        left_out = own_home.left_out(facts, plan.apps if run.moves_machines(subject) else ())
         if subject in left_out:
             raise Usage(f"{subject} is not simulated", why=left_out[subject], hint="migrate rehearse all")
         apps = {*facts["apps"], *facts.get("together", ())}
@@ -58,7 +59,7 @@ def rehearse(
             raise Usage(
                 f"the simulated clusters ({world}) do not have {subject}", why="`migrate init` describes your own for the lab", hint="migrate init"
             )
-        if run.moves_machines(subject) or left_out:
+        if run.moves_machines(subject) or left_out or world_plan.names_other_places(plan):
             home = world_plan.write(home, scratch / "plan", apps, left_out, rolls_back=rollback_at is not None)
         if subject == whole_plan.ALL:
             if to or scenario or kill:

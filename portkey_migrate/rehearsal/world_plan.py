@@ -8,8 +8,18 @@ from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from portkey_migrate.model.plan import Plan, PlatformNames
 from portkey_migrate.plan import document
 from portkey_migrate.tasks import FREE_K3S_DISKS
+
+#: Keys of a cluster that do not apply: the lab has Argo CD and ingress-nginx where their charts put them.
+_PLACES = ("argocd-namespace", "ingress-service")
+
+
+def names_other_places(plan: Plan) -> bool:
+    """Whether the plan has Argo CD or ingress-nginx in another place than the lab."""
+    places = {(names.argocd_namespace, names.ingress_service) for names in (plan.source.names, plan.target.names, PlatformNames())}
+    return len(places) > 1
 
 
 def write(home: Path, into: Path, apps: Collection[str], left_out: Collection[str] = (), *, rolls_back: bool = False) -> Path:
@@ -28,6 +38,9 @@ def write(home: Path, into: Path, apps: Collection[str], left_out: Collection[st
         content = document.read(str(file), file.read_bytes()).value
         if file.name == "apps.yaml":
             content["apps"] = {name: _without_absent_needs(entry, apps) for name, entry in content["apps"].items() if name in apps}
+        elif file.name == "migration.yaml":
+            for side in ("source", "target"):
+                content[side] = {key: value for key, value in content[side].items() if key not in _PLACES}
         elif "do" in content:
             rows = [[_without_absent_needs(item, apps) for item in row if _is_there(item, apps, left_out)] for row in _rows(content["do"])]
             final = next((n for n, row in enumerate(rows) if any(item.get("task") == FREE_K3S_DISKS for item in row)), None) if rolls_back else None

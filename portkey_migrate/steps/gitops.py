@@ -12,6 +12,7 @@ from typing import Any, ClassVar
 
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.model.plan import PlatformNames
 from portkey_migrate.quoting import listed
 from portkey_migrate.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
@@ -44,7 +45,7 @@ class PauseSync(Step):
         return f"pause-sync:{self.side}/{self.application}"
 
     def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Application", ARGOCD, self.application)
+        return context.application(self.side, self.application)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {AUTOMATED: None}
@@ -53,15 +54,15 @@ class PauseSync(Step):
         return (replace(change.inverse, sent_only=REFRESH),)
 
     def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change:
-        return Change(Ref(self.side, "Application", ARGOCD, self.application), {AUTOMATED: {}}, {AUTOMATED: None})
+        refs = (change.ref for change in recorded_changes.values() if change.ref.system == self.side)
+        namespace = next((ref.namespace for ref in refs if ref.kind in ("Application", "Operation")), PlatformNames.argocd_namespace)
+        return Change(Ref(self.side, "Application", namespace, self.application), {AUTOMATED: {}}, {AUTOMATED: None})
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         # Whether sync stays paused is for the check `gitops-stays-paused`, which waits until the ApplicationSet has reconciled.
         observed = context.get(change.ref)
         return (
-            ok()
-            if change.compare(observed) == "after"
-            else not_yet("the sync policy is not updated yet", watch=Ref(change.ref.system, "Application", ARGOCD, ""))
+            ok() if change.compare(observed) == "after" else not_yet("the sync policy is not updated yet", watch=context.application(self.side, ""))
         )
 
 
@@ -79,10 +80,11 @@ class ResumeSync(Step):
         return f"resume-sync:target/{self.application}"
 
     def ref(self, context: Context) -> Ref:
-        return Ref("target", "Application", ARGOCD, self.application)
+        return context.application("target", self.application)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        shared = context.inventory.shared_deployer("Application", ARGOCD, self.application) if context.inventory is not None else None
+        namespace = context.names("source").argocd_namespace
+        shared = context.inventory.shared_deployer("Application", namespace, self.application) if context.inventory is not None else None
         if shared is not None:
             return {} if waiting_for(context, self.ref(context), self.name) else {AUTOMATED: shared.automated}
         paused = context.changes.get(f"pause-sync:source/{self.application}")
@@ -90,7 +92,7 @@ class ResumeSync(Step):
             return {AUTOMATED: paused.before[AUTOMATED]}
         if not context.uses("source", ARGOCD):
             return {AUTOMATED: {}}  # the source has no policy: sync is automatic, but deletes nothing
-        source = context.get(Ref("source", "Application", ARGOCD, self.application))
+        source = context.get(context.application("source", self.application))
         return {AUTOMATED: value_at(source.object, AUTOMATED)}
 
     def sent_only(self, context: Context) -> Fields:
@@ -99,7 +101,7 @@ class ResumeSync(Step):
     def verify(self, change: Change, context: Context) -> CheckResult:
         if not change.after:
             return ok(f"automatic sync stays off for {listed(waiting_for(context, change.ref, self.name))}")
-        observed, watch = context.get(change.ref), Ref("target", "Application", ARGOCD, "")
+        observed, watch = context.get(change.ref), context.application("target", "")
         if change.compare(observed) != "after":
             return not_yet("the sync policy is not updated yet", watch=watch)
         if change.after[AUTOMATED] is None:
@@ -131,7 +133,7 @@ class StagedSync(Step):
         return f"staged-sync:target/{self.application}"
 
     def ref(self, context: Context) -> Ref:
-        return Ref("target", "Operation", ARGOCD, self.application)
+        return Ref("target", "Operation", context.names("target").argocd_namespace, self.application)
 
     def possible_calls(self, context: Context) -> list[tuple[str, Ref]]:
         return [
@@ -162,7 +164,7 @@ class StagedSync(Step):
         if change.ref.kind != "Operation":
             return super().verify(change, context)
         observed = context.get(change.ref).object or {}
-        watch = Ref("target", "Application", ARGOCD, "")
+        watch = context.application("target", "")
         if change.after is not None and "queued" in change.after:
             active = observed.get("queued") or observed.get("running")
             return (
@@ -195,13 +197,13 @@ class StagedSync(Step):
         allowed = context.plan.copy_kinds if context.plan is not None else ()
         resources = [resource for resource in self._listed(context) if not is_unknown(kind := _ref(resource).kind) or kind in allowed]
         inventory = context.inventory
-        if inventory is None or inventory.shared_deployer("Application", ARGOCD, self.application) is None:
+        if inventory is None or inventory.shared_deployer("Application", context.names("source").argocd_namespace, self.application) is None:
             return resources
         own = objects_of(inventory) | {f"Namespace//{namespace}" for namespace in inventory.namespaces}
         return [resource for resource in resources if resource_name(resource) in own]
 
     def _listed(self, context: Context) -> list[dict[str, Any]]:
-        found = context.get(Ref("target", "Application", ARGOCD, self.application)).object
+        found = context.get(context.application("target", self.application)).object
         return value_at(found, "status.resources") or []
 
 

@@ -11,7 +11,6 @@ from portkey_migrate.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.context import Context, is_ready
 from portkey_migrate.systems.images import running_digests
-from portkey_migrate.systems.names import ARGOCD
 from portkey_migrate.systems.shared_deployers import resource_name
 from portkey_migrate.systems.workloads import WORKLOADS, containers_of, pod_spec, wanted_pods
 
@@ -76,7 +75,7 @@ class UnpinImages(PinImages):
             return ok("its images are those in Git")
         if self._differs_from_git(context):
             what = f"Argo CD reports that {self.workload} {self.member} differs from Git"
-            return not_yet(what, watch=Ref("target", "Application", ARGOCD, ""), waits_for="Argo CD to compare")
+            return not_yet(what, watch=context.application("target", ""), waits_for="Argo CD to compare")
         workload, pods = context.get(change.ref).object or {}, context.pods(change.ref)
         if self.workload == "CronJob" or value_at(workload, "spec.updateStrategy.type") == "OnDelete":
             return ok("its next Pods get the images in Git")
@@ -86,8 +85,9 @@ class UnpinImages(PinImages):
         return not_yet(f"{len(new)} of {len(pods)} Pods are new and ready", Ref("target", "Pod", self.namespace, ""), "Pods to be ready")
 
     def _differs_from_git(self, context: Context) -> bool:
+        applications = context.list("target", "Application", context.names("target").argocd_namespace)
         resources: Sequence[Mapping[str, Any]] = [
-            resource for application in context.list("target", "Application", ARGOCD) for resource in value_at(application, "status.resources") or []
+            resource for application in applications for resource in value_at(application, "status.resources") or []
         ]
         name = f"{self.workload}/{self.namespace}/{self.member}"
         return any(resource_name(resource) == name and resource.get("status") == "OutOfSync" for resource in resources)

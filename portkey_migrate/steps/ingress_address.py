@@ -9,13 +9,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
-from portkey_migrate.model import Change, Fields, Observation, Ref, Side, escape_key
+from portkey_migrate.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
-from portkey_migrate.steps.gitops import PauseSync
+from portkey_migrate.steps.gitops import TRACKED_BY, PauseSync
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.ingress_address import ADDRESS_POOL, POOL_BLOCKS, addresses, moving_address, service_of
-from portkey_migrate.systems.names import INGRESS_SERVICE
 
 _IPS = f"metadata.annotations.{escape_key('lbipam.cilium.io/ips')}"
 
@@ -26,7 +25,11 @@ class PauseIngressSync(PauseSync):
 
     kind: ClassVar[str] = "pause-ingress-sync"
     side: Side = "source"
-    application: str = INGRESS_SERVICE[0]
+    application: str = "ingress-nginx"  # for a Service that does not say which Application deploys it
+
+    def ref(self, context: Context) -> Ref:
+        tracked = str(value_at(context.get(service_of(context, self.side)).object, TRACKED_BY) or "")
+        return context.application(self.side, tracked.partition(":")[0] or self.application)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:  # type: ignore[override]  # None: there is no such Application
         return super().desired(observed, context) if observed.object is not None else None
@@ -62,7 +65,7 @@ class ReleaseAddress(Step):
         return self.kind
 
     def ref(self, context: Context) -> Ref:
-        return service_of("source")
+        return service_of(context, "source")
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"spec.type": "ClusterIP", _IPS: moving_address(context)}
@@ -77,7 +80,7 @@ class ReleaseAddress(Step):
             return ok(f"K3s has {found[0]}" if found else "K3s has released the address")
         waits_for = "Cilium on K3s to announce the address" if wants else "Cilium on K3s to release the address"
         return not_yet(
-            "K3s has no address yet" if wants else f"K3s still has {found[0]}", Ref("source", "Service", INGRESS_SERVICE[0], ""), waits_for
+            "K3s has no address yet" if wants else f"K3s still has {found[0]}", Ref("source", "Service", change.ref.namespace, ""), waits_for
         )
 
 
@@ -93,7 +96,7 @@ class TakeAddress(Step):
         return self.kind
 
     def ref(self, context: Context) -> Ref:
-        return service_of("target")
+        return service_of(context, "target")
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {_IPS: ",".join(dict.fromkeys([*addresses(context, "target"), moving_address(context)]))}
@@ -105,8 +108,8 @@ class TakeAddress(Step):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         address, found = moving_address(context), addresses(context, "target")
-        taken = address in str((change.after or {}).get(_IPS) or "")
+        taken = address in str((change.after or {}).get(_IPS) or "").split(",")
         if (address in found) == taken:
             return ok(f"Talos has {', '.join(found)}")
         waits_for = "Cilium on Talos to announce the address" if taken else "Cilium on Talos to release the address"
-        return not_yet(f"Talos has {', '.join(found) or 'no address'}", Ref("target", "Service", INGRESS_SERVICE[0], ""), waits_for)
+        return not_yet(f"Talos has {', '.join(found) or 'no address'}", Ref("target", "Service", change.ref.namespace, ""), waits_for)

@@ -11,15 +11,16 @@ from portkey_migrate.model import Fields, Observation, Ref, escape_key
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.namespace import CopySecret
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import MADE_BY_FIELD
+from portkey_migrate.systems.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
 from portkey_migrate.tasks import CopiedObjects
 
 #: Secrets that belong to one cluster.
 _NOT_COPIED = ("kubernetes.io/service-account-token", "helm.sh/release.v1", "bootstrap.kubernetes.io/token")
 #: By these annotations, cert-manager knows who has issued a certificate. Without them it requests a new one.
 _ISSUED = "cert-manager.io/"
+#: The usual namespace of cert-manager, and the annotation on the Secret that its webhook keeps in whichever namespace it runs.
+_CERT_MANAGER, _WEBHOOK_CA = "cert-manager", "cert-manager.io/allow-direct-injection"
 _SOPS_KEYS, _SEALED_SECRETS_KEY = (".agekey", ".asc"), "sealedsecrets.bitnami.com/sealed-secrets-key"
-_CERT_MANAGER, _ROOK = "cert-manager", "rook-ceph"
 
 
 @dataclass(frozen=True)
@@ -91,13 +92,16 @@ def _of_namespace(context: Context, namespace: str) -> _Found:
 
 
 def _global_secrets(context: Context) -> _Found:
-    return _of_namespace(context, "global-secrets")
+    for namespace in context.names("source").global_secrets:
+        yield from _of_namespace(context, namespace)
 
 
 def _certificates(context: Context) -> _Found:
     """Certificates from cert-manager, and its account keys at the issuers (facts/certificates-and-secrets#certificates)."""
-    for one in context.list("source", "Secret"):
-        account_key = one["metadata"].get("namespace") == _CERT_MANAGER and set(one.get("data", {})) == {"tls.key"}
+    secrets = context.list("source", "Secret")
+    namespaces = {_CERT_MANAGER, *(secret["metadata"]["namespace"] for secret in secrets if _WEBHOOK_CA in secret["metadata"].get("annotations", {}))}
+    for one in secrets:
+        account_key = one["metadata"].get("namespace") in namespaces and set(one.get("data", {})) == {"tls.key"}
         issued = one.get("type") == "kubernetes.io/tls" and any(key.startswith(_ISSUED) for key in one["metadata"].get("annotations", {}))
         if account_key or issued:
             yield "Secret", one
@@ -105,8 +109,10 @@ def _certificates(context: Context) -> _Found:
 
 def _ceph_access(context: Context) -> _Found:
     """What Rook needs to connect to an external Ceph cluster (facts/ceph#driver-secrets)."""
-    yield from (("Secret", one) for _, one in _of_namespace(context, _ROOK) if one["metadata"]["name"].startswith("rook-"))
-    yield from (("ConfigMap", one) for one in context.list("source", "ConfigMap", _ROOK) if one["metadata"]["name"] == "rook-ceph-mon-endpoints")
+    secrets = [secret["metadata"] for secret in context.list("source", "Secret")]
+    for namespace in sorted({secret["namespace"] for secret in secrets if secret["name"].startswith(ROOK_CSI_SECRETS)}):
+        yield from (("Secret", secret) for _, secret in _of_namespace(context, namespace) if secret["metadata"]["name"].startswith("rook-"))
+        yield from (("ConfigMap", found) for found in context.list("source", "ConfigMap", namespace) if found["metadata"]["name"] == ROOK_MONITORS)
 
 
 def _gitops_keys(context: Context) -> _Found:

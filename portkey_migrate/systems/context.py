@@ -11,7 +11,8 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, TypeVar
 
-from portkey_migrate.model import App, AppInventory, Change, Inventory, Node, NodeInventory, Observation, Plan, Ref, Task, value_at
+from portkey_migrate.model import App, AppInventory, Change, Inventory, Node, NodeInventory, Observation, Plan, Ref, Side, Task, value_at
+from portkey_migrate.model.plan import PlatformNames
 from portkey_migrate.ports import Clock, CommandResult, HttpReply, System
 from portkey_migrate.results import CheckResult, unknown
 from portkey_migrate.systems.workloads import BUILT_IN, OWNERS, is_pod_of, pod_labels
@@ -134,6 +135,16 @@ class Context:
     def uses(self, side: str, product: str) -> bool:
         """Whether a cluster has this product, or a variant of it."""
         return product in self.products.get(side, ())
+
+    def names(self, side: str) -> PlatformNames:
+        """Where the plan says that the parts of a cluster's platform are."""
+        if self.plan is None:
+            return PlatformNames()
+        return (self.plan.source if side == "source" else self.plan.target).names
+
+    def application(self, side: Side, name: str) -> Ref:
+        """An Application of Argo CD; without a name, all of them."""
+        return Ref(side, "Application", self.names(side).argocd_namespace, name)
 
     def ask(self, system: str, question: str, **values: Any) -> Mapping[str, Any]:
         return self.systems[system].ask(question, **values)

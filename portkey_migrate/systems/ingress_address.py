@@ -8,7 +8,6 @@ from typing import Any
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Ref, Side, value_at
 from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import INGRESS_SERVICE
 
 ADDRESS_POOL = "address-pool"  # the step that creates the pool
 POOL_BLOCKS = "spec.blocks"
@@ -16,7 +15,7 @@ POOL_BLOCKS = "spec.blocks"
 
 def addresses(context: Context, side: Side) -> list[str]:
     """The addresses at which the ingress of a cluster serves."""
-    return published_addresses(context.get(service_of(side)).object)
+    return published_addresses(context.get(service_of(context, side)).object)
 
 
 def moving_address(context: Context) -> str:
@@ -25,7 +24,8 @@ def moving_address(context: Context) -> str:
     blocks = (pool.after or {}).get(POOL_BLOCKS) if pool is not None else None
     found = str(blocks[0]["start"]) if blocks else next(iter(addresses(context, "source")), "")
     if not found:
-        raise Blocked("the ingress of K3s has no address", hint="kubectl -n ingress-nginx get service")
+        why = f"the Service {context.names('source').ingress_service} has none; name the right one as `ingress-service` in phases/migration.yaml"
+        raise Blocked("the ingress of K3s has no address", why=why, hint="kubectl get service --all-namespaces")
     return found
 
 
@@ -38,13 +38,12 @@ def address_of(context: Context, side: Side, product: str) -> str:
 
 def controller_services(context: Context, side: Side, product: str) -> list[Mapping[str, Any]]:
     """The Services of type LoadBalancer of all installations of an ingress controller."""
+    return [service for service in context.list(side, "Service") if is_controller_service(service, product)]
 
-    def is_named(meta: Mapping[str, Any]) -> bool:
-        return product in (meta["name"], (meta.get("labels") or {}).get("app.kubernetes.io/name"))
 
-    return [
-        service for service in context.list(side, "Service") if is_named(service["metadata"]) and value_at(service, "spec.type") == "LoadBalancer"
-    ]
+def is_controller_service(service: Mapping[str, Any], product: str) -> bool:
+    meta = service["metadata"]
+    return product in (meta["name"], (meta.get("labels") or {}).get("app.kubernetes.io/name")) and value_at(service, "spec.type") == "LoadBalancer"
 
 
 def published_addresses(published: Mapping[str, Any] | None) -> list[str]:
@@ -52,5 +51,6 @@ def published_addresses(published: Mapping[str, Any] | None) -> list[str]:
     return [str(place["ip"]) for place in value_at(published, "status.loadBalancer.ingress") or [] if place.get("ip")]
 
 
-def service_of(side: Side) -> Ref:
-    return Ref(side, "Service", *INGRESS_SERVICE)
+def service_of(context: Context, side: Side) -> Ref:
+    """The Service of ingress-nginx."""
+    return Ref(side, "Service", *context.names(side).ingress_service.split("/"))

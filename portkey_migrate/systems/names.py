@@ -24,11 +24,12 @@ PROBE_PATH = "/.portkey-migrate"  # how the paths of the source's probe Ingress 
 MADE_BY = "portkey-migrate.io/made-by"  # annotation on every object that a move creates; the value is the key of the transition
 MARK = "portkey-migrate.io/mark"  # annotation that changes an object's version, so that a delayed duplicate of a request fails
 
-INGRESS_SERVICE = ("ingress-nginx", "ingress-nginx-controller")  # namespace and name of the Service of ingress-nginx
-ARGOCD = "argocd"  # the namespace of Argo CD on both clusters, and its name in the plan
+ARGOCD = "argocd"  # its name in the plan
 FLUX = "flux"  # its name in the plan
 LOCAL_PATH = "local-path"
 CEPH_RBD = "ceph-rbd"  # Ceph's block storage through ceph-csi: its name in the plan
+ROOK_MONITORS = "rook-ceph-mon-endpoints"  # the ConfigMap with the addresses of the monitors, in Rook's namespace
+ROOK_CSI_SECRETS = "rook-csi-"  # how the names of the Secrets begin that Rook gives to the CSI driver
 AUTOMATED = "spec.syncPolicy.automated"  # of an Application; absent: its sync is not automatic
 
 KURED_LOCK = "weave.works/kured-node-lock"  # annotation on kured's DaemonSet; while it exists, kured reboots no node

@@ -15,7 +15,7 @@ from portkey_migrate.checks import applicable, by_id, page, registry
 from portkey_migrate.engine.entry_checks import run_checks
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.kinds.lifecycles.app import PREPARATION
-from portkey_migrate.model import Change, CountedLines, Ref
+from portkey_migrate.model import Change, Cluster, CountedLines, Ref
 from portkey_migrate.ports import HttpReply
 from portkey_migrate.systems.names import key_path, key_url
 from portkey_migrate.tasks import MOVE_INGRESS_ADDRESS
@@ -304,7 +304,7 @@ def test_rollback_needs_the_address_of_the_users(clusters: Clusters) -> None:
     """While Talos has it, K3s would start an app that nobody reaches."""
     context = clusters.context()
     task: Any = SimpleNamespace(method=MOVE_INGRESS_ADDRESS)
-    context.plan = cast("Plan", SimpleNamespace(tasks={"move-address": task}))
+    context.plan = cast("Plan", SimpleNamespace(tasks={"move-address": task}, source=Cluster("k3s"), target=Cluster("talos")))
     assert by_id("rollback-is-possible").run(context).passes
     context.reached = lambda subject, state: (subject, state) == ("task/move-address", "done")
     result = by_id("rollback-is-possible").run(context)

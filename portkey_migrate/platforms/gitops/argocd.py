@@ -1,4 +1,4 @@
-"""Argo CD. An Application in the namespace `argocd` deploys one app, a part of it, or several apps."""
+"""Argo CD. An Application deploys one app, a part of it, or several apps."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ class ArgoCd(GitOps):
 
     name = ARGOCD
 
-    def reads(self) -> Iterable[PlannedCall]:
-        return listing(self.side, ARGOCD, "Application", "ApplicationSet")
+    def reads(self, context: Context) -> Iterable[PlannedCall]:
+        return listing(self.side, context.names(self.side).argocd_namespace, "Application", "ApplicationSet")
 
     def objects(self, inventory: AppInventory, context: Context) -> tuple[str, ...]:
         """What no Application of the app deploys, and what other apps need too: the rollback of a sync would take that from them."""
@@ -44,9 +44,8 @@ class ArgoCd(GitOps):
             application = _application(name, context)
             if others := others_among(_deployed(application), inventory):
                 automated = value_at(application, AUTOMATED)
-                shared.append(
-                    SharedDeployer(f"Application/{ARGOCD}/{name}", others, _recorded_policy(name, context) if automated is None else automated)
-                )
+                policy = _recorded_policy(name, context) if automated is None else automated
+                shared.append(SharedDeployer(f"Application/{context.names('source').argocd_namespace}/{name}", others, policy))
         return tuple(shared)
 
     def create_app(self, inventory: AppInventory) -> list[Item]:
@@ -77,7 +76,7 @@ def _copied_backups(inventory: AppInventory) -> tuple[str, ...]:
 def _application(name: str, context: Context) -> Mapping[str, Any]:
     """An Application of the source. A missing one is no error here: the entry checks refuse it."""
     try:
-        return context.get(Ref("source", "Application", ARGOCD, name)).object or {}
+        return context.get(context.application("source", name)).object or {}
     except NotServed:
         return {}
 
@@ -93,9 +92,10 @@ def _is_tracked(name: str, context: Context) -> bool:
 
 def _recorded_policy(application: str, context: Context) -> Fields | None:
     """The policy of an Application that the move of another app has paused."""
+    namespace = context.names("source").argocd_namespace
     for subject in (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ())):
         inventory = context.recorded(subject) if context.reached(subject, "prepared") else None
-        shared = inventory.shared_deployer("Application", ARGOCD, application) if isinstance(inventory, AppInventory) else None
+        shared = inventory.shared_deployer("Application", namespace, application) if isinstance(inventory, AppInventory) else None
         if shared is not None and shared.automated is not None:
             return shared.automated
     return None

@@ -36,7 +36,7 @@ class Flux(NoGitOps):
     name = FLUX
     deployer_kinds = tuple(_GROUPS)
 
-    def reads(self) -> Iterable[PlannedCall]:
+    def reads(self, context: Context) -> Iterable[PlannedCall]:
         return listing(self.side, "", *_GROUPS)
 
     def objects(self, inventory: AppInventory, context: Context) -> tuple[str, ...]:

@@ -23,7 +23,7 @@ class IngressNginx(Ingress):
     def address(self, context: Context) -> str:
         if self.side not in context.systems:
             return ""
-        if context.get(service_of(self.side)).object is None:
+        if context.get(service_of(context, self.side)).object is None:
             return address_of(context, self.side, self.name)
         return next(iter(addresses(context, self.side)), "")
 
@@ -43,10 +43,10 @@ class IngressNginx(Ingress):
             return False
         if served := published_addresses(route):
             return others.issuperset(served)
-        return context.get(service_of(self.side)).object is None
+        return context.get(service_of(context, self.side)).object is None
 
-    def reads(self) -> Iterable[PlannedCall]:
-        return [PlannedCall("get", service_of(self.side))]
+    def reads(self, context: Context) -> Iterable[PlannedCall]:
+        return [PlannedCall("get", service_of(context, self.side))]
 
     def prepare_forwarding(self, inventory: AppInventory) -> list[Item]:
         return [step(namespace) for namespace in inventory.host_namespaces for step in (ProxyService, ProxyEndpoints)]

@@ -28,7 +28,7 @@ class Traefik(Ingress):
     def address(self, context: Context) -> str:
         return address_of(context, self.side, self.name)
 
-    def reads(self) -> Iterable[PlannedCall]:
+    def reads(self, context: Context) -> Iterable[PlannedCall]:
         return [PlannedCall("list", Ref(self.side, kind, "", "")) for kind in ("Service", "IngressRoute", "Middleware")]
 
     def problem(self, kind: str, route: Mapping[str, Any], context: Context) -> str:

@@ -6,13 +6,13 @@ from collections.abc import Iterator, Sequence
 
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
-from portkey_migrate.model import Fields, Ref, contains, value_at
+from portkey_migrate.model import AppInventory, Fields, Ref, contains, value_at
 from portkey_migrate.quoting import listed
 from portkey_migrate.results import CheckResult, block, ok, warn
 from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.names import FLUX, MADE_BY_FIELD
 from portkey_migrate.systems.shared_deployers import waiting_for
-from portkey_migrate.systems.workloads import ON_NO_NODE, REPLICAS
+from portkey_migrate.systems.workloads import ON_NO_NODE, OWNERS, REPLICAS, containers_of, pod_spec
 
 _SUSPEND = "spec.suspend"
 _CONTAINERS = (".template.spec.containers", ".template.spec.initContainers")
@@ -64,7 +64,7 @@ def flux_can_resume(context: Context) -> CheckResult:
     values = {"value": len(changed), "threshold": 0, "cluster": "target"}
     if changed:
         return block(f"Flux would change {', '.join(changed)}", "commit the wanted values, or undo the change on the target", **values)
-    if notes := list(_left_to_the_operator(context, copied)):
+    if notes := list(_consequences(context, copied)):
         return warn("; ".join(what for what, _ in notes), [fix for _, fix in notes], **values)
     return ok("no object differs from the one that was copied", **values)
 
@@ -77,8 +77,8 @@ def _without_digests(content: Fields) -> Fields:
     }
 
 
-def _left_to_the_operator(context: Context, copied: Sequence[str]) -> Iterator[tuple[str, str]]:
-    """What Flux does not deploy on the target after this commit, each with what the operator can do."""
+def _consequences(context: Context, copied: Sequence[str]) -> Iterator[tuple[str, str]]:
+    """What Flux does or leaves undone on the target after this commit, each with what the operator can do."""
     inventory = inventory_of(context)
     for name in inventory.deployed_by:
         kind, namespace, short = name.split("/")
@@ -89,6 +89,25 @@ def _left_to_the_operator(context: Context, copied: Sequence[str]) -> Iterator[t
                 f"commit the other apps. If these objects do not move, take them out of Git, then: flux resume {kind.lower()} -n {namespace} {short}"
             )
             yield f"{kind} {short} stays suspended on Talos, because it also deploys {listed(waiting)}", fix
+        elif restarted := _pinned_workloads_of_others(context, name):
+            yield (
+                f"Flux restarts {listed(restarted)} once, to give their images the tags in Git",
+                "commit this app at a time at which they may restart",
+            )
     for backup in inventory.backups:
         fix = "after K3s has ended, remove the annotation kustomize.toolkit.fluxcd.io/reconcile from it"
         yield f"Flux does not update ReplicationSource {backup}, because Git names the repository of K3s", fix
+
+
+def _pinned_workloads_of_others(context: Context, deployer: str) -> list[str]:
+    """The workloads with which other apps of a Kustomization or HelmRelease still run the digests that their moves have added."""
+    subjects = (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ()))
+    inventories = (context.recorded(subject) for subject in subjects if subject != context.subject and context.reached(subject, "committed"))
+    members = (member for app in inventories if isinstance(app, AppInventory) and deployer in app.deployed_by for member in app.members)
+    return [
+        f"{member.kind} {member.name}"
+        for member in members
+        if member.kind in OWNERS
+        for containers in [containers_of(pod_spec(member.kind, context.get(member.ref("target")).object))]
+        if any(container["image"].startswith(f"{tag}@") for container in containers for tag in member.tagged_images)
+    ]

@@ -15,7 +15,7 @@ from portkey_migrate.ports import Ports, System
 from portkey_migrate.systems.context import Context
 
 if TYPE_CHECKING:
-    from portkey_migrate.engine.transition_runner import EventHandler
+    from portkey_migrate.engine.events import EventHandler
 
 SIDES = {"source": "Old cluster", "target": "New cluster"}
 Identity = Mapping[str, tuple[str, str]]  # side → uid of kube-system, SHA-256 of the CA

@@ -15,8 +15,8 @@ from portkey_migrate.results import CheckResult, block
 from portkey_migrate.steps import Step
 
 if TYPE_CHECKING:
+    from portkey_migrate.engine.events import EventHandler
     from portkey_migrate.engine.subjects import Subjects
-    from portkey_migrate.engine.transition_runner import EventHandler
     from portkey_migrate.journal.rows import Subject
     from portkey_migrate.systems.context import Context
 

@@ -8,13 +8,14 @@ from dataclasses import dataclass, field, replace
 from portkey_migrate import kinds
 from portkey_migrate.engine import ownership, rollback_runbook
 from portkey_migrate.engine.ended_target import target_has_ended
-from portkey_migrate.engine.hooks import MoveHooks
+from portkey_migrate.engine.events import EventHandler
+from portkey_migrate.engine.move_hooks import MoveHooks
 from portkey_migrate.engine.outage_events import OutageEvents
 from portkey_migrate.engine.postponed_rows import COMPLETES
 from portkey_migrate.engine.preconditions import Preconditions
 from portkey_migrate.engine.rollback_rows import rollback_rows
 from portkey_migrate.engine.subjects import Subjects
-from portkey_migrate.engine.transition_runner import EventHandler, TransitionRunner
+from portkey_migrate.engine.transition_runner import TransitionRunner
 from portkey_migrate.engine.waivers import RollbackNeeds
 from portkey_migrate.errors import (
     ExternalChange,

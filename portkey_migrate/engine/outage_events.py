@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
-from portkey_migrate.engine.transition_runner import EventHandler
+from portkey_migrate.engine.events import EventHandler
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Row, Transition
 from portkey_migrate.ports import Clock

@@ -13,7 +13,7 @@ from portkey_migrate.quoting import shell_line
 from portkey_migrate.tasks import OwnCommand
 
 if TYPE_CHECKING:
-    from portkey_migrate.engine.transition_runner import EventHandler
+    from portkey_migrate.engine.events import EventHandler
     from portkey_migrate.journal import Journal
     from portkey_migrate.ports import OperatorPrompt
 

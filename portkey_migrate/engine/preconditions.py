@@ -12,10 +12,10 @@ from portkey_migrate.engine import written
 from portkey_migrate.engine.deleted_machines import data_lost_with_vm
 from portkey_migrate.engine.deleted_objects import deleted_objects
 from portkey_migrate.engine.estimates import fill_in
+from portkey_migrate.engine.events import EventHandler
 from portkey_migrate.engine.postponed_rows import rows_to_complete
 from portkey_migrate.engine.rollback_question import data_loss_warning, lost_writes_warning, rollback_question
 from portkey_migrate.engine.subjects import Subjects
-from portkey_migrate.engine.transition_runner import EventHandler
 from portkey_migrate.engine.unfinished import unfinished
 from portkey_migrate.engine.waiting import check_until
 from portkey_migrate.errors import Blocked, OutsideWindow, Refused, Usage

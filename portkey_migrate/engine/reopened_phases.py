@@ -8,8 +8,8 @@ from portkey_migrate.engine.triggers.without_steps import Reopen, Reset
 from portkey_migrate.kinds.lifecycles.phase import CLOSED, OPEN, PHASE, SOAKING
 
 if TYPE_CHECKING:
+    from portkey_migrate.engine.events import EventHandler
     from portkey_migrate.engine.subjects import Subjects
-    from portkey_migrate.engine.transition_runner import EventHandler
     from portkey_migrate.journal.rows import Subject
 
 

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate import aliases, checks, items, kinds, platforms, recipes
 from portkey_migrate.discovery.changes import changes_since_prepared
 from portkey_migrate.discovery.reading import unassigned_objects
-from portkey_migrate.engine.blockers import stranded_apps
 from portkey_migrate.engine.copies_back import target_has_writes
 from portkey_migrate.engine.planned_calls import calls_of
 from portkey_migrate.engine.rollback_recipes import RollbackRecipe, decode
@@ -44,6 +43,7 @@ class Subjects:
     connect: Callable[[], tuple[Mapping[str, System], Mapping[str, tuple[str, str]]]]
     ports: Ports
     new_context: Callable[..., Context] = Context  # a command that changes nothing can use `systems/shared_context.py`
+    stranded_apps: Callable[[Subjects], Mapping[str, str]] = field(kw_only=True)  # of `blockers.py`, which asks this class
     _observations: dict[str, dict[str, Any]] = field(default_factory=dict)  # by subject: what this command has seen of its nodes
 
     def __post_init__(self) -> None:
@@ -156,7 +156,7 @@ class Subjects:
             "recorded": self._inventory_of,
             "reached": self.reached,
             "expected": lambda id_: source()._expected_inventory(id_),  # noqa: SLF001 (of this class)
-            "stranded": lambda: stranded_apps(source()),
+            "stranded": lambda: self.stranded_apps(source()),
             "unassigned": lambda: unassigned_objects(source().phase_context("K3s")),
         }
 

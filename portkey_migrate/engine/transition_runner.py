@@ -6,18 +6,19 @@ command therefore knows what may have happened. `make crash` kills the tool at e
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from portkey_migrate import checks, items
 from portkey_migrate.engine import own_commands, ownership
 from portkey_migrate.engine.deleted_objects import result_if_deleted
 from portkey_migrate.engine.ended_target import ends_with_target
+from portkey_migrate.engine.events import EventHandler
 from portkey_migrate.engine.postponed_rows import is_postponed
 from portkey_migrate.engine.silent_target import SilentTarget
 from portkey_migrate.engine.waiting import POLL_INTERVAL, RETRY_INTERVAL, repeat_until_final
@@ -49,7 +50,6 @@ if TYPE_CHECKING:
     from portkey_migrate.ports import OperatorPrompt
     from portkey_migrate.systems.context import Context
 
-EventHandler = Callable[[Mapping[str, Any]], None]
 
 #: A request without reply may still land until the API server's own time-out (60 s, facts/kubernetes#requests-without-a-reply).
 SERVER_TIMEOUT = 60.0

@@ -13,13 +13,13 @@ from typing import Any, Literal, NoReturn
 
 from portkey_migrate.engine.copies_back import copy_back
 from portkey_migrate.engine.ended_target import target_has_ended
+from portkey_migrate.engine.events import EventHandler
 from portkey_migrate.engine.execution import Execution
 from portkey_migrate.engine.outage_events import resumed_event
 from portkey_migrate.engine.postponed_rows import COMPLETES, needs_talos, rows_to_complete
 from portkey_migrate.engine.preconditions import Preconditions
 from portkey_migrate.engine.rollback_rows import states_to_roll_back_to, staying_steps
 from portkey_migrate.engine.subjects import Subjects
-from portkey_migrate.engine.transition_runner import EventHandler
 from portkey_migrate.engine.triggers.back import Abort, Adopt, Complete, ResumeRollback, Rollback, Waive
 from portkey_migrate.engine.triggers.forward import Advance, Resume
 from portkey_migrate.engine.triggers.without_steps import Resolve

@@ -17,4 +17,4 @@ def create(path: Path, world: str, ids: Ids) -> None:
     seal = Seal(lineage, bytes.fromhex(ids.hex(64))) if trust.needs_seal(world) else None
     if seal is not None:
         seal.store()
-    file.create(path, meta, seal)
+    file.create(path, meta, seal.start if seal is not None else None)

@@ -9,10 +9,10 @@ from __future__ import annotations
 import os
 import sqlite3
 import stat
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from urllib.parse import quote
 
 from portkey_migrate.errors import (
@@ -26,9 +26,6 @@ from portkey_migrate.errors import (
     UnsafeFile,
 )
 from portkey_migrate.journal import formats, state_files
-
-if TYPE_CHECKING:
-    from portkey_migrate.journal.seal import Seal
 
 NAME: Final = "journal.db"
 APPLICATION_ID: Final = 0x504B4D31  # "PKM1" in the file's header: `file journal.db` shows it
@@ -180,7 +177,7 @@ def refuse_unwritable(path: Path) -> None:
         raise JournalUnwritable(f"{path} cannot be written", why=f"its mode is {mode:04o}")
 
 
-def create(path: Path, meta: Mapping[str, str], seal: Seal | None = None) -> None:
+def create(path: Path, meta: Mapping[str, str], start_seal: Callable[[sqlite3.Connection], None] | None = None) -> None:
     """Creates the file under another name, syncs it and renames it, so that an incomplete journal is never visible.
 
     The caller must hold the lock.
@@ -200,8 +197,8 @@ def create(path: Path, meta: Mapping[str, str], seal: Seal | None = None) -> Non
             db.execute(statement)
         db.executemany("INSERT INTO meta (name, value) VALUES (?, ?)", sorted(meta.items()))
         db.execute(f"PRAGMA user_version = {formats.CURRENT}")
-        if seal is not None:
-            seal.start(db)
+        if start_seal is not None:
+            start_seal(db)
         db.execute("COMMIT")
         db.execute("PRAGMA journal_mode = WAL")  # so there is never a rollback journal beside it
     finally:

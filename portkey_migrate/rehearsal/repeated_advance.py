@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 from datetime import datetime
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from portkey_migrate import kinds, recipes
 from portkey_migrate.kinds.lifecycles.phase import CLOSED
@@ -12,12 +12,30 @@ from portkey_migrate.model import EXPORTED
 from portkey_migrate.rehearsal import subjects
 
 if TYPE_CHECKING:
-    from portkey_migrate.rehearsal.run import RunningRehearsal
+    from pathlib import Path
+
+    from portkey_migrate.model import Plan
+    from portkey_migrate.rehearsal.processes import CommandResult, Lab
 
 _MAX_FAILURES = 3  # commands in a row that failed without progress
 
 
-def advance_phases(rehearsal: RunningRehearsal, until: str = "") -> bool:
+class Rehearsal(Protocol):
+    """What this module needs of `run.RunningRehearsal`."""
+
+    plan: Plan
+    state: Path
+    lab: Lab
+
+    @property
+    def max_commands(self) -> int: ...
+    def run_command(self, *argv: str) -> CommandResult: ...
+    def state_of(self, subject: str) -> str: ...
+    def advance(self, subject: str, to: str) -> bool: ...
+    def record_refusal(self, result: CommandResult) -> None: ...
+
+
+def advance_phases(rehearsal: Rehearsal, until: str = "") -> bool:
     """Until the phase `until`, or all of them, are closed. False: it got stuck."""
     failures = 0
     while True:
@@ -39,7 +57,7 @@ def advance_phases(rehearsal: RunningRehearsal, until: str = "") -> bool:
             return False
 
 
-def advance_to(rehearsal: RunningRehearsal, subject: str) -> bool:
+def advance_to(rehearsal: Rehearsal, subject: str) -> bool:
     """Everything that comes before a subject in the plan. Snapshots are taken again, as `migrate advance` does it before a conversion."""
     phases = rehearsal.plan.phases
     position = next(n for n, phase in enumerate(phases) if any(item.subject == subject for row in phase.items for item in row))
@@ -56,7 +74,7 @@ def advance_to(rehearsal: RunningRehearsal, subject: str) -> bool:
     return True
 
 
-def advance_subject(rehearsal: RunningRehearsal, subject: str, to: str) -> bool:
+def advance_subject(rehearsal: Rehearsal, subject: str, to: str) -> bool:
     """Takes a subject to a state. A machine also needs the items that the plan has between two parts of its conversion, such as the bootstrap."""
     items = [item for phase in rehearsal.plan.phases for row in phase.items for item in row]
     parts = [n for n, item in enumerate(items) if item.subject == subject]
@@ -71,11 +89,11 @@ def advance_subject(rehearsal: RunningRehearsal, subject: str, to: str) -> bool:
     return rehearsal.advance(subject, to)
 
 
-def states_of(rehearsal: RunningRehearsal) -> dict[str, str]:
+def states_of(rehearsal: Rehearsal) -> dict[str, str]:
     return {name: entry.state for name, entry in subjects.read_subjects(rehearsal.state).items()}
 
 
-def _next_event(rehearsal: RunningRehearsal, error: dict[str, Any]) -> float | None:
+def _next_event(rehearsal: Rehearsal, error: dict[str, Any]) -> float | None:
     """When the next window opens or soak ends. None: time alone changes nothing."""
     if error.get("opens"):
         return datetime.fromisoformat(error["opens"]).timestamp()

@@ -13,11 +13,12 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Literal
 
+from portkey_migrate.engine.blockers import stranded_apps
 from portkey_migrate.engine.clusters import Clusters
+from portkey_migrate.engine.events import EventHandler
 from portkey_migrate.engine.older_moves import add_rollback_recipes
 from portkey_migrate.engine.phases import Phases
 from portkey_migrate.engine.subjects import Subjects
-from portkey_migrate.engine.transition_runner import EventHandler
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.engine.waivers import Waiver
 from portkey_migrate.errors import MigrateError, Unreachable, Usage
@@ -144,7 +145,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
             notices.on_event(event, subjects)
 
         clusters = Clusters(plan, journal, connections.ports, connections.connect, report)
-        subjects = Subjects(plan, journal, clusters, connections.ports)
+        subjects = Subjects(plan, journal, clusters, connections.ports, stranded_apps=stranded_apps)
         add_rollback_recipes(subjects)
         if journal.older_copy is not None:
             report({"event": "upgraded", "format": formats.CURRENT, "copy": str(journal.older_copy)})
@@ -178,4 +179,5 @@ def view(folder: Path, state: Path, options: Options) -> Iterator[Viewer]:
     connections.use(journal)
     connections.set_unverified(options, journal.pins())
     clusters = Clusters(plan, journal, connections.ports, connections.connect, lambda _: None, pins_clusters=False)
-    yield Viewer(plan, Subjects(plan, journal, clusters, connections.ports, sharing(all_namespaces=False)), connections)
+    subjects = Subjects(plan, journal, clusters, connections.ports, sharing(all_namespaces=False), stranded_apps=stranded_apps)
+    yield Viewer(plan, subjects, connections)

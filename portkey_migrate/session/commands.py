@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple, TextIO
 
-from portkey_migrate.engine.transition_runner import EventHandler
+from portkey_migrate.engine.events import EventHandler
 from portkey_migrate.errors import Blocked, Interrupted, NoReply, NoTarget, SendRefused, UnknownName, Usage
 from portkey_migrate.journal import state_files
 from portkey_migrate.model import Change, Observation, Ref

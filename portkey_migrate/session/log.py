@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.engine.transition_runner import EventHandler
+from portkey_migrate.engine.events import EventHandler
 from portkey_migrate.journal import state_files
 from portkey_migrate.ports import Clock
 from portkey_migrate.systems import log

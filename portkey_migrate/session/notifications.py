@@ -25,8 +25,8 @@ from portkey_migrate.systems.installation import command_for_extras
 from portkey_migrate.systems.settings import MATCHER, AlertmanagerSettings, Settings
 
 if TYPE_CHECKING:
+    from portkey_migrate.engine.events import EventHandler
     from portkey_migrate.engine.subjects import Subjects
-    from portkey_migrate.engine.transition_runner import EventHandler
     from portkey_migrate.model import Plan
     from portkey_migrate.ports import Clock
     from portkey_migrate.session.prompts import Prompt

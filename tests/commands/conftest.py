@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.engine.blockers import stranded_apps
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.errors import MigrateError, Unreachable
@@ -137,9 +138,8 @@ class Console:
         killed = True
         try:
             journal.seed(plan, lifecycle)
-            result = command(
-                Transitions.of(Subjects(plan, journal, lambda: ({"commands": commands, **self.clusters}, {}), ports), self.events.append)
-            )
+            subjects = Subjects(plan, journal, lambda: ({"commands": commands, **self.clusters}, {}), ports, stranded_apps=stranded_apps)
+            result = command(Transitions.of(subjects, self.events.append))
         except MigrateError as error:
             result, killed = error, False  # type: ignore[assignment]  # a test compares both
         except Killed:

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate import checks, recipes
+from portkey_migrate.engine.blockers import stranded_apps
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.errors import MigrateError
@@ -79,7 +80,9 @@ class Harness:
         journal = Journal.open(self.folder, world="lab:toy", clock=self.clock, ids=Ids())
         try:
             journal.seed(self.plan, lifecycle)
-            subjects = Subjects(self.plan, journal, lambda: ({"source": self.toy, "proxmox": self.toy}, {}), self.ports())
+            subjects = Subjects(
+                self.plan, journal, lambda: ({"source": self.toy, "proxmox": self.toy}, {}), self.ports(), stranded_apps=stranded_apps
+            )
             transitions = Transitions.of(subjects, lambda _: None, rehearsal=True)
             return command(transitions)
         except toy_system.Killed:

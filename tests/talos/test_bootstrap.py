@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate import session
+from portkey_migrate.engine.blockers import stranded_apps
 from portkey_migrate.engine.clusters import Clusters
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transitions import Outcome, Transitions
@@ -88,7 +89,7 @@ class Computer:
             connections.set_unverified(session.Options(), journal.pins())
             journal.seed(plan, lifecycle)
             clusters = Clusters(plan, journal, ports, connections.connect, lambda _: None)
-            return do(Transitions.of(Subjects(plan, journal, clusters, ports), lambda _: None))
+            return do(Transitions.of(Subjects(plan, journal, clusters, ports, stranded_apps=stranded_apps), lambda _: None))
         except Killed:
             return None
         except MigrateError as error:

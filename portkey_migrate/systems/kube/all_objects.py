@@ -12,7 +12,7 @@ from portkey_migrate.model import value_at
 from portkey_migrate.systems.kube.kinds import Kind
 
 if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
+    from portkey_migrate.systems.kube.reader import Reader
 
 Manifest = Mapping[str, Any]
 #: Requests only metadata if the server supports it, so that no values of Secrets are sent.
@@ -38,7 +38,7 @@ class Listing:
 
 
 def list_everything(
-    kube: Kube, *, without: Collection[str], only_metadata: Collection[str] = (), keep: Callable[[Kind, Manifest], Manifest]
+    kube: Reader, *, without: Collection[str], only_metadata: Collection[str] = (), keep: Callable[[Kind, Manifest], Manifest]
 ) -> Listing:
     """`keep` returns what is kept of an object. It is called page by page, so that the rest does not add up in memory."""
     served = kube.catalog.all()
@@ -59,7 +59,7 @@ def list_everything(
     return listing
 
 
-def all_objects(kube: Kube) -> Mapping[str, Any]:
+def all_objects(kube: Reader) -> Mapping[str, Any]:
     """{kinds: {name: whether it is namespaced}, objects: [manifest], unread: {name: why}}. Secrets have only their metadata."""
     listing = list_everything(kube, without=_LEFT_OUT, only_metadata=_ONLY_METADATA, keep=_reduced)
     return {
@@ -69,7 +69,7 @@ def all_objects(kube: Kube) -> Mapping[str, Any]:
     }
 
 
-def _pages(kube: Kube, kind: Kind, accept: str) -> Iterator[Manifest]:
+def _pages(kube: Reader, kind: Kind, accept: str) -> Iterator[Manifest]:
     query = {"limit": _PAGE_SIZE}
     while True:
         reply = kube.get(kind.path(), f"all {kind.argument}", query, accept)

@@ -9,17 +9,26 @@ import threading
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model.kind_names import BARE_KINDS, group_and_kind
 from portkey_migrate.systems.kube.kinds import Kind, kind_of
 
 if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
+    from portkey_migrate.systems.kube.http_client import ApiReply
 
 #: All kinds in one document. A server before Kubernetes 1.30 answers with the names of its groups.
 _ACCEPT = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json"
+
+
+class Server(Protocol):
+    """The API server of one cluster, as `api.Kube` reads it."""
+
+    side: str
+
+    def get(self, path: str, what: str, query: Mapping[str, str] | None = ..., accept: str = ...) -> ApiReply: ...
+    def get_once(self, path: str, what: str, query: Mapping[str, str] | None = ..., timeout: float = ...) -> ApiReply: ...
 
 
 @dataclass
@@ -88,7 +97,7 @@ def silent_service(side: str, service: str) -> Unreachable:
     return Unreachable(f"the API service {service} of the {side} does not answer, so its objects are unknown", hint="kubectl get apiservices")
 
 
-def discover(kube: Kube, group: str | None) -> ServedKinds:
+def discover(kube: Server, group: str | None) -> ServedKinds:
     """Asks a cluster for the kinds of one group, or with None for all. A server with aggregated discovery returns more than one group."""
     served = ServedKinds()
     for root in ("/api", "/apis") if group is None else ("/apis" if group else "/api",):
@@ -126,7 +135,7 @@ def _versions(document: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
         yield from ((group["name"], version) for version in dict.fromkeys(versions))
 
 
-def _add_version(served: ServedKinds, kube: Kube, group: str, version: str) -> None:
+def _add_version(served: ServedKinds, kube: Server, group: str, version: str) -> None:
     path = f"/apis/{group}/{version}" if group else f"/api/{version}"
     what = f"the kinds of {path}"
     reply = kube.get_once(path, what) if group else kube.get(path, what)  # repeating does not wake an API service

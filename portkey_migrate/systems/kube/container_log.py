@@ -15,8 +15,8 @@ from portkey_migrate.systems.kube.kinds import NOT_LISTED, url
 from portkey_migrate.systems.kube.masking import masked_text
 
 if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
     from portkey_migrate.systems.kube.http_client import ApiReply
+    from portkey_migrate.systems.kube.reader import Reader
 
 _LINES = 5
 _TIMEOUT = 2.0  # seconds; users are down while the log is read, and the kubelet of a frozen node does not answer
@@ -27,7 +27,7 @@ _MAX_MASKED = 5000  # characters. A longer line is left out, because masking it 
 _OK, _FORBIDDEN = 200, 403
 
 
-def log_end(kube: Kube, *, namespace: str, pod: str, container: str, previous: bool = False) -> Mapping[str, Any]:
+def log_end(kube: Reader, *, namespace: str, pod: str, container: str, previous: bool = False) -> Mapping[str, Any]:
     """{lines, problem}. `previous`: of the container that ran before the last restart. Without the Secrets of the namespace, no line is returned."""
     query = {"container": container, "tailLines": str(_LINES), "limitBytes": str(_MAX_SIZE)}
     log = _read(kube, namespace, pod, query, _TIMEOUT, previous=previous)
@@ -39,7 +39,7 @@ def log_end(kube: Kube, *, namespace: str, pod: str, container: str, previous: b
     return for_display(kube, namespace=namespace, lines=lines[-_LINES:])
 
 
-def log_records(kube: Kube, *, namespace: str, pod: str, container: str, lines: int, previous: bool = False) -> Mapping[str, Any]:
+def log_records(kube: Reader, *, namespace: str, pod: str, container: str, lines: int, previous: bool = False) -> Mapping[str, Any]:
     """{records, problem, forbidden}: the JSON objects among the last lines of a log, the oldest first."""
     log = _read(kube, namespace, pod, {"container": container, "tailLines": str(lines)}, _RECORDS_TIMEOUT, previous=previous)
     if log.status != _OK:
@@ -51,7 +51,7 @@ def log_records(kube: Kube, *, namespace: str, pod: str, container: str, lines: 
     return {"records": tuple(record for record in records if isinstance(record, dict)), "problem": "", "forbidden": False}
 
 
-def for_display(kube: Kube, *, namespace: str, lines: Sequence[str]) -> Mapping[str, Any]:
+def for_display(kube: Reader, *, namespace: str, lines: Sequence[str]) -> Mapping[str, Any]:
     """{lines, problem}: the lines without the values of the namespace's Secrets, each cut to a length that can be shown."""
     secrets = kube.get_once(url("Secret", namespace), "the Secrets to mask in a log", {"fieldSelector": NOT_LISTED["Secret"]}, _TIMEOUT)
     if secrets.status != _OK:
@@ -61,7 +61,7 @@ def for_display(kube: Kube, *, namespace: str, lines: Sequence[str]) -> Mapping[
     return {"lines": tuple(line[:_MAX_LENGTH] for line in masked.splitlines()), "problem": ""}
 
 
-def _read(kube: Kube, namespace: str, pod: str, query: Mapping[str, str], timeout: float, *, previous: bool) -> ApiReply:
+def _read(kube: Reader, namespace: str, pod: str, query: Mapping[str, str], timeout: float, *, previous: bool) -> ApiReply:
     query = {**query, **({"previous": "true"} if previous else {})}
     return kube.get_once(f"{url('Pod', namespace, pod)}/log", f"the log of Pod {pod}", query, timeout)
 

@@ -10,20 +10,20 @@ from portkey_migrate.systems.kube.all_objects import METADATA
 from portkey_migrate.systems.kube.catalog import silent_service
 
 if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
     from portkey_migrate.systems.kube.kinds import Kind
+    from portkey_migrate.systems.kube.reader import Reader
 
 #: Kubernetes creates and deletes these with other objects. EndpointSlices are not included, because a user can create one without a Service.
 DEPENDENT_KINDS = frozenset({"events", "events.events.k8s.io", "endpoints"})
 _FORBIDDEN = 403
 
 
-def kinds(kube: Kube) -> Mapping[str, Any]:
+def kinds(kube: Reader) -> Mapping[str, Any]:
     """The namespaced kinds that can be created and listed: {kinds: {"deployments.apps": {kind}}}."""
     return {"kinds": {resource: {"kind": kind.kind} for resource, kind in _namespaced_kinds(kube).items()}}
 
 
-def _namespaced_kinds(kube: Kube) -> dict[str, Kind]:
+def _namespaced_kinds(kube: Reader) -> dict[str, Kind]:
     served = kube.catalog.all()
     if served.silent:
         raise silent_service(kube.side, min(served.silent.values()))
@@ -31,7 +31,7 @@ def _namespaced_kinds(kube: Kube) -> dict[str, Kind]:
     return {resource: kind for resource, kind in by_resource.items() if resource not in DEPENDENT_KINDS}
 
 
-def contents(kube: Kube, *, namespace: str) -> Mapping[str, Any]:
+def contents(kube: Reader, *, namespace: str) -> Mapping[str, Any]:
     """{kinds, objects: [{kind, resource, metadata}], forbidden: [resource]}. Only the first page of each kind is read."""
     known = _namespaced_kinds(kube)
     objects, forbidden = [], []

@@ -15,13 +15,13 @@ from portkey_migrate.model import Change, Observation
 from portkey_migrate.systems.drained_pods import budgets_of, has_to_move, is_blocked, name_of
 
 if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
+    from portkey_migrate.systems.kube.reader import Reader
 
 #: Fields of the object. `pods`: still to be evicted. `blocked`: those whose budget can never be met. `ending`: evicted, but not gone yet.
 PODS, BLOCKED, ENDING = "pods", "blocked", "ending"
 
 
-def read(kube: Kube, node: str) -> Observation:
+def read(kube: Reader, node: str) -> Observation:
     """The object of a node. It has no version: each eviction names the uid of its Pod."""
     pods = _pods(kube, node)
     budgets = kube.list("PodDisruptionBudget")[0] if pods else ()
@@ -55,5 +55,5 @@ def commands(change: Change, kubectl: Sequence[str]) -> list[list[str]]:
     return [drain, [*kubectl, "get", "pods", "-A", "--field-selector", f"spec.nodeName={node}"]]
 
 
-def _pods(kube: Kube, node: str) -> list[Mapping[str, Any]]:
+def _pods(kube: Reader, node: str) -> list[Mapping[str, Any]]:
     return [one for one in kube.list("Pod", fields=f"spec.nodeName={node}")[0] if has_to_move(one)]

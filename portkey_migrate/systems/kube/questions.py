@@ -16,7 +16,7 @@ from portkey_migrate.systems.kube.kinds import url
 from portkey_migrate.systems.pod_resources import OF_A_DRY_RUN, Resources, with_demanded_resources
 
 if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
+    from portkey_migrate.systems.kube.reader import Reader
 
 #: A Pod that every Pod security level allows, so that only a fence can refuse it.
 _TEST_POD: Mapping[str, Any] = {
@@ -34,7 +34,7 @@ _NO_NAMESPACE = "-"  # no namespace can have this name, so no RoleBinding applie
 _MAX_BODY = 4096  # characters of a reply through the Pod proxy
 
 
-def rules(kube: Kube) -> Mapping[str, Any]:
+def rules(kube: Reader) -> Mapping[str, Any]:
     """The rules of RBAC that apply to us in all namespaces: {rules}. See facts/kubernetes#permissions."""
     body = {"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectRulesReview", "spec": {"namespace": _NO_NAMESPACE}}
     reply = kube.read_request("POST", url("SelfSubjectRulesReview"), "our permissions", body=body)
@@ -42,7 +42,7 @@ def rules(kube: Kube) -> Mapping[str, Any]:
 
 
 def can_i(
-    kube: Kube, *, verb: str, kind: str, namespace: str = "", subresource: str = "", name: str = "", rules: Sequence[Mapping[str, Any]] = ()
+    kube: Reader, *, verb: str, kind: str, namespace: str = "", subresource: str = "", name: str = "", rules: Sequence[Mapping[str, Any]] = ()
 ) -> Mapping[str, Any]:
     """Whether our role allows a request: {allowed, reason}. This sends no request if one of the `rules` allows it."""
     known = kube.catalog.described("Application" if kind == "Operation" else kind)
@@ -71,7 +71,12 @@ def _allows(rule: Mapping[str, Any], verb: str, group: str, resource: str, subre
 
 
 def dry_run_pod(
-    kube: Kube, *, namespace: str, metadata: Mapping[str, Any] | None = None, spec: Mapping[str, Any] | None = None, amounts: Resources = OF_A_DRY_RUN
+    kube: Reader,
+    *,
+    namespace: str,
+    metadata: Mapping[str, Any] | None = None,
+    spec: Mapping[str, Any] | None = None,
+    amounts: Resources = OF_A_DRY_RUN,
 ) -> Mapping[str, Any]:
     """Creates a Pod as a dry run: {status, message, spec}. A fence and a missing permission are both 403, but the message differs.
 
@@ -89,13 +94,13 @@ def dry_run_pod(
         sent = {**sent, "containers": containers}
 
 
-def version(kube: Kube) -> Mapping[str, Any]:
+def version(kube: Reader) -> Mapping[str, Any]:
     """The version of the server: {gitVersion, …}."""
     reply = kube.get("/version", "its version").json
     return dict(reply) if isinstance(reply, dict) else {}
 
 
-def glance(kube: Kube, *, timeout: float) -> Mapping[str, Any]:
+def glance(kube: Reader, *, timeout: float) -> Mapping[str, Any]:
     """The nodes, the version and the time of the server: {status, nodes, version, date}. Each request is sent once. Status 0: no answer in time."""
     nodes = kube.get_once(url("Node"), "its nodes", timeout=timeout)
     version = kube.get_once("/version", "its version", timeout=timeout) if nodes.status else nodes
@@ -107,35 +112,35 @@ def glance(kube: Kube, *, timeout: float) -> Mapping[str, Any]:
     }
 
 
-def connection(kube: Kube) -> Mapping[str, Any]:
+def connection(kube: Reader) -> Mapping[str, Any]:
     """{context, server, verified}, from the kubeconfig. This sends no request."""
     return {"context": kube.context.name, "server": kube.access.server, "verified": kube.access.verified}
 
 
-def addresses(kube: Kube) -> Mapping[str, Any]:
+def addresses(kube: Reader) -> Mapping[str, Any]:
     """What `connection` returns, the `host` of the API server, and the `addresses` to which it resolves."""
     host = urlsplit(kube.access.server).hostname or ""
     return {**connection(kube), "host": host, "addresses": kube.transport.resolve(host)}
 
 
-def proxy(kube: Kube, *, namespace: str, pod: str, port: int | str, path: str) -> Mapping[str, Any]:
+def proxy(kube: Reader, *, namespace: str, pod: str, port: int | str, path: str) -> Mapping[str, Any]:
     """Sends a GET to a Pod through the API server, without ingress, Service and DNS: {status, body}."""
     where = f"{url('Pod', namespace, pod)}:{port}/proxy/{path.lstrip('/')}"
     reply = kube.get_once(where, f"Pod {pod}")
     return {"status": reply.status, "body": reply.body[:_MAX_BODY].decode("utf-8", "replace")}
 
 
-def digest(kube: Kube, *, kind: str, namespace: str, name: str, annotations: Sequence[str]) -> Mapping[str, Any]:
+def digest(kube: Reader, *, kind: str, namespace: str, name: str, annotations: Sequence[str]) -> Mapping[str, Any]:
     """{digest, annotations}: stands for the content of an object and for these annotations of it."""
     return {"digest": kube.digest(kind, namespace, name, annotations), "annotations": list(annotations)}
 
 
-def api_versions(kube: Kube, *, kind: str) -> Mapping[str, Any]:
+def api_versions(kube: Reader, *, kind: str) -> Mapping[str, Any]:
     """{versions}: the values of `apiVersion` in which a kind is served, the preferred one first. Raises `NotServed` if there is none."""
     return {"versions": kube.kind(kind).api_versions}
 
 
-def kubectl(kube: Kube) -> Mapping[str, Any]:
+def kubectl(kube: Reader) -> Mapping[str, Any]:
     """{begins}: how a kubectl command for this cluster begins."""
     return {"begins": shell_line(kube.context.kubectl)}
 
@@ -161,7 +166,7 @@ _QUESTIONS: Mapping[str, Callable[..., Mapping[str, Any]]] = {
 }
 
 
-def ask(kube: Kube, question: str, **values: Any) -> Mapping[str, Any]:
+def ask(kube: Reader, question: str, **values: Any) -> Mapping[str, Any]:
     if question not in _QUESTIONS:
         raise UnknownName(f"unknown question for Kubernetes: {question!r}")
     return _QUESTIONS[question](kube, **values)

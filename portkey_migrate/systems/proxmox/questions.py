@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from portkey_migrate.errors import UnknownName, Unreachable
 from portkey_migrate.systems import vm_configuration as configuration
@@ -11,7 +11,22 @@ from portkey_migrate.systems.proxmox import guest_agent
 from portkey_migrate.systems.proxmox.http_client import DoesNotExist
 
 if TYPE_CHECKING:
-    from portkey_migrate.systems.proxmox.api import Proxmox
+    from portkey_migrate.ports import Clock
+    from portkey_migrate.systems.proxmox.http_client import HttpClient
+
+
+class Proxmox(Protocol):
+    """What the questions need of `api.Proxmox`."""
+
+    http: HttpClient
+    clock: Clock
+    tasks: dict[tuple[str, str], str]
+
+    def task(self, upid: str) -> Mapping[str, Any]: ...
+    def vms(self) -> list[dict[str, Any]]: ...
+    def vm(self, vm: str) -> dict[str, Any] | None: ...
+    def status(self, vm: Mapping[str, Any]) -> dict[str, Any]: ...
+    def configuration_of(self, vm: Mapping[str, Any]) -> dict[str, Any]: ...
 
 
 def vms(proxmox: Proxmox) -> Mapping[str, Any]:

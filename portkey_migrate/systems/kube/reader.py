@@ -1,0 +1,29 @@
+"""What the modules that only read a cluster need of `api.Kube`, which calls them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Protocol
+
+from portkey_migrate.ports import Transport
+from portkey_migrate.systems.kube.access import Access
+from portkey_migrate.systems.kube.catalog import Catalog, Server
+from portkey_migrate.systems.kube.http_client import ApiReply
+from portkey_migrate.systems.kube.kinds import Kind
+from portkey_migrate.systems.settings import KubeContext
+
+
+class Reader(Server, Protocol):
+    """One cluster, without a way to change it."""
+
+    context: KubeContext
+    access: Access
+    transport: Transport
+    catalog: Catalog
+
+    def kind(self, name: str) -> Kind: ...
+    def list(self, kind: str, namespace: str = ..., fields: str = ...) -> tuple[Sequence[Mapping[str, Any]], str]: ...
+    def digest(self, kind: str, namespace: str, name: str, annotations: Sequence[str]) -> str: ...
+    def read_request(
+        self, method: str, path: str, what: str, *, query: Mapping[str, str] | None = ..., body: Mapping[str, Any] | None = ..., accept: str = ...
+    ) -> ApiReply: ...

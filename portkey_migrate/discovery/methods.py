@@ -64,12 +64,15 @@ class _Proposer:
         folders, uncopied_folders = self._folders(app)
         shares = {share for workload in app.workloads for share in self._written.get(workload, ())}
         databases = self._databases(app)
-        settings: dict[str, Any] = {"volumes": rebound} if rebound and (copied or folders) else {}
+        separated = [claim for claim, volume in volumes.items() if self._overlaps_own_claims(volume, app)]
+        corrected = {**rebound, **dict.fromkeys(separated, COPY)}
+        settings: dict[str, Any] = {"volumes": corrected} if corrected and (copied or folders) else {}
         if concurrent := sorted(share for share in shares - set(map(share_of, copied)) if self._has_other_writers(share, app)):
             settings["concurrent-shares"] = concurrent
         down = f"{app.name.replace('-', ' ').capitalize()} is not available for"
         if copied or folders:
-            choice = "copy", self._why_copied(copied, folders), f"{down} some minutes."
+            warning = ". The claims with `copy` below have files in common, and get separate copies" if separated else ""
+            choice = "copy", self._why_copied(copied, folders) + warning, f"{down} some minutes."
         elif (volumes or shares) and databases:
             choice = "database", f"has a database ({', '.join(databases)})", f"{down} about 10 minutes."
         elif rebound:
@@ -87,6 +90,12 @@ class _Proposer:
         way = self._ways.best(volume)
         lacks_driver = self._target_drivers is not None and value_at(volume, "spec.csi.driver") not in self._target_drivers
         return COPY if way == REBIND and lacks_driver else way
+
+    def _overlaps_own_claims(self, volume: Object, app: AssignedApp) -> bool:
+        """Whether further claims have the files of a local volume, but none of another app. A share can be served from elsewhere instead."""
+        others = [] if share_of(volume) else self._ways.claims_with_the_same_files(volume)
+        places = (self._assignment.places.get(ObjectKey(CLAIM, *other.split("/"))) for other in others)
+        return bool(others) and all(place is None or set(place.apps) <= {app.name} for place in places)
 
     def _why_copied(self, copied: list[Object], folders: list[str]) -> str:
         if ending := sorted({"its file server" if share_of(volume) else "its Ceph" for volume in copied if self._ways.ends_with_k3s(volume)}):

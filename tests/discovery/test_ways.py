@@ -88,6 +88,13 @@ def test_only_the_local_volume_of_a_mixed_app_is_copied():
     assert (proposal.method, proposal.settings) == ("copy", {"volumes": {"video/index": "rebind"}})
 
 
+def test_plan_says_that_local_claims_on_one_folder_get_separate_copies():
+    local = {"local": {"path": "/pool/photos"}}
+    proposal = propose_methods(assigned(*app_with_claims("photos", library=local, cache=local, index=LONGHORN)))["photos"]
+    assert proposal.settings == {"volumes": {"photos/cache": "copy", "photos/library": "copy"}}
+    assert "get separate copies" in proposal.reason
+
+
 def test_talos_without_the_driver_gets_a_copy_of_an_image_but_not_of_a_share():
     proposals = propose_methods(assigned(*app_with_claims("papers", data=RBD), *app_with_claims("shows", data=SMB)), ["rancher.io/local-path"])
     assert (proposals["papers"].method, proposals["shows"].method) == ("copy", "shared")

@@ -16,9 +16,9 @@ def test_share_is_mounted_again_while_a_claim_and_a_folder_are_copied(case):
     assert "storage-drivers-are-on-target: Talos has no CSI driver smb.csi.k8s.io" in case.migrate("advance app shows -y", status=3)
 
     for app in ("gallery", "scanner"):
-        case.migrate(f"advance app {app} --to routed -y")
+        case.migrate(f"advance app {app} --to protected -y")
         assert case.served_by(f"http://{app}.home.arpa/") == "cellar"
-        target.kubectl("exec", f"--namespace={app}", f"deployment/{app}", "--", "python3", "-c", f"open('/pictures/{app}', 'w')")
+        target.kubectl("exec", f"--namespace={app}", f"deployment/{app}", "--", "/usr/bin/python3", "-c", f"open('/pictures/{app}', 'w')")
     assert {file.name for file in pictures.iterdir()} == {"gallery", "scanner"}
     assert (target.volume_folder("scanner", "scanner-var-scans") / "scanner.db").exists()
     assert "pod-security.kubernetes.io/enforce" not in target.get("/api/v1/namespaces/scanner")["metadata"]["labels"]

@@ -8,8 +8,9 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.errors import Blocked
-from portkey_migrate.model import Observation
+from portkey_migrate.model import Observation, unflatten
 from portkey_migrate.platforms.gitops.none import NoGitOps
+from portkey_migrate.steps.copied_backup import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.steps.copied_object import CopyObject
 
 from .conftest import APP, INVENTORY, Clusters, make_object
@@ -87,3 +88,15 @@ def test_object_of_somebody_else_is_not_overwritten(clusters: Clusters) -> None:
     assert step.desired(Observation(make_object("ConfigMap", "settings", data={"a": "1"})), clusters.context()) == {}
     with pytest.raises(Blocked, match="with other values"):
         step.desired(Observation(make_object("ConfigMap", "settings", data={"a": "2"})), clusters.context())
+
+
+def test_backup_of_an_app_that_flux_deploys_gets_a_secret_that_git_does_not_have(clusters):
+    """Flux would write the repository of K3s into a Secret of the same name, and its name into the ReplicationSource."""
+    flux = {side: {"gitops": "flux"} for side in ("source", "target")}
+    clusters.inventory = replace(INVENTORY, platforms=flux, deployed_by=("Kustomization/flux-system/apps",), backups=("speedtest/daily",))
+    clusters.source.put(make_object("ReplicationSource", "daily", spec={"restic": {"repository": "restic"}}))
+    context, repository = clusters.context(), CopyBackupRepository("speedtest", "daily")
+    assert (repository.ref(context).name, repository.sent_only(context)["copy-of"]) == ("restic-talos", "source/speedtest/restic")
+    sent = unflatten(CopyBackupSchedule("ReplicationSource", "speedtest", "daily").sent_only(context))
+    assert sent["spec"]["restic"]["repository"] == "restic-talos"
+    assert sent["metadata"]["annotations"]["kustomize.toolkit.fluxcd.io/reconcile"] == "disabled"

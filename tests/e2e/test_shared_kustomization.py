@@ -122,7 +122,7 @@ def test_flux_resumes_on_talos_with_the_last_commit(case):
     assert case.faults() == []
 
     board = ready_pods(case.target, "board")
-    case.migrate("advance app board --to committed -y")
+    assert "Flux restarts Deployment photos and Deployment todo once" in case.migrate("advance app board --to committed -y")
     assert is_applied(case.target)
     case.target.wait_for_workloads("house")
     assert ready_pods(case.target, "board") == board

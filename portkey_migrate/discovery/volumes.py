@@ -124,11 +124,11 @@ def _refuse_unused_settings(app: App, volumes: Sequence[Volume]) -> None:
 
 
 def _concurrent_shares(app: App, shares: Sequence[str], volumes: Sequence[Volume]) -> tuple[str, ...]:
-    """The shares of the app to which the plan lets others write."""
+    """The shares of the app to which the plan lets others write. For an app that only reads its shares, the key has no effect."""
     fix = "correct `concurrent-shares` in phases/apps.yaml"
     for stated in app.concurrent_shares:
-        if not any(overlap(stated, share) for share in shares):
-            refuse(app, f"the plan names the share {stated}, but the app writes to {', '.join(shares) or 'none'}", fix)
+        if shares and not any(overlap(stated, share) for share in shares):
+            refuse(app, f"the plan names the share {stated}, but the app writes to {', '.join(shares)}", fix)
         if any(volume.way == COPY and volume.share and overlap(stated, volume.share) for volume in volumes):
             refuse(app, f"the share {stated} is copied, so the app would no longer see what others write there", fix)
     return tuple(share for share in shares if any(overlap(stated, share) for stated in app.concurrent_shares))

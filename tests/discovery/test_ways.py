@@ -8,7 +8,7 @@ from portkey_migrate.discovery.assignment import assign, propose
 from portkey_migrate.discovery.methods import propose_methods
 from portkey_migrate.discovery.mounts import list_mounts
 from portkey_migrate.discovery.objects import ClusterObjects
-from portkey_migrate.discovery.volumes import read_data
+from portkey_migrate.discovery.volumes import _concurrent_shares, read_data
 from portkey_migrate.discovery.workloads import read_workloads
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App
@@ -198,3 +198,7 @@ def test_plan_decides_whether_the_history_of_a_prometheus_is_copied():
     assert history_with("PersistentVolumeClaim/history") == [("copy", ("metrics",))]
     assert history_with(leave_behind={"claims": ("metrics/history",)}) == [("left-behind", ())]
     assert history_with("Prometheus/main") == [("operator", ("metrics",))]
+
+
+def test_app_that_only_reads_a_share_may_name_it_as_concurrent():
+    assert _concurrent_shares(App("music", "handover", (), 0, 0, concurrent_shares=("nas:/music",)), [], []) == ()

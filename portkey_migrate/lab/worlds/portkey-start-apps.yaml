@@ -5,7 +5,6 @@ name: portkey-start-apps
 
 clusters:
   source:
-    external-dns: null                       # it is one of the apps here
     namespaces: [actions-runner-controller]
     nodes:                                   # up to 10 Pods share one GPU (sharedDevNum)
       metal0: {labels: {portkey.io/zigbee: "true"}}

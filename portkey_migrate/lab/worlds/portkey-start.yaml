@@ -2,7 +2,10 @@
 # exist. The target's nodes, objects and components come from its bootstrap and from what is installed on it.
 like: portkey-k3s
 name: portkey-start
-clusters: {source: {daemonsets: {kured: {annotations: null}}}}  # it may reboot machines until somebody pauses it
+clusters:
+  source:
+    daemonsets: {kured: {annotations: null}} # it may reboot machines until somebody pauses it
+    external-dns: null                       # it would have to move as an app before K3s can end, as in portkey-start-apps
 proxmox: {106: {snapshots: null}}            # the operator has deleted old snapshots, which would keep the K3s disk in use
 
 # Charts in the operator's checkout of https://github.com/fahdr/portkey. `privileged`: the chart contains its own Namespace, whose Pods may use the host.

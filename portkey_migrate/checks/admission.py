@@ -21,6 +21,8 @@ Spec = Mapping[str, Any]
 
 _CASE = "test_arrival.py::test_apps_arrive_as_they_ran"
 _REQUIRED_TERMS = "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms"
+#: Node Feature Discovery sets these labels for the devices that it finds.
+_DETECTED_LABEL = "feature.node.kubernetes.io/"
 #: The labels that a node of Talos has without a setting for them.
 _USUAL_LABELS = (
     *("kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch", "beta.kubernetes.io/os", "beta.kubernetes.io/arch"),
@@ -53,8 +55,9 @@ def node_selectors_match(context: Context) -> CheckResult:
     fix = "give a node of Talos these labels, or change the selector so that it matches on both clusters"
     if not context.has_target:
         return warn(f"Talos will not have the node labels of {listed(unmatched)} by itself", fix, **values)
-    # A device can bring its label with it.
-    waits_for_device = context.app is not None and bool(context.app.usb or context.app.while_stopped)
+    # A device that is connected during the move can bring its label with it. `init` writes `while-stopped` for any node selector.
+    is_detected = all(_DETECTED_LABEL in workload for workload in unmatched)
+    waits_for_device = context.app is not None and bool(context.app.usb or (context.app.while_stopped and is_detected))
     return (block if is_final and not waits_for_device else warn)(f"no node of Talos matches {listed(unmatched)}", fix, **values)
 
 

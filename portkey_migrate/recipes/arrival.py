@@ -22,9 +22,16 @@ def pin_images(inventory: AppInventory) -> list[Item]:
     return [PinImages(member.kind, member.namespace, member.name) for member in _synced_with_tags(inventory)]
 
 
+def pin_images_again(inventory: AppInventory) -> list[Item]:
+    """Before the downtime. A rollback can follow a commit, and the digest of a CronJob is known only after its first run."""
+    members = inventory.members if pins_images(inventory) else ()
+    cron_jobs = [member for member in members if member.kind == "CronJob" and f"CronJob/{member.namespace}/{member.name}" in inventory.objects]
+    return [*pin_images(inventory), *(PinImages(member.kind, member.namespace, member.name) for member in cron_jobs)]
+
+
 def compare_images(inventory: AppInventory) -> list[Item]:
     """Without data, the versions may differ."""
-    return [*pin_images(inventory), Check("images-are-equal")] if pins_images(inventory) and not inventory.installed else []
+    return [Check("images-are-equal")] if pins_images(inventory) and not inventory.installed else []
 
 
 def unpin_images(inventory: AppInventory) -> list[Item]:

@@ -89,6 +89,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *back_up(inventory),
             *count_and_dump(app, inventory),
             *volumes.copy(inventory, "source", "again"),
+            *arrival.pin_images_again(inventory),
             *volumes.record_writer(inventory),
             Confirm(
                 # `engine/estimates.py` replaces the braces when the operator is asked.
@@ -192,6 +193,7 @@ def _create(inventory: AppInventory) -> list[Item]:
         *volumes.create_claims(inventory),
         *target.gitops.create_app(inventory),
         *volumes.mount_claims(inventory),
+        *arrival.pin_images(inventory),
         *arrival.compare_images(inventory),
     ]
 

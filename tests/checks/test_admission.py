@@ -1,9 +1,14 @@
 """What the clusters make of a Pod, and what the Pods of `migrate` add when a namespace refuses them."""
 
+from types import SimpleNamespace
+
 import pytest
 
-from portkey_migrate.checks.admission import differences_by_admission
+from portkey_migrate.checks.admission import differences_by_admission, node_selectors_match
+from portkey_migrate.model import App, Observation
+from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.pod_resources import OF_A_HELPER, with_demanded_resources
+from tests.inventories import make_inventory
 
 PLAIN = {"containers": [{"name": "web"}]}
 LIMITED = {"containers": [{"name": "web", "resources": {"limits": {"memory": "64Mi"}}}]}
@@ -51,3 +56,27 @@ def test_helper_states_only_what_is_demanded_and_only_once(refusal, demanded):
 def test_full_quota_demands_nothing():
     refusal = "exceeded quota: share, requested: limits.cpu=1,limits.memory=1Gi"
     assert with_demanded_resources(PLAIN["containers"], refusal, OF_A_HELPER) is None
+
+
+def on_node(name):
+    term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [name]}]}
+    return {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}}}
+
+
+@pytest.mark.parametrize(
+    ("demand", "verdict"),
+    [
+        ({"nodeSelector": {"kubernetes.io/hostname": "attic"}}, "block"),
+        ({"nodeName": "attic"}, "block"),
+        (on_node("attic"), "block"),
+        (on_node("cellar"), "ok"),
+        ({"nodeSelector": {"feature.node.kubernetes.io/usb-ff_10c4_ea60.present": "true"}}, "warn"),
+    ],
+)
+def test_question_about_a_device_excuses_only_the_label_of_a_device(demand, verdict):
+    node = {"metadata": {"name": "cellar", "labels": {"kubernetes.io/hostname": "cellar"}}}
+    source = SimpleNamespace(read=lambda _: Observation({"spec": {"template": {"spec": {**PLAIN, **demand}}}}))
+    target = SimpleNamespace(read=lambda _: Observation(None), list=lambda *_: ([node], ""))
+    app = App("shop", "copy", (), 60.0, 0.0, while_stopped={"talos": "Is its device connected?"})
+    context = Context("app/shop", "", None, {"source": source, "target": target}, None, None, app, inventory=make_inventory("shop"))
+    assert node_selectors_match(context).verdict == verdict

@@ -81,9 +81,9 @@ def find_obstacles_before_the_preparation(case):
     case.source.patch(QUOTA, {"spec": {"hard": {"limits.memory": "300Mi"}}})
     wait_for("the smaller quota", lambda: case.source.get(QUOTA)["status"]["hard"]["limits.memory"] == "300Mi")
     output = case.migrate("preflight", status=None)
-    assert "helper-pods-fit" in output
+    assert "block app/budget helper-pods-fit" in output
     assert "exceeded quota: share, requested: limits.memory=512Mi" in output
-    assert "node-selectors-match" in output
+    assert "block app/digest node-selectors-match" in output
     assert "no node of Talos matches Deployment digest (disk=fast)" in output
     case.source.patch(QUOTA, {"spec": {"hard": {"limits.memory": "8Gi"}}})
     label_node(case.target, "fast")

@@ -19,7 +19,7 @@ from benchmarks.journals import FakeClock, FixedIds, change, plan, rows
 from benchmarks.measured import empty_folder, print_results
 from portkey_migrate.journal import Journal
 from portkey_migrate.kinds import lifecycle
-from portkey_migrate.results import ok
+from portkey_migrate.model.results import ok
 
 STEPS, ROUNDS = 200, 9
 MIN_RATIO, MIN_DBOS_RATIO = 0.45, 5.0

@@ -14,7 +14,7 @@ from pathlib import Path
 from portkey_migrate.journal import Journal, NewRow
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import App, Change, Cluster, Phase, PhaseItem, Plan, Ref
-from portkey_migrate.results import ok
+from portkey_migrate.model.results import ok
 
 STEPS = 12
 START = datetime(2026, 11, 24, 12, 0, tzinfo=UTC)

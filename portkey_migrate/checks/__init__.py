@@ -13,10 +13,10 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cache
 
-from portkey_migrate import aliases
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import UnknownName
-from portkey_migrate.results import CheckResult
-from portkey_migrate.systems.context import Context
+from portkey_migrate.model import aliases
+from portkey_migrate.model.results import CheckResult
 
 CheckFunction = Callable[[Context], CheckResult]
 
@@ -41,7 +41,7 @@ class CheckDefinition:
     timeout: float  # seconds for which a recipe repeats it while the result is not-yet
     sources: str  # facts that it relies on, each as `facts/PAGE#heading`
     needs_target: bool  # False: without the target, it checks only the source
-    confirms: str  # the effect that it confirms if it passes (`effects.py`); "": none
+    confirms: str  # the effect that it confirms if it passes (`model/effects.py`); "": none
 
     @property
     def summary(self) -> str:

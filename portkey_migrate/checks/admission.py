@@ -7,15 +7,15 @@ from typing import Any
 
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
+from portkey_migrate.cluster.context import Context, is_ready
+from portkey_migrate.cluster.names import ARGOCD, FENCE, MADE_BY
+from portkey_migrate.cluster.pod_resources import OF_A_HELPER, QUOTA_IS_NEW
+from portkey_migrate.cluster.workloads import BUILT_IN, STOPPED_LABEL, WORKLOADS, containers_of, is_off, is_on, pod_spec
 from portkey_migrate.model import Member, value_at
-from portkey_migrate.quoting import listed, shell_word
-from portkey_migrate.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
-from portkey_migrate.systems.context import Context, is_ready
-from portkey_migrate.systems.helper_pods import DEADLINE
-from portkey_migrate.systems.names import ARGOCD, FENCE, MADE_BY
-from portkey_migrate.systems.placement import is_selected
-from portkey_migrate.systems.pod_resources import OF_A_HELPER, QUOTA_IS_NEW
-from portkey_migrate.systems.workloads import BUILT_IN, STOPPED_LABEL, WORKLOADS, containers_of, is_off, is_on, pod_spec
+from portkey_migrate.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
+from portkey_migrate.nodes.placement import is_selected
+from portkey_migrate.text.quoting import listed, shell_word
+from portkey_migrate.volumes.helper_pods import DEADLINE
 
 Spec = Mapping[str, Any]
 

@@ -6,14 +6,14 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.checks import NO_DATA, check
+from portkey_migrate.cluster.context import Context, is_ready
+from portkey_migrate.cluster.names import MADE_BY_FIELD
+from portkey_migrate.cluster.workloads import WORKLOADS, is_off, pod_spec, wanted_pods
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Host, Ref, matches, products, value_at
-from portkey_migrate.quoting import shell_word
-from portkey_migrate.results import CheckResult, block, not_yet, ok, skip, unknown, warn
-from portkey_migrate.systems.context import Context, is_ready
-from portkey_migrate.systems.names import MADE_BY_FIELD
-from portkey_migrate.systems.nfs import share_of, shares_of_pod
-from portkey_migrate.systems.workloads import WORKLOADS, is_off, pod_spec, wanted_pods
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.text.quoting import shell_word
+from portkey_migrate.volumes.nfs import share_of, shares_of_pod
 
 #: Reading the inventory refuses `hostPath`.
 _KEEPS = ("persistentVolumeClaim", "ephemeral", "nfs", "csi", "rbd", "cephfs", "iscsi")

@@ -7,15 +7,15 @@ from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from portkey_migrate import durations
 from portkey_migrate.checks import WITH_DATA, check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.checks.schedules import runs
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Ref, value_at
-from portkey_migrate.quoting import shell_word
-from portkey_migrate.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.volsync import is_idle, last_sync_start, replication_sources, saved_snapshot, secret_on_target
+from portkey_migrate.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
+from portkey_migrate.text import durations
+from portkey_migrate.text.quoting import shell_word
+from portkey_migrate.volumes.volsync import is_idle, last_sync_start, replication_sources, saved_snapshot, secret_on_target
 
 KEEPS = 3
 _KEPT = ("hourly", "daily", "weekly", "monthly", "yearly", "last")

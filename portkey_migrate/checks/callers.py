@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from portkey_migrate.apps.calls import Service, find_calls
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import calls_name
+from portkey_migrate.cluster.workloads import is_selected
 from portkey_migrate.model import Ref, value_at
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, ok, warn
-from portkey_migrate.systems.calls import Service, find_calls
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import calls_name
-from portkey_migrate.systems.workloads import is_selected
+from portkey_migrate.model.results import CheckResult, ok, warn
+from portkey_migrate.text.quoting import listed
 
 
 @check(

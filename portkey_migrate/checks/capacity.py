@@ -6,13 +6,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.checks import check
+from portkey_migrate.cluster.context import Context, is_node_ready
+from portkey_migrate.cluster.drained_pods import budgets_of, controller_of, has_to_move, is_blocked, name_of
 from portkey_migrate.model import Node, value_at
+from portkey_migrate.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.nodes.placement import Place, place
 from portkey_migrate.plan.windows import next_opening
-from portkey_migrate.quoting import shell_word
-from portkey_migrate.results import CheckResult, block, ok, unknown, warn
-from portkey_migrate.systems.context import Context, is_node_ready
-from portkey_migrate.systems.drained_pods import budgets_of, controller_of, has_to_move, is_blocked, name_of
-from portkey_migrate.systems.placement import Place, place
+from portkey_migrate.text.quoting import shell_word
 
 #: A system with systemd creates them at boot (facts/kubernetes#room-on-other-nodes).
 _ON_ALL_MACHINES = ("/dev/net", "/dev/net/tun", "/dev/fuse")

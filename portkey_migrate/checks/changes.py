@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, block, ok, skip
-from portkey_migrate.systems.context import Context
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.model.results import CheckResult, block, ok, skip
+from portkey_migrate.text.quoting import listed
 
 
 @check(real_case="test_arrival.py::test_apps_arrive_as_they_ran", when="between", needs_target=False, sources="facts/kubernetes#copied-objects")

@@ -8,10 +8,10 @@ from typing import Any
 
 from portkey_migrate.checks import WITH_DATA, check
 from portkey_migrate.checks.app import inventory_of
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Ref, Volume, escape_key, value_at
-from portkey_migrate.quoting import shell_line
-from portkey_migrate.results import CheckResult, block, first_problem, ok
-from portkey_migrate.systems.context import Context
+from portkey_migrate.model.results import CheckResult, block, first_problem, ok
+from portkey_migrate.text.quoting import shell_line
 
 _POLICY = "persistentVolumeClaimRetentionPolicy"
 _RETAIN = {"whenScaled": "Retain", "whenDeleted": "Retain"}

@@ -9,11 +9,11 @@ from typing import Any
 
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked, Unreachable
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, block, not_yet, ok, unknown, warn
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.databases import SYSTEM, place_of, pod_of
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.text.quoting import listed
+from portkey_migrate.volumes.databases import SYSTEM, place_of, pod_of
 
 COUNTED = "rows-are-counted"
 _COLD_TIMEOUT = 300.0  # seconds; a server that has just started reads all tables from its disk

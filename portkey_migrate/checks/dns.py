@@ -7,11 +7,11 @@ from typing import Any
 
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.workloads import is_on
 from portkey_migrate.model import escape_key, value_at
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, block, ok, warn
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.workloads import is_on
+from portkey_migrate.model.results import CheckResult, block, ok, warn
+from portkey_migrate.text.quoting import listed
 
 _EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"
 _OWNER, _POLICY, _REGISTRY = "--txt-owner-id", "--policy", "--registry"

@@ -5,18 +5,18 @@ from __future__ import annotations
 from typing import Any
 from urllib.parse import urlsplit
 
-from portkey_migrate import durations
+from portkey_migrate.apps.downtime import estimate
+from portkey_migrate.apps.ingress_address import address_of, addresses
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of, of_all_hosts
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import EXPORTED, AppInventory, Host, Ref, value_at
-from portkey_migrate.quoting import listed, shell_line
-from portkey_migrate.results import CheckResult, block, not_yet, ok, unknown, warn
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.downtime import estimate
-from portkey_migrate.systems.exports import EXPORTS, OBJECTS
-from portkey_migrate.systems.ingress_address import address_of, addresses
-from portkey_migrate.systems.k3s_servers import address_of as machine_address
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.nodes.k3s_servers import address_of as machine_address
+from portkey_migrate.text import durations
+from portkey_migrate.text.quoting import listed, shell_line
+from portkey_migrate.volumes.exports import EXPORTS, OBJECTS
 
 _SHOWN = 8
 

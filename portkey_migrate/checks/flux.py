@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from portkey_migrate.apps.shared_deployers import waiting_for
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import FLUX, MADE_BY_FIELD
+from portkey_migrate.cluster.workloads import ON_NO_NODE, OWNERS, REPLICAS, containers_of, pod_spec
 from portkey_migrate.model import AppInventory, Fields, Ref, contains, value_at
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, block, ok, warn
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import FLUX, MADE_BY_FIELD
-from portkey_migrate.systems.shared_deployers import waiting_for
-from portkey_migrate.systems.workloads import ON_NO_NODE, OWNERS, REPLICAS, containers_of, pod_spec
+from portkey_migrate.model.results import CheckResult, block, ok, warn
+from portkey_migrate.text.quoting import listed
 
 _SUSPEND = "spec.suspend"
 _CONTAINERS = (".template.spec.containers", ".template.spec.initContainers")

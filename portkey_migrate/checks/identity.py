@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from portkey_migrate.checks import check
-from portkey_migrate.results import CheckResult, block, ok, unknown, warn
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.distribution import Distribution, detect_distribution
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.nodes.distribution import Distribution, detect_distribution
 
 _WANTED = {"source": ("k3s", "K3s"), "target": ("talos", "Talos")}
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from portkey_migrate.apps.ingress_address import addresses, moving_address
 from portkey_migrate.checks import check
 from portkey_migrate.checks.last_server import hosts_of
-from portkey_migrate.results import CheckResult, not_yet, ok, unknown
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.ingress_address import addresses, moving_address
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.model.results import CheckResult, not_yet, ok, unknown
 
 _SERVER_ERROR = 500
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 
 from portkey_migrate.checks import check
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Unreachable
-from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
-from portkey_migrate.systems.context import Context
+from portkey_migrate.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.nodes.talos_machines import address_of
 from portkey_migrate.systems.registry import REGISTRY, parse
 from portkey_migrate.systems.talos.installer import Installer, installer_of
-from portkey_migrate.systems.talos.machines import address_of
 
 _PLATFORM = re.compile(r"/([a-z]+)-installer\b")  # in the name of an image of factory.talos.dev
 

@@ -7,10 +7,10 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from portkey_migrate.checks import check
+from portkey_migrate.cluster.context import Context, is_node_ready
 from portkey_migrate.model import NodeInventory, Ref, value_at
-from portkey_migrate.results import CheckResult, block, not_yet, ok, unknown, warn
-from portkey_migrate.systems.context import Context, is_node_ready
-from portkey_migrate.systems.k3s_servers import ETCD, REMOVE, is_removed, is_voter, labels_of
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.nodes.k3s_servers import ETCD, REMOVE, is_removed, is_voter, labels_of
 
 SNAPSHOT_LIMIT = timedelta(hours=24)
 _NODES = Ref("source", "Node", "", "")

@@ -10,11 +10,11 @@ from ipaddress import ip_address
 from urllib.parse import urlsplit
 
 from portkey_migrate.checks import check
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import STOPPED_NODE, Node, Ref, value_at
-from portkey_migrate.quoting import shell_line, shell_word
-from portkey_migrate.results import CheckResult, block, ok, unknown, warn
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.k3s_servers import machine_of, ready_servers, service_of
+from portkey_migrate.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.nodes.k3s_servers import machine_of, ready_servers, service_of
+from portkey_migrate.text.quoting import shell_line, shell_word
 
 _TIMEOUT = 30.0  # seconds
 #: Prints `bios`, or `uefi` and the value of SecureBoot (facts/k3s#firmware).

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from portkey_migrate.apps.shared_deployers import resource_name
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import ARGOCD
 from portkey_migrate.errors import NotServed
 from portkey_migrate.model import value_at
 from portkey_migrate.model.kind_names import group_and_kind, is_kubernetes_group
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, block, ok, skip, warn
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import ARGOCD
-from portkey_migrate.systems.shared_deployers import resource_name
+from portkey_migrate.model.results import CheckResult, block, ok, skip, warn
+from portkey_migrate.text.quoting import listed
 
 
 @check(

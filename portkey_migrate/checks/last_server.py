@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from portkey_migrate.checks import check
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import PROXY, is_of_migrate
 from portkey_migrate.model import Plan, Side, value_at
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import PROXY, is_of_migrate
+from portkey_migrate.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
+from portkey_migrate.text.quoting import listed
 
 _SHOWN = 8
 

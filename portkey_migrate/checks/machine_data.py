@@ -9,12 +9,12 @@ from functools import cache, partial
 from typing import Any
 
 from portkey_migrate.checks import check
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked, NotServed
 from portkey_migrate.model import EXPORTED, AppInventory, Inventory, Plan
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
+from portkey_migrate.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
+from portkey_migrate.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
+from portkey_migrate.text.quoting import listed
 
 _SHOWN = 8
 _RESOLVER_TIMEOUT = 20.0

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 from portkey_migrate.checks import check
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import KURED_LOCK, is_kured
 from portkey_migrate.model import Ref, value_at
-from portkey_migrate.quoting import shell_line
-from portkey_migrate.results import CheckResult, block, ok, unknown
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.k3s_servers import machine_of
-from portkey_migrate.systems.names import KURED_LOCK, is_kured
+from portkey_migrate.model.results import CheckResult, block, ok, unknown
+from portkey_migrate.nodes.k3s_servers import machine_of
+from portkey_migrate.text.quoting import shell_line
 
 _GIB = 2**30
 _MIB = 2**20

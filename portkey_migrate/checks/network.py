@@ -7,15 +7,15 @@ from __future__ import annotations
 
 from typing import Any
 
+from portkey_migrate.apps import probe_path
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of, of_all_hosts
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import MADE_BY_FIELD, key_path, key_url
 from portkey_migrate.model import Host, Ref, value_at
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.ports import HttpReply
-from portkey_migrate.results import CheckResult, block, not_yet, ok
-from portkey_migrate.systems import probe_path
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import MADE_BY_FIELD, key_path, key_url
-from portkey_migrate.tasks import ROLLING
 
 _KNOWN_KEY = "probe-key"
 

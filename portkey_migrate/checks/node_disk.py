@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from portkey_migrate.checks import check
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Ref
-from portkey_migrate.quoting import shell_line
-from portkey_migrate.results import CheckResult, block, ok, unknown
-from portkey_migrate.systems.context import Context
+from portkey_migrate.model.results import CheckResult, block, ok, unknown
+from portkey_migrate.text.quoting import shell_line
 
 
 @check(scenario="k3s-disk-deleted", reads=("proxmox",), sources="facts/proxmox#detached-disks")

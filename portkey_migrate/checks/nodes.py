@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from portkey_migrate.checks import check
-from portkey_migrate.quoting import shell_word
-from portkey_migrate.results import CheckResult, block, ok
-from portkey_migrate.systems.context import Context, is_node_ready
+from portkey_migrate.cluster.context import Context, is_node_ready
+from portkey_migrate.model.results import CheckResult, block, ok
+from portkey_migrate.text.quoting import shell_word
 
 
 @check(

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Ref, Side, value_at
-from portkey_migrate.results import CheckResult, ok, warn
-from portkey_migrate.systems.context import Context
+from portkey_migrate.model.results import CheckResult, ok, warn
 
 
 @check(blocks=False, scenario="service-with-address", sources="facts/kubernetes#connections-between-clusters")

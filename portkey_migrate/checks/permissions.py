@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from portkey_migrate.apps.calls import READ
+from portkey_migrate.apps.neighbours import TEMPLATES
+from portkey_migrate.apps.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.checks import check, shares, storage
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.checks.namespace import RUNS
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.workloads import OPERATED
 from portkey_migrate.model import Node
-from portkey_migrate.results import CheckResult, block, ok, unknown, warn
-from portkey_migrate.systems.calls import READ
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.neighbours import TEMPLATES
-from portkey_migrate.systems.node_liveness import LEASE_NAMESPACE
-from portkey_migrate.systems.vm_privileges import missing, paths_of, privileges_for
-from portkey_migrate.systems.workloads import OPERATED
+from portkey_migrate.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.nodes.vm_privileges import missing, paths_of, privileges_for
 
 SIDES = ("source", "target")
 # Kinds that checks and steps only read. Without these permissions, a move would stop halfway.

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from portkey_migrate.apps.images import digest
 from portkey_migrate.checks import check
 from portkey_migrate.checks.backups import KEEPS, keeps_enough
 from portkey_migrate.checks.gitops import TOLERATED, objects
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import AUTOMATED
+from portkey_migrate.cluster.workloads import containers_of
 from portkey_migrate.model import Plan, value_at
-from portkey_migrate.quoting import shell_word
-from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.images import digest
-from portkey_migrate.systems.names import AUTOMATED
-from portkey_migrate.systems.workloads import containers_of
+from portkey_migrate.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.text.quoting import shell_word
 
 _OPTIONS = "argocd.argoproj.io/sync-options"
 _TRACKED = "argocd.argoproj.io/tracking-id"

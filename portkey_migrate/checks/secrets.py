@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from portkey_migrate.checks import WITH_DATA, check
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import value_at
-from portkey_migrate.results import CheckResult, block, ok
-from portkey_migrate.systems.context import Context
+from portkey_migrate.model.results import CheckResult, block, ok
 
 
 @check(

@@ -7,13 +7,13 @@ from typing import Any
 
 from portkey_migrate.checks import WITH_DATA, check
 from portkey_migrate.checks.app import inventory_of, pods_of
+from portkey_migrate.cluster.context import Context, is_finished
+from portkey_migrate.cluster.workloads import BUILT_IN, is_on, owner_of, pod_spec
 from portkey_migrate.model import value_at
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, block, ok, skip, warn
-from portkey_migrate.systems.context import Context, is_finished
-from portkey_migrate.systems.nfs import overlap, share_of, shares_of_pod
-from portkey_migrate.systems.volsync import mover_of
-from portkey_migrate.systems.workloads import BUILT_IN, is_on, owner_of, pod_spec
+from portkey_migrate.model.results import CheckResult, block, ok, skip, warn
+from portkey_migrate.text.quoting import listed
+from portkey_migrate.volumes.nfs import overlap, share_of, shares_of_pod
+from portkey_migrate.volumes.volsync import mover_of
 
 #: These kinds are listed in all namespaces of both clusters.
 READ = (*BUILT_IN, "Pod")

@@ -6,17 +6,17 @@ from collections.abc import Iterator, Mapping
 from itertools import product
 from typing import Any
 
+from portkey_migrate.apps.neighbours import neighbours
+from portkey_migrate.apps.node_liveness import claims_of
 from portkey_migrate.checks import SAME_VOLUME, check
 from portkey_migrate.checks.app import inventory_of
+from portkey_migrate.cluster.context import Context, is_finished
+from portkey_migrate.cluster.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Ref, Volume, value_at
+from portkey_migrate.model.results import CheckResult, block, ok, skip
 from portkey_migrate.model.ways import REBIND
-from portkey_migrate.quoting import PLAIN_NAME_RULE, is_plain, shell_word
-from portkey_migrate.results import CheckResult, block, ok, skip
-from portkey_migrate.systems.context import Context, is_finished
-from portkey_migrate.systems.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
-from portkey_migrate.systems.neighbours import neighbours
-from portkey_migrate.systems.node_liveness import claims_of
+from portkey_migrate.text.quoting import PLAIN_NAME_RULE, is_plain, shell_word
 
 _POLICY = "spec.persistentVolumeReclaimPolicy"
 

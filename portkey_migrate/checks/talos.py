@@ -8,17 +8,14 @@ from dataclasses import asdict
 from typing import Any
 
 from portkey_migrate.checks import check
+from portkey_migrate.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.errors import Blocked, Unreachable, Usage
 from portkey_migrate.model import Node, Ref, value_at
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.model.talos_settings import minor, plan_problems
-from portkey_migrate.quoting import listed, shell_line
-from portkey_migrate.results import CheckResult, block, not_yet, ok, skip, unknown, warn
-from portkey_migrate.systems.context import RETRY_AFTER, Context, is_node_ready
-from portkey_migrate.systems.talos import state_of
-from portkey_migrate.systems.talos.configuration import Setup
-from portkey_migrate.systems.talos.etcd_members import CONTROL_PLANE_LABEL
-from portkey_migrate.systems.talos.local_data import data_on
-from portkey_migrate.systems.talos.machines import (
+from portkey_migrate.nodes.talos_etcd_members import CONTROL_PLANE_LABEL
+from portkey_migrate.nodes.talos_local_data import data_on
+from portkey_migrate.nodes.talos_machines import (
     CONTROL_PLANE,
     address_of,
     control_planes,
@@ -30,6 +27,9 @@ from portkey_migrate.systems.talos.machines import (
     talosctl_line,
     waits_for_bootstrap,
 )
+from portkey_migrate.systems.talos import state_of
+from portkey_migrate.systems.talos.configuration import Setup
+from portkey_migrate.text.quoting import listed, shell_line
 
 _BOOT, _INSTALL = 900.0, 1800.0  # seconds to start from the ISO; to download the image, install it and restart
 _MACHINES = Ref("talos", "Machine", "", "")

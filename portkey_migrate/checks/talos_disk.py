@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from portkey_migrate.checks import check
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import MigrateError
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, ok, unknown, warn
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.talos.local_data import data_on
+from portkey_migrate.model.results import CheckResult, ok, unknown, warn
+from portkey_migrate.nodes.talos_local_data import data_on
+from portkey_migrate.text.quoting import listed
 
 TALOS_DISK_HAS_NO_DATA = "talos-disk-has-no-data"
 _SHOWN = 8

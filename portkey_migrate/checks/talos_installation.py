@@ -9,19 +9,19 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from portkey_migrate.checks import check
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Node, Plan, value_at
 from portkey_migrate.model.hardware import Hardware
+from portkey_migrate.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.model.talos_settings import address_problems
-from portkey_migrate.quoting import shell_line
-from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
-from portkey_migrate.systems import k3s_servers
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.hardware import TUNNELS
+from portkey_migrate.nodes import k3s_servers
+from portkey_migrate.nodes.talos_etcd_members import CONTROL_PLANE_LABEL
+from portkey_migrate.nodes.talos_machines import survey
+from portkey_migrate.systems.k3s.hardware import TUNNELS
 from portkey_migrate.systems.talos import install_disk, network
 from portkey_migrate.systems.talos.documents import documents_in
-from portkey_migrate.systems.talos.etcd_members import CONTROL_PLANE_LABEL
-from portkey_migrate.systems.talos.machines import survey
+from portkey_migrate.text.quoting import shell_line
 
 _CASES = "test_talos_installation.py"
 _SEVERITY = ("block", "unknown", "warn", "ok", "skip")

@@ -5,13 +5,13 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from portkey_migrate import durations
 from portkey_migrate.checks import WITH_DATA, check
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import own_snapshots
 from portkey_migrate.errors import Usage
-from portkey_migrate.quoting import shell_line
-from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import own_snapshots
+from portkey_migrate.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.text import durations
+from portkey_migrate.text.quoting import shell_line
 
 LIMIT = timedelta(hours=24)
 _AGAIN = "migrate advance task vm-snapshots"

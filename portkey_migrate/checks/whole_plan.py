@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from portkey_migrate.checks import check
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Plan
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, block, ok, skip, unknown
-from portkey_migrate.systems.context import Context
+from portkey_migrate.model.results import CheckResult, block, ok, skip, unknown
+from portkey_migrate.text.quoting import listed
 
 _SHOWN = 8
 _SOURCES = "facts/k3s#the-last-server"

@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.apps.node_liveness import allow_silent_node, app_pods, claims_of, nodes_of, nodes_responded, record_nodes
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of, of_all_hosts
+from portkey_migrate.cluster.context import Context, is_ready
+from portkey_migrate.cluster.workloads import WORKLOADS
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Host, Ref, matches, value_at
-from portkey_migrate.results import CheckResult, block, not_yet, ok
-from portkey_migrate.systems.context import Context, is_ready
-from portkey_migrate.systems.node_liveness import allow_silent_node, app_pods, claims_of, nodes_of, nodes_responded, record_nodes
-from portkey_migrate.systems.workloads import WORKLOADS
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 
 _RENEWAL = 45.0  # seconds; a node renews its Lease every 10 s, and a Pod has 30 s to end
 

@@ -34,7 +34,7 @@ def _show_log(context: click.Context, _: click.Parameter, verbose: bool) -> None
     """The levels of the libraries' loggers stay as they are: proxmoxer and urllib3 would print what they send."""
     if verbose and not context.resilient_parsing:
         from portkey_migrate.cli import printing
-        from portkey_migrate.systems import log
+        from portkey_migrate.systems.local import log
 
         context.with_resource(log.to_screen(printing.log_line))
 

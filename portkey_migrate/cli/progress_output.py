@@ -7,8 +7,8 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC
 from typing import Any
 
-from portkey_migrate import aliases
 from portkey_migrate.cli import interrupts, printing
+from portkey_migrate.model import aliases
 from portkey_migrate.report.progress import Progress
 
 

@@ -6,9 +6,9 @@ import sys
 from collections.abc import Iterator
 
 from portkey_migrate import kinds, recipes
+from portkey_migrate.kinds.lifecycles.state_machines import ADVANCE, Lifecycle
 from portkey_migrate.kinds.lifecycles.triggers import FIRED_BY
 from portkey_migrate.report.mermaid import state_diagram
-from portkey_migrate.state_machines import ADVANCE, Lifecycle
 
 _HEAD = """# The state machines
 

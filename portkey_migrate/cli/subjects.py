@@ -10,7 +10,7 @@ import click
 
 from portkey_migrate.cli import completion
 from portkey_migrate.errors import Usage
-from portkey_migrate.quoting import shell_word
+from portkey_migrate.text.quoting import shell_word
 
 
 def kind_names() -> tuple[str, ...]:

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 
 from portkey_migrate import kinds, platforms, recipes
-from portkey_migrate.recipes import all_at_once
+from portkey_migrate.recipes.apps import all_at_once
 
 _HEAD = """# What `migrate` supports
 

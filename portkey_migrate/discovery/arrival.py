@@ -8,11 +8,11 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+from portkey_migrate.apps.images import digest
+from portkey_migrate.cluster.workloads import BUILT_IN, containers_of, pod_spec
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.model import AppInventory, Member, value_at
 from portkey_migrate.steps.object_rules import cleaned, comparable, rule_of
-from portkey_migrate.systems.images import digest
-from portkey_migrate.systems.workloads import BUILT_IN, containers_of, pod_spec
 
 _RELEASE = r"metadata.annotations.meta\.helm\.sh/release-name"
 _OF_FLUX = r"metadata.labels.helm\.toolkit\.fluxcd\.io/name"

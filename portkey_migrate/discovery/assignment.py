@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
+from portkey_migrate.cluster.names import ARGOCD
 from portkey_migrate.discovery.deployers import DEPLOYER_KINDS, Deployers
 from portkey_migrate.discovery.grouping import Grouping
 from portkey_migrate.discovery.object_index import CLAIM, Object, ObjectIndex, Pods
@@ -21,7 +22,6 @@ from portkey_migrate.discovery.routes import ROUTE_KINDS
 from portkey_migrate.discovery.selection import Problem, Selecting, Selection
 from portkey_migrate.model import Plan, value_at
 from portkey_migrate.steps.object_rules import is_untouched_account
-from portkey_migrate.systems.names import ARGOCD
 
 __all__ = ["AssignedApp", "Assignment", "Category", "Place", "Pods", "Problem", "assign", "propose"]
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from portkey_migrate.apps.calls import find_calls
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.workloads import Workload, selects
 from portkey_migrate.model import App, CalledService, value_at
-from portkey_migrate.quoting import shell_line
-from portkey_migrate.systems.calls import find_calls
-from portkey_migrate.systems.context import Context
+from portkey_migrate.text.quoting import shell_line
 
 
 class _Calls(NamedTuple):

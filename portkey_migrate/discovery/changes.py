@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import ACCOUNT_TOKEN
+from portkey_migrate.cluster.workloads import REPLICAS, WORKLOADS
 from portkey_migrate.discovery.arrival import version_of
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.reading import read_assignment, require_all_kinds
 from portkey_migrate.errors import NotServed
 from portkey_migrate.model import AppInventory, value_at
+from portkey_migrate.model.tasks import ALL_AT_ONCE
 from portkey_migrate.steps.copied_object import CopyObject
 from portkey_migrate.steps.object_rules import cleaned, comparable, rule_of
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import ACCOUNT_TOKEN
-from portkey_migrate.systems.workloads import REPLICAS, WORKLOADS
-from portkey_migrate.tasks import ALL_AT_ONCE
 
 
 def changes_since_prepared(context: Context) -> list[str]:

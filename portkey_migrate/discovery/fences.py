@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
+from portkey_migrate.apps.neighbours import neighbours
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import own_name
+from portkey_migrate.cluster.workloads import pod_labels
 from portkey_migrate.model import AppInventory, Member
 from portkey_migrate.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import own_name
-from portkey_migrate.systems.neighbours import neighbours
-from portkey_migrate.systems.workloads import pod_labels
 
 #: The first version of Kubernetes that serves ValidatingAdmissionPolicies without a feature gate (facts/kubernetes#admission-policies).
 _WITH_POLICIES = (1, 30)

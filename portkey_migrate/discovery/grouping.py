@@ -7,6 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
+from portkey_migrate.cluster.workloads import node_folders
 from portkey_migrate.discovery.deployers import INSTANCE, Deployers
 from portkey_migrate.discovery.object_index import CLAIM, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
 from portkey_migrate.discovery.objects import ObjectKey
@@ -15,7 +16,6 @@ from portkey_migrate.discovery.references import References
 from portkey_migrate.discovery.routes import ANY_HOST, ROUTE_KINDS, entrances
 from portkey_migrate.model import value_at
 from portkey_migrate.plan.secrets import is_secret_key
-from portkey_migrate.systems.workloads import node_folders
 
 #: The images of servers that keep data for an app.
 _STORES = re.compile(

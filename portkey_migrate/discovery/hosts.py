@@ -6,6 +6,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from portkey_migrate import platforms
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.workloads import is_off
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.object_index import short_kind
 from portkey_migrate.discovery.objects import ObjectKey
@@ -15,8 +17,6 @@ from portkey_migrate.discovery.workloads import Workload, selects
 from portkey_migrate.model import App, Host
 from portkey_migrate.platforms import routes
 from portkey_migrate.platforms.routes import Route, Rule
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.workloads import is_off
 
 
 def read_hosts(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context, ingress: platforms.Ingress) -> tuple[Host, ...]:

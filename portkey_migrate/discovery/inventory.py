@@ -10,6 +10,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from portkey_migrate import platforms
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.workloads import is_off
 from portkey_migrate.discovery.arrival import with_arrival
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.calls import read_calls
@@ -21,8 +23,6 @@ from portkey_migrate.discovery.volumes import read_data
 from portkey_migrate.discovery.workloads import Workload, claims_of, members_of, read_workloads
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, AppInventory, Database
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.workloads import is_off
 
 
 def read_inventory(app: App, context: Context, data: str) -> AppInventory:

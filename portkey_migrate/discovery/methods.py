@@ -12,9 +12,9 @@ from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.ways import Ways, storage_of
 from portkey_migrate.model import value_at
 from portkey_migrate.model.ways import COPY, REBIND
-from portkey_migrate.systems.databases import engine_of
-from portkey_migrate.systems.machine_data import data_folders, only_node, single_files
-from portkey_migrate.systems.nfs import overlap, share_of, shares_of_pod
+from portkey_migrate.nodes.machine_data import data_folders, only_node, single_files
+from portkey_migrate.volumes.databases import engine_of
+from portkey_migrate.volumes.nfs import overlap, share_of, shares_of_pod
 
 #: Programs of which only one cluster may run one, by a part of their image's name, and what happens otherwise.
 SINGLE = {

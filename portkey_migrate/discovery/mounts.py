@@ -6,15 +6,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from portkey_migrate.cluster.workloads import WORKLOADS
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.object_index import CLAIM, Object
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.ways import HOST_PATH, NFS, SMB, Ways, storage_of
 from portkey_migrate.model import Plan, value_at
 from portkey_migrate.model.ways import COPY, EXPORT, LEFT_BEHIND, OPERATOR, REMOUNT, VolumeSettings
-from portkey_migrate.systems.machine_data import data_folders, folders_left_behind, only_node
-from portkey_migrate.systems.nfs import is_smb, share_of
-from portkey_migrate.systems.workloads import WORKLOADS
+from portkey_migrate.nodes.machine_data import data_folders, folders_left_behind, only_node
+from portkey_migrate.volumes.nfs import is_smb, share_of
 
 
 class Mount(NamedTuple):

@@ -10,8 +10,8 @@ from portkey_migrate.discovery.ways import Ways
 from portkey_migrate.discovery.workloads import Workload
 from portkey_migrate.model import App, Plan, Volume
 from portkey_migrate.model.ways import COPY, VolumeSettings
-from portkey_migrate.systems.machine_data import data_folders, folders_left_behind, single_files
-from portkey_migrate.systems.nfs import overlap
+from portkey_migrate.nodes.machine_data import data_folders, folders_left_behind, single_files
+from portkey_migrate.volumes.nfs import overlap
 
 _SIZE = "10Gi"  # the objects do not say how much a folder holds
 _LONGEST_NAME = 63

@@ -9,10 +9,10 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from portkey_migrate.cluster.names import MADE_BY
+from portkey_migrate.cluster.workloads import WORKLOADS, owner_of
 from portkey_migrate.discovery.objects import ClusterObjects, ObjectKey
 from portkey_migrate.model import value_at
-from portkey_migrate.systems.names import MADE_BY
-from portkey_migrate.systems.workloads import WORKLOADS, owner_of
 
 Object = Mapping[str, Any]
 

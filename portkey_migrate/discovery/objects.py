@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from portkey_migrate.cluster.shared_context import OBJECTS_OF
 from portkey_migrate.model import Ref
 from portkey_migrate.model.kind_names import kind_name_of
 from portkey_migrate.systems.kube.all_objects import INCOMPLETE
-from portkey_migrate.systems.shared_context import OBJECTS_OF
 
 if TYPE_CHECKING:
+    from portkey_migrate.cluster.context import Context
     from portkey_migrate.ports import System
-    from portkey_migrate.systems.context import Context
 
 Manifest = Mapping[str, Any]
 

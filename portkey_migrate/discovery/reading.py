@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.assignment import Assignment, assign
 from portkey_migrate.discovery.object_index import CLAIM
 from portkey_migrate.discovery.objects import ObjectKey, read_cluster
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, AppInventory, Cluster, Plan
-from portkey_migrate.quoting import listed
-from portkey_migrate.systems.context import Context
+from portkey_migrate.text.quoting import listed
 
 
 def read_assignment(context: Context, app: App | None = None) -> Assignment:

@@ -10,12 +10,12 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
+from portkey_migrate.apps.calls import config_maps_of
+from portkey_migrate.cluster.workloads import containers_of
 from portkey_migrate.discovery.object_index import CLAIM, LabelIndex, Object, ObjectIndex, annotations_of, labels_of, short_kind
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.routes import ROUTE_KINDS, entrances
 from portkey_migrate.model import value_at
-from portkey_migrate.systems.calls import config_maps_of
-from portkey_migrate.systems.workloads import containers_of
 
 #: Kinds that select Pods of their namespace, with the path of their LabelSelector.
 POD_SELECTORS = {

@@ -6,7 +6,7 @@ from typing import NoReturn
 
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App
-from portkey_migrate.results import block
+from portkey_migrate.model.results import block
 
 CHECK = "app-is-as-planned"  # the check id of the errors here; checks/app.py registers it
 

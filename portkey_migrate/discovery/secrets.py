@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from portkey_migrate.cluster.workloads import (
+    containers_of,
+)
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.workloads import Workload
 from portkey_migrate.model import value_at
-from portkey_migrate.systems.workloads import (
-    containers_of,
-)
 
 _ACCOUNT = r"metadata.annotations.kubernetes\.io/service-account\.name"
 

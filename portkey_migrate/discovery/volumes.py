@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from portkey_migrate.checks.storage import name_problem
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.mounts import AssignedObjects, volume_of
 from portkey_migrate.discovery.node_folders import read_node_folders
@@ -16,12 +17,11 @@ from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.ways import Ways, rbd_image_of, storage_of, way_without_copy
 from portkey_migrate.discovery.workloads import Workload, claims_of
 from portkey_migrate.model import App, Database, Volume, value_at
+from portkey_migrate.model.tasks import ALL_AT_ONCE
 from portkey_migrate.model.ways import COPY, EXPORT, REBIND, VolumeSettings
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.databases import engine_of
-from portkey_migrate.systems.nfs import overlap, share_of, shares_of_pod
-from portkey_migrate.systems.volsync import replication_sources
-from portkey_migrate.tasks import ALL_AT_ONCE
+from portkey_migrate.volumes.databases import engine_of
+from portkey_migrate.volumes.nfs import overlap, share_of, shares_of_pod
+from portkey_migrate.volumes.volsync import replication_sources
 
 
 def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context, data: str) -> dict[str, Any]:

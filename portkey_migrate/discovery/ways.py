@@ -11,11 +11,11 @@ from collections.abc import Iterator, Mapping
 from functools import cached_property
 from typing import Any
 
+from portkey_migrate.cluster.names import CEPH_RBD, LOCAL_PATH, MADE_BY_FIELD
 from portkey_migrate.model import value_at
 from portkey_migrate.model.ways import COPY, REBIND, REMOUNT
-from portkey_migrate.systems.machine_data import Data, Lister, MachineData, only_node
-from portkey_migrate.systems.names import CEPH_RBD, LOCAL_PATH, MADE_BY_FIELD
-from portkey_migrate.systems.nfs import is_smb, share_of
+from portkey_migrate.nodes.machine_data import Data, Lister, MachineData, only_node
+from portkey_migrate.volumes.nfs import is_smb, share_of
 
 Object = Mapping[str, Any]
 

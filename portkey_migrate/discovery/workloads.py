@@ -6,11 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from portkey_migrate.discovery.assignment import AssignedApp, Assignment
-from portkey_migrate.discovery.objects import ObjectKey
-from portkey_migrate.discovery.refusal import refuse
-from portkey_migrate.model import App, Member, value_at
-from portkey_migrate.systems.workloads import (
+from portkey_migrate.cluster.workloads import (
     BUILT_IN,
     REPLICAS,
     WORKLOADS,
@@ -19,6 +15,10 @@ from portkey_migrate.systems.workloads import (
     pod_spec,
     wanted_pods,
 )
+from portkey_migrate.discovery.assignment import AssignedApp, Assignment
+from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.discovery.refusal import refuse
+from portkey_migrate.model import App, Member, value_at
 
 
 class Workload(NamedTuple):

@@ -10,7 +10,7 @@ from portkey_migrate.engine.entry_checks import run_checks
 from portkey_migrate.errors import Blocked
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.model import App
-from portkey_migrate.results import block
+from portkey_migrate.model.results import block
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.subjects import Subjects

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate import checks, kinds
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.triggers.without_steps import Reset
 from portkey_migrate.errors import SAFE_UNCHANGED, Blocked, MigrateError, Usage, WrongCluster
 from portkey_migrate.journal.rows import Pin
 from portkey_migrate.model import Plan
 from portkey_migrate.ports import Ports, System
-from portkey_migrate.systems.context import Context
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.events import EventHandler

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from portkey_migrate import items
 from portkey_migrate.journal.rows import NewRow, Row
+from portkey_migrate.steps import items
 from portkey_migrate.steps.copy import CopyVolume
 
 if TYPE_CHECKING:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from portkey_migrate.checks.talos_disk import talos_disk_has_no_data
-from portkey_migrate.systems.context import Context
+from portkey_migrate.cluster.context import Context
 
 
 def data_lost_with_vm(context: Context) -> str:

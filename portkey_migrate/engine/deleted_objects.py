@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from portkey_migrate.items import Undo
 from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.results import CheckResult, ok, warn
+from portkey_migrate.model.results import CheckResult, ok, warn
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.items import Undo
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.rows import Row

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from portkey_migrate import items
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.postponed_rows import needs_talos
-from portkey_migrate.items import Undo
 from portkey_migrate.journal.rows import Row
-from portkey_migrate.recipes import bootstrap
-from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
+from portkey_migrate.recipes.tasks import bootstrap
+from portkey_migrate.steps import Step, items
+from portkey_migrate.steps.items import Undo
 
 
 def target_has_ended(context: Context) -> bool:

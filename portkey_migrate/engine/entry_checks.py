@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate import checks
 from portkey_migrate.engine.waiting import RETRY_INTERVAL, check_until
 from portkey_migrate.errors import Blocked, Unreachable
-from portkey_migrate.items import Check, Item
 from portkey_migrate.journal.rows import CheckRecord
-from portkey_migrate.results import CheckResult, block
+from portkey_migrate.model.results import CheckResult, block
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.items import Check, Item
 
 if TYPE_CHECKING:
+    from portkey_migrate.cluster.context import Context
     from portkey_migrate.engine.events import EventHandler
     from portkey_migrate.engine.subjects import Subjects
     from portkey_migrate.journal.rows import Subject
-    from portkey_migrate.systems.context import Context
 
 
 MAX_WAIT = 60.0  # seconds; a check that waits for a machine to start can take longer, but only during a move

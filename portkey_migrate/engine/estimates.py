@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from portkey_migrate import durations
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.recipes import Method
+from portkey_migrate.text import durations
 
 _STEP = 5  # seconds; one measurement does not allow a more precise estimate
 #: What a rollback after the switchover does, by `Guarantee.writes`, and until when.

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from portkey_migrate import kinds
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine import ownership, rollback_runbook
 from portkey_migrate.engine.ended_target import target_has_ended
 from portkey_migrate.engine.events import EventHandler
@@ -27,8 +28,7 @@ from portkey_migrate.errors import (
 )  # fmt: skip
 from portkey_migrate.journal.rows import Subject, Transition
 from portkey_migrate.recipes import Method
-from portkey_migrate.systems import log
-from portkey_migrate.systems.context import Context
+from portkey_migrate.systems.local import log
 
 #: The errors with which a step ends its transition.
 STEP_FAILURES = (NotVerified, ExternalChange, OutcomeUnknown, Refused, Unreachable, Usage)

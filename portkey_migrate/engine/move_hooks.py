@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from portkey_migrate.engine.estimates import fill_in
 from portkey_migrate.engine.hooks import Hooks
 from portkey_migrate.engine.rollback_rows import is_switchover
-from portkey_migrate.results import FOR_THE_QUESTION
+from portkey_migrate.model.results import FOR_THE_QUESTION
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.preconditions import Preconditions

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.errors import Refused, Usage
 from portkey_migrate.journal import trust
-from portkey_migrate.quoting import shell_line
-from portkey_migrate.tasks import OwnCommand
+from portkey_migrate.model.tasks import OwnCommand
+from portkey_migrate.text.quoting import shell_line
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.events import EventHandler

@@ -10,15 +10,15 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from portkey_migrate.cluster.names import identifying_fields
 from portkey_migrate.errors import NotServed, Unreachable
 from portkey_migrate.model import Change, Observation, matches
-from portkey_migrate.results import LEFTOVER, CheckResult, warn
-from portkey_migrate.systems.names import identifying_fields
+from portkey_migrate.model.results import LEFTOVER, CheckResult, warn
 
 if TYPE_CHECKING:
+    from portkey_migrate.cluster.context import Context
     from portkey_migrate.journal import Journal
     from portkey_migrate.journal.rows import NewRow, Row
-    from portkey_migrate.systems.context import Context
 
 #: A uid that no object has. It stands for "no object of ours has this name".
 NO_UID = "none"

@@ -25,9 +25,9 @@ from portkey_migrate.engine.waivers import TALOS_IS_OFF
 from portkey_migrate.errors import SAFE_UNCHANGED, Blocked, Interrupted, MigrateError, Refused
 from portkey_migrate.kinds.lifecycles.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
 from portkey_migrate.model import Need, Task
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import block
-from portkey_migrate.tasks import OwnCommand
+from portkey_migrate.model.results import block
+from portkey_migrate.model.tasks import OwnCommand
+from portkey_migrate.text.quoting import listed
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.rows import Subject

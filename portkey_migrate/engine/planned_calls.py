@@ -5,10 +5,10 @@ from __future__ import annotations
 from itertools import chain
 
 from portkey_migrate import platforms
+from portkey_migrate.cluster.context import Context, PlannedCall
 from portkey_migrate.model import Entry
 from portkey_migrate.recipes import Method
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context, PlannedCall
 
 
 def calls_of(method: Method, entry: Entry, context: Context) -> list[PlannedCall]:

@@ -9,14 +9,14 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from portkey_migrate import checks, items
-from portkey_migrate.effects import POSTPONED
-from portkey_migrate.items import Check, Undo
+from portkey_migrate import checks
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.journal.rows import NewRow, Row
 from portkey_migrate.model import Ref
-from portkey_migrate.steps import Step
-from portkey_migrate.systems import copies
-from portkey_migrate.systems.context import Context
+from portkey_migrate.model.effects import POSTPONED
+from portkey_migrate.steps import Step, items
+from portkey_migrate.steps.items import Check, Undo
+from portkey_migrate.volumes import copies
 
 if TYPE_CHECKING:
     from portkey_migrate.journal import Journal

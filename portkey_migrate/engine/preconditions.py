@@ -7,7 +7,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import takewhile
 
-from portkey_migrate import checks, durations, kinds
+from portkey_migrate import checks, kinds
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine import written
 from portkey_migrate.engine.deleted_machines import data_lost_with_vm
 from portkey_migrate.engine.deleted_objects import deleted_objects
@@ -19,13 +20,13 @@ from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.unfinished import unfinished
 from portkey_migrate.engine.waiting import check_until
 from portkey_migrate.errors import Blocked, OutsideWindow, Refused, Usage
-from portkey_migrate.items import Confirm, Item, Question, Recipe
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.model import Inventory
+from portkey_migrate.model.tasks import method_text
 from portkey_migrate.plan.windows import next_opening
 from portkey_migrate.recipes import Method
-from portkey_migrate.systems.context import Context
-from portkey_migrate.tasks import method_text
+from portkey_migrate.steps.items import Confirm, Item, Question, Recipe
+from portkey_migrate.text import durations
 
 LEASE_TIMEOUT = 25.0  # seconds for a check that waits for a node to renew its Lease, which it does every 10 s
 

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.engine.estimates import fill_in
 from portkey_migrate.errors import MigrateError
-from portkey_migrate.items import Check, Confirm, Question
 from portkey_migrate.model import Change, products, split_path
-from portkey_migrate.quoting import shell_line
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.items import Check, Confirm, Question
+from portkey_migrate.text.quoting import shell_line
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.subjects import Subjects

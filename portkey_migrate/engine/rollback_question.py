@@ -10,15 +10,15 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING
 
+from portkey_migrate.apps.images import digest
 from portkey_migrate.checks.images import containers
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.estimates import about, rounded
 from portkey_migrate.engine.rollback_rows import is_switchover
 from portkey_migrate.errors import MigrateError
 from portkey_migrate.journal import guard_file, outages
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.recipes import Method
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.images import digest
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.subjects import Subjects

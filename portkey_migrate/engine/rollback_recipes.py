@@ -11,13 +11,12 @@ from dataclasses import asdict, dataclass, fields, replace
 from functools import cached_property, lru_cache
 from typing import Any
 
-from portkey_migrate import items, stored_values
-from portkey_migrate.items import Item, Recipe, Undo
 from portkey_migrate.journal import formats
 from portkey_migrate.journal.rows import Row
-from portkey_migrate.model import Entry, Inventory
+from portkey_migrate.model import Entry, Inventory, stored_values
 from portkey_migrate.recipes import Method
-from portkey_migrate.steps import Step
+from portkey_migrate.steps import Step, items
+from portkey_migrate.steps.items import Item, Recipe, Undo
 
 #: The fields of a method that are data. A rollback reads its checks, texts and estimates from them.
 _SETTINGS = tuple(field.name for field in fields(Method) if not str(field.type).startswith("Callable"))

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from portkey_migrate import items, recipes
-from portkey_migrate.items import Undo
+from portkey_migrate import recipes
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
+from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.model import Entry, Inventory, Ref
 from portkey_migrate.recipes import Method
-from portkey_migrate.state_machines import Lifecycle
-from portkey_migrate.steps import Step
+from portkey_migrate.steps import Step, items
+from portkey_migrate.steps.items import Undo
 
 
 def is_switchover(row: Row | NewRow) -> bool:

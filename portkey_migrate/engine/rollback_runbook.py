@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from portkey_migrate import checks, items
-from portkey_migrate.items import Check, Undo
-from portkey_migrate.quoting import markdown, shell_line
-from portkey_migrate.steps import Step
+from portkey_migrate import checks
+from portkey_migrate.steps import Step, items
+from portkey_migrate.steps.items import Check, Undo
+from portkey_migrate.text.quoting import markdown, shell_line
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.rows import NewRow

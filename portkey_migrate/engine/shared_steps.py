@@ -11,12 +11,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from portkey_migrate import items
 from portkey_migrate.engine.waiting import POLL_INTERVAL
 from portkey_migrate.journal.to_undo import transitions_to_undo
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, skip
-from portkey_migrate.steps import Step
+from portkey_migrate.model.results import CheckResult, skip
+from portkey_migrate.steps import Step, items
+from portkey_migrate.text.quoting import listed
 
 if TYPE_CHECKING:
     from portkey_migrate.journal import Journal

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.engine.waiting import repeat_until_final
 from portkey_migrate.errors import Refused, Usage
-from portkey_migrate.results import CheckResult, ok
+from portkey_migrate.model.results import CheckResult, ok
 
 if TYPE_CHECKING:
+    from portkey_migrate.cluster.context import Context
     from portkey_migrate.ports import OperatorPrompt
     from portkey_migrate.steps import Step
-    from portkey_migrate.systems.context import Context
 
 _SILENCE = 120.0  # seconds; etcd chooses a new leader and the virtual address moves in less
 

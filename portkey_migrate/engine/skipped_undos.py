@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.rollback_recipes import RollbackRecipe
 from portkey_migrate.errors import MigrateError, Refused
 from portkey_migrate.journal.rows import Row, Subject, Transition
-from portkey_migrate.quoting import listed
-from portkey_migrate.systems.context import Context
+from portkey_migrate.text.quoting import listed
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.subjects import Subjects

@@ -7,7 +7,10 @@ from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate import aliases, checks, items, kinds, platforms, recipes
+from portkey_migrate import checks, kinds, platforms, recipes
+from portkey_migrate.apps.node_liveness import KEPT_OBSERVATIONS
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.shared_context import sharing
 from portkey_migrate.discovery.changes import changes_since_prepared
 from portkey_migrate.discovery.reading import unassigned_objects
 from portkey_migrate.engine.copies_back import target_has_writes
@@ -17,14 +20,12 @@ from portkey_migrate.engine.rollback_rows import step_without_undo, switchover_a
 from portkey_migrate.engine.shared_steps import SharedSteps
 from portkey_migrate.errors import NoMethod, UnknownName, Usage
 from portkey_migrate.journal.rows import Row, Subject, Transition, recorded_method
+from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.kinds.node import last_server
-from portkey_migrate.model import App, Entry, Inventory, Node, Plan, Task
+from portkey_migrate.model import App, Entry, Inventory, Node, Plan, Task, aliases
+from portkey_migrate.model.results import CheckResult
 from portkey_migrate.recipes import Method
-from portkey_migrate.results import CheckResult
-from portkey_migrate.state_machines import Lifecycle
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.node_liveness import KEPT_OBSERVATIONS
-from portkey_migrate.systems.shared_context import sharing
+from portkey_migrate.steps import items
 
 if TYPE_CHECKING:
     from portkey_migrate.journal import Journal
@@ -42,7 +43,7 @@ class Subjects:
     journal: Journal
     connect: Callable[[], tuple[Mapping[str, System], Mapping[str, tuple[str, str]]]]
     ports: Ports
-    new_context: Callable[..., Context] = Context  # a command that changes nothing can use `systems/shared_context.py`
+    new_context: Callable[..., Context] = Context  # a command that changes nothing can use `cluster/shared_context.py`
     stranded_apps: Callable[[Subjects], Mapping[str, str]] = field(kw_only=True)  # of `blockers.py`, which asks this class
     _observations: dict[str, dict[str, Any]] = field(default_factory=dict)  # by subject: what this command has seen of its nodes
 

@@ -14,7 +14,8 @@ from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING, NamedTuple
 
-from portkey_migrate import checks, items
+from portkey_migrate import checks
+from portkey_migrate.cluster.names import MADE_BY_FIELD, MARK_FIELD, has_annotations
 from portkey_migrate.engine import own_commands, ownership
 from portkey_migrate.engine.deleted_objects import result_if_deleted
 from portkey_migrate.engine.ended_target import ends_with_target
@@ -34,21 +35,20 @@ from portkey_migrate.errors import (
     Unreachable,
     Usage,
 )
-from portkey_migrate.items import Check, Confirm, Item, Question, Undo, step_of
 from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
-from portkey_migrate.steps import Step
-from portkey_migrate.systems import log
-from portkey_migrate.systems.names import MADE_BY_FIELD, MARK_FIELD, has_annotations
-from portkey_migrate.tasks import OwnCommand
+from portkey_migrate.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.model.tasks import OwnCommand
+from portkey_migrate.steps import Step, items
+from portkey_migrate.steps.items import Check, Confirm, Item, Question, Undo, step_of
+from portkey_migrate.systems.local import log
 
 if TYPE_CHECKING:
+    from portkey_migrate.cluster.context import Context
     from portkey_migrate.engine.hooks import Hooks
     from portkey_migrate.engine.shared_steps import SharedSteps
     from portkey_migrate.journal import Journal
     from portkey_migrate.journal.rows import Row, Transition
     from portkey_migrate.ports import OperatorPrompt
-    from portkey_migrate.systems.context import Context
 
 
 #: A request without reply may still land until the API server's own time-out (60 s, facts/kubernetes#requests-without-a-reply).

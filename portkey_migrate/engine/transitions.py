@@ -11,6 +11,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal, NoReturn
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.copies_back import copy_back
 from portkey_migrate.engine.ended_target import target_has_ended
 from portkey_migrate.engine.events import EventHandler
@@ -37,7 +38,6 @@ from portkey_migrate.errors import (
 )  # fmt: skip
 from portkey_migrate.journal.leftovers import leftovers
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
-from portkey_migrate.systems.context import Context
 
 
 @dataclass(frozen=True)

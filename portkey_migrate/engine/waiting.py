@@ -6,9 +6,9 @@ from collections.abc import Callable
 from typing import Any
 
 from portkey_migrate import checks
+from portkey_migrate.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.errors import NotServed, Unreachable
-from portkey_migrate.results import CheckResult
-from portkey_migrate.systems.context import RETRY_AFTER, Context
+from portkey_migrate.model.results import CheckResult
 
 POLL_INTERVAL = 0.05  # seconds between two checks of something that cannot be watched, such as an HTTP reply; a longer interval adds downtime
 MIN_PAUSE = 0.01  # the shortest pause between two checks, for those that take longer than POLL_INTERVAL themselves (rbd)

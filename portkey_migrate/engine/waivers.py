@@ -9,7 +9,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
 
-from portkey_migrate import items
+from portkey_migrate.apps.node_liveness import app_pods, nodes_of, recorded_nodes
+from portkey_migrate.cluster.context import Context, is_node_ready
 from portkey_migrate.engine.copies_back import copy_back, has_attempt, target_has_writes, without_copies
 from portkey_migrate.engine.ended_target import target_has_ended
 from portkey_migrate.engine.postponed_rows import is_postponed, needs_machine, needs_talos, postponed
@@ -17,9 +18,8 @@ from portkey_migrate.engine.preconditions import Preconditions
 from portkey_migrate.errors import Refused, Unreachable
 from portkey_migrate.journal.rows import NewRow, Row, Subject
 from portkey_migrate.model import AppInventory, Host, Inventory, Ref, value_at
-from portkey_migrate.systems.context import Context, is_node_ready
-from portkey_migrate.systems.machine_data import only_node, selects_node
-from portkey_migrate.systems.node_liveness import app_pods, nodes_of, recorded_nodes
+from portkey_migrate.nodes.machine_data import only_node, selects_node
+from portkey_migrate.steps import items
 
 TALOS_IS_OFF, WITHOUT_COPY = "--talos-is-off", "--without-copy"
 _WATCHER_TIMEOUT = 120.0  # seconds; Ceph stops listing a dead client after 30 (facts/ceph#frozen-writers)

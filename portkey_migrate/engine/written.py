@@ -9,12 +9,12 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.checks.databases import COUNTED, count_rows
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.rollback_rows import is_switchover
 from portkey_migrate.errors import MigrateError
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.model import AppInventory, Ref
-from portkey_migrate.results import CheckResult, ok, skip
-from portkey_migrate.systems.context import Context
+from portkey_migrate.model.results import CheckResult, ok, skip
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.subjects import Subjects

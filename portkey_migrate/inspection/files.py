@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from portkey_migrate.cluster.names import ARGOCD
 from portkey_migrate.discovery.custom_kinds import proposed_kinds
 from portkey_migrate.discovery.object_index import CLAIM
 from portkey_migrate.discovery.routes import ANY_HOST
@@ -21,10 +22,9 @@ from portkey_migrate.inspection.machines import Machine, roles
 from portkey_migrate.inspection.phases import Phase, Row, phases
 from portkey_migrate.inspection.products import unusual_names
 from portkey_migrate.model import API_VERSION, Selector
+from portkey_migrate.nodes.machine_data import CLAIMS
 from portkey_migrate.plan.secrets import is_secret_key
-from portkey_migrate.systems.machine_data import CLAIMS
-from portkey_migrate.systems.names import ARGOCD
-from portkey_migrate.yaml_writer import decide, entry, value
+from portkey_migrate.text.yaml_writer import decide, entry, value
 
 _TALOS, _KUBERNETES = "v1.12.3", "v1.35.0"
 _TRAEFIK_VALUES = """\

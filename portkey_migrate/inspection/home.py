@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
+from portkey_migrate.cluster.names import CEPH_RBD
 from portkey_migrate.discovery.assignment import Assignment, propose
 from portkey_migrate.discovery.methods import Proposal, propose_methods
 from portkey_migrate.discovery.mounts import Mount, list_mounts
@@ -19,9 +20,8 @@ from portkey_migrate.inspection.machines import Machine, find_machines
 from portkey_migrate.inspection.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, recognize
 from portkey_migrate.model import value_at
 from portkey_migrate.model.ways import COPY, OPERATOR
-from portkey_migrate.systems.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
-from portkey_migrate.systems.names import CEPH_RBD
-from portkey_migrate.systems.nfs import share_of
+from portkey_migrate.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
+from portkey_migrate.volumes.nfs import share_of
 
 _ACCOUNT_FOR_THEM = "Before K3s ends, name each in `select` of an app or in `leave-behind`"
 

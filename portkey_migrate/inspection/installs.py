@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from itertools import filterfalse
 from typing import Any, NamedTuple
 
+from portkey_migrate.cluster.names import ARGOCD, ROOK_CSI_SECRETS
 from portkey_migrate.discovery.object_index import Object
 from portkey_migrate.discovery.platform_parts import PRODUCTS
 from portkey_migrate.inspection.addresses import gives_addresses
@@ -15,7 +16,6 @@ from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.products import LONGHORN
 from portkey_migrate.model import value_at
 from portkey_migrate.model.ways import REBIND
-from portkey_migrate.systems.names import ARGOCD, ROOK_CSI_SECRETS
 
 _OF_PRODUCT = {ARGOCD: "argocd", "flux": "flux-system", "local-path": "local-path-provisioner"}
 _GITOPS = ("argocd", "flux-system")

@@ -11,7 +11,7 @@ from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.installs import Item
 from portkey_migrate.inspection.machines import CONTROL_PLANES
 from portkey_migrate.model import EXPORTED
-from portkey_migrate.systems.placement import quantity
+from portkey_migrate.nodes.placement import quantity
 
 #: The task that waits for the operator's Talos cluster.
 TALOS_RUNS = "talos-runs"

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from typing import NamedTuple
 
+from portkey_migrate.apps.ingress_address import is_controller_service
+from portkey_migrate.cluster.names import ARGOCD, CEPH_RBD, LOCAL_PATH
 from portkey_migrate.discovery.ways import LONGHORN, NFS, storage_of
 from portkey_migrate.inspection.components import components
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.model import value_at
 from portkey_migrate.model.plan import PlatformNames
-from portkey_migrate.systems.ingress_address import is_controller_service
-from portkey_migrate.systems.names import ARGOCD, CEPH_RBD, LOCAL_PATH
 
 __all__ = ["LOCAL_PATH", "LONGHORN", "NFS", "NONE", "Products", "recognize"]
 

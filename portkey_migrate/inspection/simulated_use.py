@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
+from portkey_migrate.cluster.names import ARGOCD, CEPH_RBD, FLUX
+from portkey_migrate.cluster.workloads import claims_of_pods, is_on
 from portkey_migrate.discovery.assignment import AssignedApp
 from portkey_migrate.discovery.object_index import CLAIM, labels_of
 from portkey_migrate.discovery.objects import ObjectKey
@@ -14,10 +16,8 @@ from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.simulated_objects import Manifest, SimulatedObjects
 from portkey_migrate.model import value_at
 from portkey_migrate.model.ways import COPY, REBIND
+from portkey_migrate.nodes.placement import quantity
 from portkey_migrate.platforms import routes
-from portkey_migrate.systems.names import ARGOCD, CEPH_RBD, FLUX
-from portkey_migrate.systems.placement import quantity
-from portkey_migrate.systems.workloads import claims_of_pods, is_on
 
 #: The kind of what deploys an app → `deployed` in the lab.
 _DEPLOYED = {"Application": ARGOCD, "HelmRelease": "helm-release", "Kustomization": FLUX}

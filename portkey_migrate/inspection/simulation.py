@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from ipaddress import ip_address, ip_network
 from typing import Any
 
+from portkey_migrate.cluster.names import ARGOCD, CEPH_RBD, FLUX
 from portkey_migrate.inspection.components import component_of
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.home import Home
@@ -20,9 +21,8 @@ from portkey_migrate.inspection.products import LOCAL_PATH, NFS
 from portkey_migrate.inspection.simulated_objects import CEPH_CLASS, LOCAL_CLASS, NFS_CLASS
 from portkey_migrate.inspection.simulated_use import SimulatedUse
 from portkey_migrate.model import value_at
-from portkey_migrate.systems.names import ARGOCD, CEPH_RBD, FLUX
-from portkey_migrate.systems.placement import quantity
-from portkey_migrate.yaml_writer import entry, value
+from portkey_migrate.nodes.placement import quantity
+from portkey_migrate.text.yaml_writer import entry, value
 
 _INGRESSES = ("traefik", "ingress-nginx")
 #: The main storage of a cluster → its class in the lab. Any other has volumes that only this cluster can use, as local-path does.

@@ -12,7 +12,7 @@ from typing import Final
 
 from portkey_migrate.errors import JournalUnusable
 from portkey_migrate.journal import state_files
-from portkey_migrate.quoting import shell_word
+from portkey_migrate.text.quoting import shell_word
 
 NAME: Final = "hmac.key"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from portkey_migrate.results import LEFTOVER
+from portkey_migrate.model.results import LEFTOVER
 
 
 def leftovers(rows: Iterable[Any]) -> list[str]:

@@ -20,7 +20,7 @@ from typing import Any
 from portkey_migrate.journal import file, formats, lock, trust
 from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, recorded_method, select, when
-from portkey_migrate.tasks import ALL_AT_ONCE, ROLLING, method_text
+from portkey_migrate.model.tasks import ALL_AT_ONCE, ROLLING, method_text
 
 
 @dataclass(frozen=True)

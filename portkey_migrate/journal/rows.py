@@ -15,8 +15,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
 
 from portkey_migrate.journal.formats import converted, decoded, stamped
-from portkey_migrate.results import CheckResult
-from portkey_migrate.tasks import ALL_AT_ONCE, ROLLING
+from portkey_migrate.model.results import CheckResult
+from portkey_migrate.model.tasks import ALL_AT_ONCE, ROLLING
 
 if TYPE_CHECKING:
     from portkey_migrate.model import Change, Direction

@@ -43,8 +43,8 @@ from portkey_migrate.journal.seal import verified_seal
 from portkey_migrate.journal.seeding import Lifecycles, Seeding
 from portkey_migrate.journal.upgrade import upgrade
 from portkey_migrate.model import Change, Direction, Plan
+from portkey_migrate.model.results import CheckResult
 from portkey_migrate.ports import Clock, Ids
-from portkey_migrate.results import CheckResult
 
 
 class Journal(CreatedObjects):

@@ -14,13 +14,13 @@ from functools import cache
 from typing import Any, ClassVar, Generic, TypeVar
 
 from portkey_migrate import checks
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import UnknownName
-from portkey_migrate.items import Recipe
+from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.model import Entry, Inventory, Plan, Task
-from portkey_migrate.state_machines import Lifecycle
-from portkey_migrate.stored_values import OtherFieldsError, decode
-from portkey_migrate.systems.context import Context
-from portkey_migrate.tasks import ROLLING
+from portkey_migrate.model.stored_values import OtherFieldsError, decode
+from portkey_migrate.model.tasks import ROLLING
+from portkey_migrate.steps.items import Recipe
 
 _Inventory = TypeVar("_Inventory", bound=Inventory)
 

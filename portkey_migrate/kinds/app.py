@@ -6,18 +6,17 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, ClassVar
 
-from portkey_migrate import tasks
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import own_name
 from portkey_migrate.discovery.fences import with_fences
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.kinds import Kind
 from portkey_migrate.kinds.lifecycles.app import ALL_AT_ONCE, ONE_BY_ONE
-from portkey_migrate.model import App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume
+from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
+from portkey_migrate.model import App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume, tasks
 from portkey_migrate.model.inventory import BY_POLICY
 from portkey_migrate.model.ways import COPY, REBIND
-from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.steps.object_rules import USUAL_KINDS
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import own_name
 
 
 class Apps(Kind[AppInventory]):

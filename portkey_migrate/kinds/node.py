@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Any, ClassVar, Final
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
 from portkey_migrate.kinds import Kind
 from portkey_migrate.kinds.lifecycles.node import CONVERTED, NEW, STOPPED
+from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.model import NEW_NODE, STOPPED_NODE, Entry, Node, NodeInventory, Ref
-from portkey_migrate.state_machines import Lifecycle
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of, own_taints
-from portkey_migrate.systems.talos.machines import survey
+from portkey_migrate.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of, own_taints
+from portkey_migrate.nodes.talos_machines import survey
 
 NODE: Final = "node"
 

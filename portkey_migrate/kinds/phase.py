@@ -6,7 +6,7 @@ from typing import ClassVar, Never
 
 from portkey_migrate.kinds import Kind
 from portkey_migrate.kinds.lifecycles.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
-from portkey_migrate.state_machines import Lifecycle
+from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 
 
 class Phases(Kind[Never]):

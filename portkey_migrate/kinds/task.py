@@ -6,16 +6,16 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any, ClassVar
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import calls_name
 from portkey_migrate.kinds import Kind
+from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.kinds.lifecycles.task import TASK
 from portkey_migrate.model import AppInventory, Entry, Plan, Task
+from portkey_migrate.model.tasks import FREE_K3S_DISKS, CopiedObjects
 from portkey_migrate.platforms import clusters_of
-from portkey_migrate.state_machines import Lifecycle
 from portkey_migrate.steps import Step, seed, storage_test
 from portkey_migrate.steps.fence import objects_of_fence
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import calls_name
-from portkey_migrate.tasks import FREE_K3S_DISKS, CopiedObjects
 
 
 class Tasks(Kind[CopiedObjects]):

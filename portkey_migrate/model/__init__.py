@@ -33,7 +33,7 @@ from portkey_migrate.model.plan import (
     Task,
     Window,
 )  # fmt: skip
-from portkey_migrate.tasks import EXPORTED, STOPPED_NODE
+from portkey_migrate.model.tasks import EXPORTED, STOPPED_NODE
 
 API_VERSION = "portkey.dev/v1"
 

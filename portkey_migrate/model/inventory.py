@@ -10,8 +10,8 @@ from portkey_migrate.model.changes import (
     Ref,
 )
 from portkey_migrate.model.hardware import Hardware
+from portkey_migrate.model.tasks import ROLLING, CopiedObjects
 from portkey_migrate.model.ways import COPY, EXPORT, REBIND, REMOUNT
-from portkey_migrate.tasks import ROLLING, CopiedObjects
 
 #: The kinds of fences: an admission policy for the app's Pods, a quota for its whole namespace, or none.
 BY_POLICY, BY_QUOTA, NO_FENCE = "policy", "quota", "none"
@@ -21,7 +21,7 @@ BY_POLICY, BY_QUOTA, NO_FENCE = "policy", "quota", "none"
 class Member:
     """One workload of an app."""
 
-    kind: str  # one of `systems/workloads.py`
+    kind: str  # one of `cluster/workloads.py`
     name: str
     replicas: int  # on the source before the move. A DaemonSet has 1 if it runs on any node, because Talos has other nodes
     namespace: str
@@ -96,7 +96,7 @@ class Database:
     namespace: str
     member: str  # its `Member.label`
     container: str
-    engine: str  # one of `systems/databases.py`
+    engine: str  # one of `volumes/databases.py`
 
 
 @dataclass(frozen=True)

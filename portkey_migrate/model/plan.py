@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Protocol
 
+from portkey_migrate.model.tasks import ALL_AT_ONCE, ROLLING, STOPPED_NODE, Commands, Words
 from portkey_migrate.model.ways import VolumeSettings
-from portkey_migrate.tasks import ALL_AT_ONCE, ROLLING, STOPPED_NODE, Commands, Words
 
 #: The method of a node that does not exist yet.
 NEW_NODE = "create"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from portkey_migrate.model.tasks import PLACEHOLDER, PLACEHOLDERS, Words
 from portkey_migrate.plan.document import Document, Loc
 from portkey_migrate.plan.faults import Fault, did_you_mean
-from portkey_migrate.tasks import PLACEHOLDER, PLACEHOLDERS, Words
 
 
 def read(value: Any, doc: Document, loc: Loc, faults: list[Fault], more: tuple[str, ...] = ()) -> tuple[Words, ...]:

@@ -10,9 +10,24 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate import aliases
 from portkey_migrate.errors import NoPlan, PlanInvalid
-from portkey_migrate.model import EXPORTED, AllAtOnce, App, Cluster, CountedLines, MachineSettings, Need, Node, Phase, PhaseItem, Plan, Selector, Task
+from portkey_migrate.model import (
+    EXPORTED,
+    AllAtOnce,
+    App,
+    Cluster,
+    CountedLines,
+    MachineSettings,
+    Need,
+    Node,
+    Phase,
+    PhaseItem,
+    Plan,
+    Selector,
+    Task,
+    aliases,
+)
+from portkey_migrate.model.tasks import ALL_AT_ONCE, MOVE, ROLLING, Commands
 from portkey_migrate.model.ways import VolumeSettings
 from portkey_migrate.plan import commands, document, home, rules, subject_names
 from portkey_migrate.plan.document import KEY, Document, Loc
@@ -35,7 +50,6 @@ from portkey_migrate.plan.faults import Fault, did_you_mean, messages
 from portkey_migrate.plan.names import Names
 from portkey_migrate.plan.order import Order, PlannedItem
 from portkey_migrate.plan.validation import validate
-from portkey_migrate.tasks import ALL_AT_ONCE, MOVE, ROLLING, Commands
 
 #: How many apps stop and start side by side if all of them are down in any case.
 _TOGETHER = 8

@@ -13,12 +13,12 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any, ClassVar
 
+from portkey_migrate.cluster.context import Context, PlannedCall
+from portkey_migrate.cluster.names import ARGOCD
 from portkey_migrate.errors import UnknownName
-from portkey_migrate.items import Item
 from portkey_migrate.model import AppInventory, Ref, Side
 from portkey_migrate.model.inventory import SharedDeployer
-from portkey_migrate.systems.context import Context, PlannedCall
-from portkey_migrate.systems.names import ARGOCD
+from portkey_migrate.steps.items import Item
 
 
 @dataclass(frozen=True)

@@ -14,9 +14,9 @@ from functools import cache
 from typing import Any, Literal
 
 from portkey_migrate import steps
-from portkey_migrate.items import Check, Item, Question, Recipe, Undo
 from portkey_migrate.model import Change
-from portkey_migrate.tasks import ALL_AT_ONCE, ROLLING
+from portkey_migrate.model.tasks import ALL_AT_ONCE, ROLLING
+from portkey_migrate.steps.items import Check, Item, Question, Recipe, Undo
 
 
 @dataclass(frozen=True)
@@ -64,16 +64,16 @@ def method_for(name: str, strategy: str) -> Method | None:
     method = methods().get(name)
     if method is None or method.kind != "app" or strategy != ALL_AT_ONCE:
         return method
-    at_once: Method = importlib.import_module(f"{__name__}.all_at_once").at_once(method)  # that module imports this one
+    at_once: Method = importlib.import_module(f"{__name__}.apps.all_at_once").at_once(method)  # that module imports this one
     return at_once
 
 
 @cache
 def methods() -> dict[str, Method]:
-    """All methods by name, from the `METHOD` or `METHODS` of each file in this folder. Those for apps have the rolling strategy."""
+    """All methods by name, from the `METHOD` or `METHODS` of each file below this folder. Those for apps have the rolling strategy."""
     out = {}
-    for module in pkgutil.iter_modules(__path__):
-        found = importlib.import_module(f"{__name__}.{module.name}")
+    for module in pkgutil.walk_packages(__path__, f"{__name__}."):
+        found = importlib.import_module(module.name)
         for method in (*getattr(found, "METHODS", ()), *([found.METHOD] if hasattr(found, "METHOD") else [])):
             out[method.name] = method
     return dict(sorted(out.items()))

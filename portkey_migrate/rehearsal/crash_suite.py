@@ -14,17 +14,17 @@ from typing import Any
 
 from portkey_migrate import checks
 from portkey_migrate.checks import CheckDefinition
-from portkey_migrate.items import Check, Confirm
 from portkey_migrate.journal import read
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab.verdict.fingerprint import allowed
 from portkey_migrate.model import App
+from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.rehearsal import crash_points, run, sampling, subjects
 from portkey_migrate.rehearsal.rehearse import example_world
 from portkey_migrate.rehearsal.sampling import Sample
 from portkey_migrate.rehearsal.seed_suite import SUBJECTS
 from portkey_migrate.rehearsal.suite import Outcome, exit_status, outcomes
-from portkey_migrate.tasks import ROLLING
+from portkey_migrate.steps.items import Check, Confirm
 
 SAMPLE_SIZES = {"rollback_at": 2, "scenario": 8}
 MIN_POINTS = {"stateless": 20, "handover": 60}

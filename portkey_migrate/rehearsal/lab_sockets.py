@@ -17,7 +17,7 @@ from pathlib import Path
 
 from portkey_migrate.errors import Usage
 from portkey_migrate.journal import state_files, trust
-from portkey_migrate.quoting import shell_word
+from portkey_migrate.text.quoting import shell_word
 
 _RECORD = "lab.json"
 _PREFIX = "pm-lab-"

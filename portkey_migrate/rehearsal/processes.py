@@ -43,10 +43,10 @@ _MODULES = (
     "portkey_migrate.lab.worlds",
     "portkey_migrate.report.formats.json",
     "portkey_migrate.session",
-    "portkey_migrate.systems.hosts",
+    "portkey_migrate.systems.k3s.hosts",
     "portkey_migrate.systems.kube",
     "portkey_migrate.systems.proxmox",
-    "portkey_migrate.systems.real",
+    "portkey_migrate.systems.local.real",
     "proxmoxer",
     "structlog",
     "transitions",
@@ -65,8 +65,10 @@ def import_modules() -> None:
     """Imports all modules that the forked processes need, and builds what each of them would build again."""
     for name in _MODULES:
         importlib.import_module(name)
-    from portkey_migrate import checks, items, kinds, recipes, steps, stored_values
+    from portkey_migrate import checks, kinds, recipes, steps
     from portkey_migrate.journal.queries import compile_queries
+    from portkey_migrate.model import stored_values
+    from portkey_migrate.steps import items
 
     for registry in (checks.registry, recipes.methods, steps.registry):
         registry()

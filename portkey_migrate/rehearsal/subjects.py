@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate import checks, kinds, recipes, session
 from portkey_migrate.journal import read
 from portkey_migrate.plan.windows import next_opening
-from portkey_migrate.recipes import vm_snapshots
+from portkey_migrate.recipes.tasks import vm_snapshots
 
 if TYPE_CHECKING:
+    from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
     from portkey_migrate.model import Plan
-    from portkey_migrate.state_machines import Lifecycle
 
 
 def load_plan(home: Path) -> Plan:

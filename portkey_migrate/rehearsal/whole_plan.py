@@ -9,10 +9,10 @@ from typing import Any
 
 from portkey_migrate.kinds.lifecycles.phase import CLOSED, PENDING
 from portkey_migrate.kinds.node import NODE
+from portkey_migrate.model.tasks import FREE_K3S_DISKS
 from portkey_migrate.rehearsal import run
 from portkey_migrate.rehearsal.repeated_advance import advance_phases, states_of
 from portkey_migrate.rehearsal.run import RehearsalRequest, RunningRehearsal
-from portkey_migrate.tasks import FREE_K3S_DISKS
 
 ALL = "all"
 WORLD = "portkey-start-apps"  # in which the shipped plan begins

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate.model.plan import Plan, PlatformNames
+from portkey_migrate.model.tasks import FREE_K3S_DISKS
 from portkey_migrate.plan import document
-from portkey_migrate.tasks import FREE_K3S_DISKS
 
 #: Keys of a cluster that do not apply: the lab has Argo CD and ingress-nginx where their charts put them.
 _PLACES = ("argocd-namespace", "ingress-service")

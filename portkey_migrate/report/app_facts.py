@@ -9,13 +9,13 @@ from collections.abc import Sequence
 from datetime import datetime, tzinfo
 from typing import Any
 
-from portkey_migrate.durations import duration
-from portkey_migrate.effects import POSTPONED
 from portkey_migrate.journal import outages
-from portkey_migrate.quoting import listed
+from portkey_migrate.model.effects import POSTPONED
 from portkey_migrate.report import active_writer, words
 from portkey_migrate.report.rollback_end import RollbackEnd, source_nodes
 from portkey_migrate.report.serving import CLUSTERS, OpenTransition, effect
+from portkey_migrate.text.durations import duration
+from portkey_migrate.text.quoting import listed
 
 WAITS_FOR_TALOS = "on Talos"  # the topic of what a rollback has postponed
 

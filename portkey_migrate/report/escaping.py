@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.quoting import visible
 from portkey_migrate.report.pages import Block, Command, Line, Page, Rule, Table, Verbatim
 from portkey_migrate.report.terminal import MARKS
+from portkey_migrate.text.quoting import visible
 
 #: The characters that are kept at the beginning and the end of a text. A long message must not scroll a question off the screen.
 _FIRST, _LAST = 1500, 500

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from datetime import datetime, tzinfo
 from typing import Any, NamedTuple
 
-from portkey_migrate.durations import duration
 from portkey_migrate.report import API_VERSION, words
 from portkey_migrate.report.pages import MARK_COLUMN, Block, Column, Line, Table
+from portkey_migrate.text.durations import duration
 
 _SYMBOLS = {"done": "✔", "rolled-back": "✖", "blocked": "✖", "parked": "✖", None: "◐"}
 _OUTCOMES = {"done": "done", "rolled-back": "rolled back", "blocked": "blocked", "parked": "stopped", None: "not finished"}

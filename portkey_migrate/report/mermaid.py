@@ -8,7 +8,7 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Iterator, Sequence
 
-from portkey_migrate.state_machines import ADVANCE, Arrow, Lifecycle
+from portkey_migrate.kinds.lifecycles.state_machines import ADVANCE, Arrow, Lifecycle
 
 _WIDTH = 80
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from portkey_migrate.model.tasks import ALL_AT_ONCE
 from portkey_migrate.report import words
 from portkey_migrate.report.app_facts import WAITS_FOR_TALOS
 from portkey_migrate.report.serving import OpenTransition
 from portkey_migrate.report.status import SubjectStatus
-from portkey_migrate.tasks import ALL_AT_ONCE
 
 Commands = list[tuple[str, str]]
 

@@ -8,9 +8,9 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.kinds.lifecycles.phase import PENDING
-from portkey_migrate.quoting import shell_line
 from portkey_migrate.report import API_VERSION, words
 from portkey_migrate.report.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table
+from portkey_migrate.text.quoting import shell_line
 
 _COLUMNS = (MARK_COLUMN, Column("SUBJECT"), Column("METHOD"), Column("STATE"), Column("GOAL"))
 _NOTE = Column("NOTE", folds=True, below=True)

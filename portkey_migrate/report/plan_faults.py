@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.quoting import listed
 from portkey_migrate.report import API_VERSION, words
 from portkey_migrate.report.pages import Block, Line
+from portkey_migrate.text.quoting import listed
 
 
 class Faults(NamedTuple):

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from portkey_migrate.durations import duration
 from portkey_migrate.report import API_VERSION, words
 from portkey_migrate.report.pages import Block, Column, Command, Line, Rule, Table
+from portkey_migrate.text.durations import duration
 
 _WORDS = {"moves": "How", "back": "Rollback", "products": "Products"}
 _COLUMNS = (

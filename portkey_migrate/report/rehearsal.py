@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from portkey_migrate.durations import duration
-from portkey_migrate.quoting import listed
 from portkey_migrate.report import words
 from portkey_migrate.report.pages import Block, Column, Command, Line, Table
+from portkey_migrate.text.durations import duration
+from portkey_migrate.text.quoting import listed
 
 _EXITS = {"clean": 0, "blocked": 3}
 _NOT_CLEAN = 11

@@ -6,11 +6,11 @@ import textwrap
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate import yaml_writer
-from portkey_migrate.quoting import shell_line
+from portkey_migrate.nodes.vm_privileges import paths_of
 from portkey_migrate.report import API_VERSION
 from portkey_migrate.report.pages import Block, Command, Line, Verbatim
-from portkey_migrate.systems.vm_privileges import paths_of
+from portkey_migrate.text import yaml_writer
+from portkey_migrate.text.quoting import shell_line
 
 _CLUSTERS = {"source": "K3s", "target": "Talos"}
 _APPLY = {

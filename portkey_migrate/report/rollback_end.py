@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from portkey_migrate.model.tasks import ALL_AT_ONCE
 from portkey_migrate.report import words
-from portkey_migrate.tasks import ALL_AT_ONCE
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.guard_file import GuardRecord
@@ -40,14 +40,14 @@ def ends(snapshot: Any, guard: GuardRecord | None) -> dict[str, RollbackEnd]:
 
 def k3s_is_destroyed(snapshot: Any) -> bool:
     """Whether the disks of K3s are gone, with which it could start again."""
-    from portkey_migrate.tasks import FREE_K3S_DISKS
+    from portkey_migrate.model.tasks import FREE_K3S_DISKS
 
     return snapshot.k3s_is_destroyed or any(one.method == FREE_K3S_DISKS and snapshot.means(one, "done") for one in snapshot.subjects)
 
 
 def last_machine(snapshot: Any) -> Any | None:
     """The node with which K3s has ended. None: K3s still has a machine."""
-    from portkey_migrate.tasks import STOPPED_NODE
+    from portkey_migrate.model.tasks import STOPPED_NODE
 
     machines = [one for one in snapshot.subjects if one.kind == "node" and one.method in ("convert", STOPPED_NODE)]
     if any(snapshot.means(one, "first") or one.state == "drained" for one in machines):

@@ -7,8 +7,8 @@ from datetime import datetime
 from typing import Any, NamedTuple
 
 from portkey_migrate.journal import outages
+from portkey_migrate.model.tasks import ALL_AT_ONCE
 from portkey_migrate.report.rollback_end import RollbackEnd, k3s_is_destroyed
-from portkey_migrate.tasks import ALL_AT_ONCE
 
 #: `Subject.serves` as a screen shows it. An app that was never routed elsewhere is served as before the migration.
 CLUSTERS = {"": "K3s", "source": "K3s", "target": "Talos", "nobody": "nobody"}
@@ -36,7 +36,7 @@ class OpenTransition(NamedTuple):
 
 
 def effect(row: Any) -> str:
-    """The recorded effect of a row or of an entry check's result (`effects.py`)."""
+    """The recorded effect of a row or of an entry check's result (`model/effects.py`)."""
     return str((row.item if hasattr(row, "item") else row.data).get("effect", ""))
 
 

@@ -6,13 +6,13 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from portkey_migrate import durations
-from portkey_migrate.quoting import listed
+from portkey_migrate.model.tasks import method_text, waits_for_talos
 from portkey_migrate.report import next_commands, rollback_end, serving, words
 from portkey_migrate.report.rollback_end import RollbackEnd
 from portkey_migrate.report.serving import OpenTransition
 from portkey_migrate.report.status import Report, SubjectStatus, waiting_apps
-from portkey_migrate.tasks import method_text, waits_for_talos
+from portkey_migrate.text import durations
+from portkey_migrate.text.quoting import listed
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.guard_file import GuardRecord

@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate import plan as plans
 from portkey_migrate.kinds import lifecycle
-from portkey_migrate.quoting import listed
 from portkey_migrate.report import status_page, timeline, user_notices, words
 from portkey_migrate.report.overview import PlanOverview
 from portkey_migrate.report.pages import Block, Column, Line, Table
 from portkey_migrate.report.status import Report, SubjectStatus
 from portkey_migrate.report.timeline import Timeline
 from portkey_migrate.report.user_notices import UserNotices
+from portkey_migrate.text.quoting import listed
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.guard_file import GuardRecord

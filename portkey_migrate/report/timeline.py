@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta, tzinfo
 from typing import Any, NamedTuple
 
-from portkey_migrate.durations import duration
 from portkey_migrate.journal import outages
 from portkey_migrate.report.status import SubjectStatus
+from portkey_migrate.text.durations import duration
 
 _HOUR = timedelta(hours=1)
 _DAY = timedelta(days=1)

@@ -9,14 +9,14 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from portkey_migrate.durations import duration
 from portkey_migrate.journal import outages
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import NEW_NODE
 from portkey_migrate.plan.windows import next_opening
-from portkey_migrate.quoting import listed
 from portkey_migrate.report import words
 from portkey_migrate.report.status import Report, SubjectStatus
+from portkey_migrate.text.durations import duration
+from portkey_migrate.text.quoting import listed
 
 if TYPE_CHECKING:
     from portkey_migrate.model import Plan

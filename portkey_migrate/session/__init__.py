@@ -13,6 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Literal
 
+from portkey_migrate.cluster.shared_context import sharing
 from portkey_migrate.engine.blockers import stranded_apps
 from portkey_migrate.engine.clusters import Clusters
 from portkey_migrate.engine.events import EventHandler
@@ -33,7 +34,6 @@ from portkey_migrate.session.notifications import Notifications
 from portkey_migrate.session.plan_files import home, load_plan
 from portkey_migrate.session.prompts import Options, Prompter
 from portkey_migrate.session.viewer import PlannedJournal, Viewer
-from portkey_migrate.systems.shared_context import sharing
 
 __all__ = ["LAB", "Connections", "Options", "Prompter", "Session", "Viewer", "home", "load_plan", "open", "view"]
 

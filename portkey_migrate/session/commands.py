@@ -21,14 +21,14 @@ from portkey_migrate.engine.events import EventHandler
 from portkey_migrate.errors import Blocked, Interrupted, NoReply, NoTarget, SendRefused, UnknownName, Usage
 from portkey_migrate.journal import state_files
 from portkey_migrate.model import Change, Observation, Ref
+from portkey_migrate.model.tasks import PLACEHOLDER
 from portkey_migrate.plan import secrets
 from portkey_migrate.ports import TIMED_OUT, Attended, Ports
-from portkey_migrate.quoting import shell_line, shell_word, visible
 from portkey_migrate.steps.chart import CHART
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.masking import masked_text
 from portkey_migrate.systems.settings import KubeContext, Settings
-from portkey_migrate.tasks import PLACEHOLDER
+from portkey_migrate.text.quoting import shell_line, shell_word, visible
 
 _DONE_TIMEOUT = 60.0  # seconds for the command in `done`
 _DOWNLOAD_ATTEMPTS, _DOWNLOAD_PAUSE = 3, 2.0  # seconds between them

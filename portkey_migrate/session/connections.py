@@ -16,9 +16,9 @@ from portkey_migrate.journal.rows import Pin
 from portkey_migrate.kinds.node import last_server
 from portkey_migrate.model import Change, Plan
 from portkey_migrate.ports import Ports, System
-from portkey_migrate.recipes import bootstrap
+from portkey_migrate.recipes.tasks import bootstrap
 from portkey_migrate.session.prompts import Options, Prompter
-from portkey_migrate.systems.logged_ports import logged
+from portkey_migrate.systems.local.logged_ports import logged
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube import Kube
@@ -145,20 +145,20 @@ class Connections:
     # ---- inside ----
 
     def _databases(self) -> System:
-        from portkey_migrate.systems.databases import Databases
+        from portkey_migrate.volumes.databases import Databases
 
         folder = self.plan.database_dumps
         return Databases(self.ports.run, lambda side: self.context(side).kubectl, self.settings.folder(folder) if folder else None)
 
     def _copies(self) -> System:
-        from portkey_migrate.systems.copies import Copies
+        from portkey_migrate.volumes.copies import Copies
 
         return Copies(self._systems, self.ports.clock, self.hmac_key)
 
     def _exports(self) -> System:
-        from portkey_migrate.systems.exports import Exports
         from portkey_migrate.systems.kube.exported import export
         from portkey_migrate.systems.talos.private_folder import PrivateFolder
+        from portkey_migrate.volumes.exports import Exports
 
         place = self.plan.all_at_once.exports if self.plan.all_at_once is not None else ""
         place = str(self.settings.folder(place)) if place.startswith("~") else place
@@ -277,7 +277,7 @@ def environment(options: Options, plan: Plan) -> Connections:
     socket = os.environ.get(LAB)
     if socket:
         from portkey_migrate.lab.connection.client import Lab
-        from portkey_migrate.systems.real import RealIds
+        from portkey_migrate.systems.local.real import RealIds
 
         lab = Lab(socket)
         ids = lab.ids if hasattr(lab, "ids") else RealIds()
@@ -285,7 +285,7 @@ def environment(options: Options, plan: Plan) -> Connections:
         ports = Ports(lab.clock, lab.tasks, lab.transport, lab.run, ids, Prompter(answers, lab.prompt), lab.committed)
         own = Path(socket).with_name("settings.yaml")  # not in state/: settings can name commands, and a cloned repository may contain that folder
         return Connections(lab.world, logged(ports), load_settings(plan.name, options, file=own), plan, talos_is_off=options.talos_is_off)
-    from portkey_migrate.systems.real import RealClock, RealIds, RealRun, RealTasks, RealTransport
+    from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTasks, RealTransport
 
     ports = Ports(RealClock(), RealTasks(), RealTransport(), RealRun(), RealIds(), Prompter(options, None))
     return Connections("real", logged(ports), load_settings(plan.name, options), plan, talos_is_off=options.talos_is_off)
@@ -308,7 +308,7 @@ def _talos(settings: Settings, ports: Ports, plan: Plan) -> System:
 
 def _proxmox(settings: Settings, ports: Ports, *, patient: bool) -> System:
     """Called on first use, so only commands that need Proxmox read its token and fail without its settings."""
-    from portkey_migrate.systems.proxmox import Proxmox
+    from portkey_migrate.systems.proxmox.api import Proxmox
 
     account = settings.proxmox(ports.run)
     return Proxmox(account.url, account.token, ports.transport, ports.clock, fingerprint=account.fingerprint, patient=patient)
@@ -316,8 +316,8 @@ def _proxmox(settings: Settings, ports: Ports, *, patient: bool) -> System:
 
 def _hosts(connections: Connections, systems: Systems) -> System:
     """The machines of K3s, through ssh or the QEMU guest agent."""
-    from portkey_migrate.systems.hosts import Hosts, over_guest_agent, over_ssh
-    from portkey_migrate.systems.snapshot_copies import SnapshotCopies
+    from portkey_migrate.systems.k3s.hosts import Hosts, over_guest_agent, over_ssh
+    from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
 
     settings, ports, folder = connections.settings, connections.ports, connections.plan.etcd_snapshots
     words = settings.hosts()

@@ -16,23 +16,23 @@ from pathlib import Path
 from typing import IO, Any, NamedTuple
 
 from portkey_migrate import checks
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import MigrateError, NoKubeconfig, NoTarget, Unreachable
 from portkey_migrate.journal import seal
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.model import Plan
+from portkey_migrate.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of
+from portkey_migrate.nodes.vm_privileges import missing
 from portkey_migrate.ports import Attended, CommandResult, RunAttended
-from portkey_migrate.quoting import shell_line, shell_word
-from portkey_migrate.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.session import notifications
 from portkey_migrate.session.connections import Connections, environment
 from portkey_migrate.session.needed_calls import privileges_of
 from portkey_migrate.session.plan_files import load_plan
 from portkey_migrate.session.prompts import Options
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.exports import EXPORTS, is_supported, least_version
-from portkey_migrate.systems.installation import command_for_extras
-from portkey_migrate.systems.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of
-from portkey_migrate.systems.vm_privileges import missing
+from portkey_migrate.systems.local.installation import command_for_extras
+from portkey_migrate.text.quoting import shell_line, shell_word
+from portkey_migrate.volumes.exports import EXPORTS, is_supported, least_version
 
 LIMIT = 5.0  # seconds for one command or request
 _CLOCK_LIMIT = 10.0  # seconds; certificates of the new cluster are valid from the time of this machine

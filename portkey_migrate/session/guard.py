@@ -24,9 +24,9 @@ from portkey_migrate.steps.fence import Fence, close_fence
 from portkey_migrate.steps.workload import scale
 
 if TYPE_CHECKING:
+    from portkey_migrate.cluster.context import Context
     from portkey_migrate.journal.rows import Subject
     from portkey_migrate.session.viewer import Viewer
-    from portkey_migrate.systems.context import Context
 
 
 class Finding(NamedTuple):

@@ -11,7 +11,7 @@ from typing import Any
 from portkey_migrate.engine.events import EventHandler
 from portkey_migrate.journal import state_files
 from portkey_migrate.ports import Clock
-from portkey_migrate.systems import log
+from portkey_migrate.systems.local import log
 
 
 @contextmanager

@@ -8,13 +8,13 @@ from functools import partial
 from typing import Any
 
 from portkey_migrate import kinds, platforms, recipes
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.planned_calls import calls_of
 from portkey_migrate.model import App, Node, Observation, Plan, Ref
+from portkey_migrate.nodes.vm_privileges import privileges_for
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.usb import MapUsbDevice
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.real import RealClock
-from portkey_migrate.systems.vm_privileges import privileges_for
+from portkey_migrate.systems.local.real import RealClock
 
 
 def typical_context(entry: App | Node, plan: Plan) -> Context:

@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Any
 from zoneinfo import ZoneInfo
 
 from portkey_migrate import recipes
+from portkey_migrate.cluster.drained_pods import interrupted_apps
 from portkey_migrate.errors import MigrateError, NeedsOperator
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.kinds.node import NODE
 from portkey_migrate.report import messages
 from portkey_migrate.report.messages import Message
 from portkey_migrate.steps.node import Cordon
-from portkey_migrate.systems.drained_pods import interrupted_apps
-from portkey_migrate.systems.installation import command_for_extras
+from portkey_migrate.systems.local.installation import command_for_extras
 from portkey_migrate.systems.settings import MATCHER, AlertmanagerSettings, Settings
 
 if TYPE_CHECKING:

@@ -10,6 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate import checks
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.shared_context import sharing
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.engine import preview, written
@@ -17,14 +19,12 @@ from portkey_migrate.engine.blockers import blockers, refusal
 from portkey_migrate.engine.entry_checks import remaining_checks, run_checks
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.errors import Blocked, MigrateError, Refused
-from portkey_migrate.items import Check
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.kinds import entry_checks, lifecycle
 from portkey_migrate.model import Plan
 from portkey_migrate.session.connections import Connections
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.shared_context import sharing
+from portkey_migrate.steps.items import Check
 
 
 @dataclass

@@ -13,13 +13,13 @@ from dataclasses import dataclass, fields
 from functools import cache
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.pod_problems import LogExcerpt
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.model import Change, Fields, Observation, Ref
-from portkey_migrate.results import CheckResult, not_yet, ok
-from portkey_migrate.stored_values import OtherFieldsError, decode
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.pod_problems import LogExcerpt
-from portkey_migrate.tasks import OwnCommand
+from portkey_migrate.model.results import CheckResult, not_yet, ok
+from portkey_migrate.model.stored_values import OtherFieldsError, decode
+from portkey_migrate.model.tasks import OwnCommand
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ class Step:
 
     @property
     def effect(self) -> str:
-        """What it changes for the users or the data of an app (`effects.py`). "": nothing."""
+        """What it changes for the users or the data of an app (`model/effects.py`). "": nothing."""
         return ""
 
     @property

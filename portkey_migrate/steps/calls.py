@@ -10,13 +10,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.cluster.context import RETRY_AFTER, Context, is_node_ready
+from portkey_migrate.cluster.names import MADE_BY_FIELD, calls_name, lineage_of
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.results import CheckResult, not_yet, ok, warn
+from portkey_migrate.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.namespace import MakeNamespace
-from portkey_migrate.systems.context import RETRY_AFTER, Context, is_node_ready
-from portkey_migrate.systems.names import MADE_BY_FIELD, calls_name, lineage_of
 
 _SERVICE_NAME = f"metadata.labels.{escape_key('kubernetes.io/service-name')}"
 _MANAGED_BY = f"metadata.labels.{escape_key('endpointslice.kubernetes.io/managed-by')}"

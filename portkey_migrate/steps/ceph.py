@@ -10,13 +10,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.apps.node_liveness import node_was_silent, writer_addresses
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref
-from portkey_migrate.results import CheckResult, ok
+from portkey_migrate.model.results import CheckResult, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.systems.ceph import NOBODY
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.node_liveness import node_was_silent, writer_addresses
 
 
 @dataclass(frozen=True)

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Change, Fields, Observation, Ref, Task
-from portkey_migrate.results import CheckResult, ok
+from portkey_migrate.model.results import CheckResult, ok
+from portkey_migrate.model.tasks import OwnCommand, Words
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.command import SYSTEM
 from portkey_migrate.systems import helm
-from portkey_migrate.systems.context import Context
-from portkey_migrate.tasks import OwnCommand, Words
 
 CHART = "Chart"
 

@@ -11,15 +11,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.errors import Blocked, NotServed, OutcomeUnknown, Unreachable
 from portkey_migrate.model import Change, Fields, Observation, Ref
+from portkey_migrate.model.results import CheckResult, not_yet, ok, unknown
+from portkey_migrate.model.tasks import MOVE, OwnCommand, Words, own_commands
 from portkey_migrate.ports import NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT
-from portkey_migrate.quoting import shell_line
-from portkey_migrate.results import CheckResult, not_yet, ok, unknown
 from portkey_migrate.steps import Step
 from portkey_migrate.systems import helm
-from portkey_migrate.systems.context import RETRY_AFTER, Context
-from portkey_migrate.tasks import MOVE, OwnCommand, Words, own_commands
+from portkey_migrate.text.quoting import shell_line
 
 SYSTEM, UNDO = "commands", "Undo"
 _NOT_STARTED = (NOT_EXECUTABLE, NOT_FOUND)

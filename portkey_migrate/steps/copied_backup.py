@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.copied_object import CopyObject
 from portkey_migrate.steps.volsync import MANUAL
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import MADE_BY_FIELD
-from portkey_migrate.systems.volsync import TARGET_SUFFIX, is_deployed_by_flux, secret_on_target
+from portkey_migrate.volumes.volsync import TARGET_SUFFIX, is_deployed_by_flux, secret_on_target
 
 _REPOSITORY = "RESTIC_REPOSITORY"
 _SECRET = "spec.restic.repository"  # noqa: S105 (a field path)

@@ -6,17 +6,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.images import running_digests
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import ACCOUNT_TOKEN, ARGOCD, MADE_BY_FIELD
+from portkey_migrate.cluster.workloads import WORKLOADS
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, contains, escape_key, matches, split_path, value_at
+from portkey_migrate.nodes.machine_data import folders_left_behind
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.namespace import CopySecret
 from portkey_migrate.steps.object_rules import carried_metadata, cleaned, rule_of
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.images import running_digests
-from portkey_migrate.systems.machine_data import folders_left_behind
-from portkey_migrate.systems.names import ACCOUNT_TOKEN, ARGOCD, MADE_BY_FIELD
-from portkey_migrate.systems.volume_place import with_claims
-from portkey_migrate.systems.workloads import WORKLOADS
+from portkey_migrate.volumes.volume_place import with_claims
 
 _ANNOTATIONS = "metadata.annotations."
 

@@ -6,17 +6,17 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.pod_problems import explain
+from portkey_migrate.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, Side, flatten, value_at
-from portkey_migrate.results import LEFTOVER, CheckResult, block, not_yet, ok
+from portkey_migrate.model.results import LEFTOVER, CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.volume import MakeClaim
-from portkey_migrate.systems.context import RETRY_AFTER, Context
-from portkey_migrate.systems.copies import AGAIN, HAS_EARLIER_FENCE, HELPERS, LAST, RECEIVER, RESTORE, SENDER, Pass
-from portkey_migrate.systems.helper_pods import PATIENCE
-from portkey_migrate.systems.names import FENCE, MADE_BY_FIELD
-from portkey_migrate.systems.pod_problems import explain
-from portkey_migrate.systems.volume_place import may_be_anywhere, node_of_app, place_of_app
+from portkey_migrate.volumes.copies import AGAIN, HAS_EARLIER_FENCE, HELPERS, LAST, RECEIVER, RESTORE, SENDER, Pass
+from portkey_migrate.volumes.helper_pods import PATIENCE
+from portkey_migrate.volumes.volume_place import may_be_anywhere, node_of_app, place_of_app
 
 _PAUSE = 2.0  # seconds between two looks at the progress
 _MINUTE, _MIB = 60, 1024 * 1024

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Change, Fields, Observation, Ref
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.databases import DUMP, SYSTEM, place_of
+from portkey_migrate.volumes.databases import DUMP, SYSTEM, place_of
 
 
 @dataclass(frozen=True)

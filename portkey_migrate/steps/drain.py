@@ -6,12 +6,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context, is_node_ready
 from portkey_migrate.model import Change, Fields, Observation, Ref, Side
-from portkey_migrate.quoting import shell_word
-from portkey_migrate.results import CheckResult, block, not_yet, ok
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.node import leaves_talos
-from portkey_migrate.systems.context import Context, is_node_ready
+from portkey_migrate.text.quoting import shell_word
 
 
 def _left_on_node(ref: Ref, context: Context) -> Observation:

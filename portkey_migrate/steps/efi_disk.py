@@ -9,12 +9,12 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Fields, NodeInventory, Observation, Ref
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.machine import DeleteK3sDisk, VmStep
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.vm_configuration import EFI_DISK
+from portkey_migrate.systems.proxmox.vm_configuration import EFI_DISK
 
 
 @dataclass(frozen=True)

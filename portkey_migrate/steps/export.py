@@ -6,15 +6,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.pod_problems import explain
+from portkey_migrate.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, value_at
-from portkey_migrate.results import CheckResult, block, not_yet, ok
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import RETRY_AFTER, Context
-from portkey_migrate.systems.exports import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, PATIENCE, RESTORE, TRIAL, Job
-from portkey_migrate.systems.names import MADE_BY_FIELD
-from portkey_migrate.systems.pod_problems import explain
-from portkey_migrate.systems.volume_place import may_be_anywhere, node_of_app, place_of_app
+from portkey_migrate.volumes.exports import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, PATIENCE, RESTORE, TRIAL, Job
+from portkey_migrate.volumes.volume_place import may_be_anywhere, node_of_app, place_of_app
 
 _PAUSE, _LONGEST_PAUSE = 2.0, 30.0  # seconds between two looks at the progress
 _MIB = 1024 * 1024

@@ -11,17 +11,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
-from portkey_migrate.errors import Blocked
-from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.model.inventory import BY_POLICY, NO_FENCE
-from portkey_migrate.results import CheckResult, block, not_yet, ok, warn
-from portkey_migrate.steps import Step
-from portkey_migrate.steps.temporary import LABEL
-from portkey_migrate.steps.traffic import inventory_of
-from portkey_migrate.systems import fence_policy
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.fence_policy import BINDING, POLICY, SELECTED_NAMESPACES
-from portkey_migrate.systems.names import (
+from portkey_migrate.apps import fence_policy
+from portkey_migrate.apps.fence_policy import BINDING, POLICY, SELECTED_NAMESPACES
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import (
     CLOSED_FENCE,
     FENCE,
     FENCE_OFF,
@@ -33,6 +26,13 @@ from portkey_migrate.systems.names import (
     fence_policy_name,
     of_app,
 )
+from portkey_migrate.errors import Blocked
+from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.model.inventory import BY_POLICY, NO_FENCE
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok, warn
+from portkey_migrate.steps import Step
+from portkey_migrate.steps.temporary import LABEL
+from portkey_migrate.steps.traffic import inventory_of
 
 _POD_LIMIT = "spec.hard.pods"
 _FORBIDDEN = 403

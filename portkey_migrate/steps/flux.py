@@ -9,13 +9,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.shared_deployers import waiting_for
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, not_yet, ok
+from portkey_migrate.model.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.object_rules import SUSPENDED
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.shared_deployers import waiting_for
+from portkey_migrate.text.quoting import listed
 
 _SUSPEND = "spec.suspend"
 

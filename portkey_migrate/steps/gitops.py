@@ -10,16 +10,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.shared_deployers import objects_of, resource_name, waiting_for
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import ARGOCD, AUTOMATED, MARK_FIELD
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.model.plan import PlatformNames
-from portkey_migrate.quoting import listed
-from portkey_migrate.results import CheckResult, block, not_yet, ok
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.object_rules import is_unknown
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import ARGOCD, AUTOMATED, MARK_FIELD
-from portkey_migrate.systems.shared_deployers import objects_of, resource_name, waiting_for
+from portkey_migrate.text.quoting import listed
 
 REFRESH: Fields = {f"metadata.annotations.{escape_key('argocd.argoproj.io/refresh')}": "normal"}
 #: Argo CD sets it on every object that it creates, unless it tracks by label only (argo-cd.readthedocs.io, "Resource Tracking").

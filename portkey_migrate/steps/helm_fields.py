@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import NotServed, Unreachable
 from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key, value_at
-from portkey_migrate.results import CheckResult, ok, warn
+from portkey_migrate.model.results import CheckResult, ok, warn
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
 
 _MANAGERS = "metadata.managedFields"
 _GIVEN = f"metadata.annotations.{escape_key('portkey-migrate.io/given-to-helm')}"

@@ -6,13 +6,13 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.images import running_digests
+from portkey_migrate.apps.shared_deployers import resource_name
+from portkey_migrate.cluster.context import Context, is_ready
+from portkey_migrate.cluster.workloads import WORKLOADS, containers_of, pod_spec, wanted_pods
 from portkey_migrate.model import Change, Fields, Observation, Ref, value_at
-from portkey_migrate.results import CheckResult, not_yet, ok
+from portkey_migrate.model.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context, is_ready
-from portkey_migrate.systems.images import running_digests
-from portkey_migrate.systems.shared_deployers import resource_name
-from portkey_migrate.systems.workloads import WORKLOADS, containers_of, pod_spec, wanted_pods
 
 
 @dataclass(frozen=True)

@@ -9,12 +9,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.apps.ingress_address import ADDRESS_POOL, POOL_BLOCKS, addresses, moving_address, service_of
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.results import CheckResult, not_yet, ok
+from portkey_migrate.model.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.gitops import TRACKED_BY, PauseSync
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.ingress_address import ADDRESS_POOL, POOL_BLOCKS, addresses, moving_address, service_of
 
 _IPS = f"metadata.annotations.{escape_key('lbipam.cilium.io/ips')}"
 

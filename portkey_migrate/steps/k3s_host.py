@@ -1,4 +1,4 @@
-"""The machines of K3s: their service, K3s' database, and its etcd snapshots (`systems/hosts.py`)."""
+"""The machines of K3s: their service, K3s' database, and its etcd snapshots (`systems/k3s/hosts.py`)."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref
-from portkey_migrate.results import CheckResult, not_yet, ok
+from portkey_migrate.model.results import CheckResult, not_yet, ok
+from portkey_migrate.nodes.k3s_servers import machine_of, ready_servers, service_of
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.k3s_servers import machine_of, ready_servers, service_of
 
 SYSTEM = "hosts"
 

@@ -10,15 +10,15 @@ from dataclasses import dataclass, replace
 from ipaddress import ip_address, ip_network
 from typing import Any, ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, MachineSettings, Node, NodeInventory, Observation, Ref, split_path
-from portkey_migrate.quoting import shell_line, shell_word
-from portkey_migrate.results import LEFTOVER, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.model.results import LEFTOVER, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.nodes.talos_machines import prefixed_address
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.talos.machines import prefixed_address
+from portkey_migrate.systems.proxmox.vm_configuration import KEPT_BECAUSE, REMOVED_VOLUME, boot_order, card_number, drives, free_key, system_disk
 from portkey_migrate.systems.talos.network import main_card
-from portkey_migrate.systems.vm_configuration import KEPT_BECAUSE, REMOVED_VOLUME, boot_order, card_number, drives, free_key, system_disk
+from portkey_migrate.text.quoting import shell_line, shell_word
 
 SYSTEM = "proxmox"
 #: Errors of a Proxmox task if an earlier request of `migrate` was successful.

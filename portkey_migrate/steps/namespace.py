@@ -6,15 +6,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.apps.pod_security import ENFORCE, needs_privileged
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import FENCE, MADE_BY_FIELD, WITHOUT_HELPER_PODS, lineage_of, quota_key
+from portkey_migrate.cluster.workloads import pod_spec
 from portkey_migrate.errors import Blocked, Unreachable
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, escape_key, split_path, value_at
-from portkey_migrate.results import CheckResult, not_yet, ok
+from portkey_migrate.model.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import FENCE, MADE_BY_FIELD, WITHOUT_HELPER_PODS, lineage_of, quota_key
-from portkey_migrate.systems.pod_security import ENFORCE, needs_privileged
-from portkey_migrate.systems.volume_place import with_claims
-from portkey_migrate.systems.workloads import pod_spec
+from portkey_migrate.volumes.volume_place import with_claims
 
 #: Labels and annotations that decide which Pods may run. Others are specific to a cluster and are not copied.
 _CARRIED = ("pod-security.kubernetes.io/", "volsync.backube/")

@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked, Unreachable
 from portkey_migrate.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.nodes.k3s_servers import REMOVE, STARTUP_TAINTS, labels_of
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.k3s_servers import REMOVE, STARTUP_TAINTS, labels_of
 
 _REMOVE = f"metadata.annotations.{escape_key(REMOVE)}"
 

@@ -8,14 +8,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import MADE_BY_FIELD
+from portkey_migrate.cluster.workloads import WORKLOADS, claims_of_pods
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, Volume, flatten, value_at
-from portkey_migrate.results import CheckResult, not_yet
+from portkey_migrate.model.results import CheckResult, not_yet
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import MADE_BY_FIELD
-from portkey_migrate.systems.volume_place import with_claims
-from portkey_migrate.systems.workloads import WORKLOADS, claims_of_pods
+from portkey_migrate.volumes.volume_place import with_claims
 
 _DEFAULT_CLASS = r"metadata.annotations.storageclass\.kubernetes\.io/is-default-class"
 

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from portkey_migrate.cluster.workloads import REPLICAS, WORKLOADS
 from portkey_migrate.model import Fields, escape_key, flatten, value_at
-from portkey_migrate.systems.workloads import REPLICAS, WORKLOADS
 
 Manifest = Mapping[str, Any]
 SUSPENDED: Fields = {"spec.suspend": True}

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import KURED_LOCK, UPDATE_TIMERS, is_kured
 from portkey_migrate.model import Fields, Observation, Ref, escape_key
+from portkey_migrate.nodes.k3s_servers import machine_of
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.k3s_host import HostStep
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.k3s_servers import machine_of
-from portkey_migrate.systems.names import KURED_LOCK, UPDATE_TIMERS, is_kured
 
 
 @dataclass(frozen=True)

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from datetime import UTC
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.workloads import LAST_RUN
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Change, Fields, Observation, Ref, Side, value_at
-from portkey_migrate.results import CheckResult, ok, warn
+from portkey_migrate.model.results import CheckResult, ok, warn
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.workloads import LAST_RUN
 
 
 @dataclass(frozen=True)

@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Fields, Observation, Ref, escape_key
+from portkey_migrate.model.tasks import CopiedObjects
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.namespace import CopySecret
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
-from portkey_migrate.tasks import CopiedObjects
 
 #: Secrets that belong to one cluster.
 _NOT_COPIED = ("kubernetes.io/service-account-token", "helm.sh/release.v1", "bootstrap.kubernetes.io/token")

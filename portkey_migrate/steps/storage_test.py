@@ -9,14 +9,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, flatten, value_at
-from portkey_migrate.quoting import shell_line
-from portkey_migrate.results import CheckResult, block, not_yet, ok
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.model.tasks import CopiedObjects
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import MADE_BY_FIELD
-from portkey_migrate.tasks import CopiedObjects
+from portkey_migrate.text.quoting import shell_line
 
 NAMESPACE = "pm-storage-test"
 #: The task that tests each storage of the target without a snapshot.

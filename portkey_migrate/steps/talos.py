@@ -9,15 +9,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked, Unreachable
 from portkey_migrate.model import Change, Fields, Node, Observation, Ref
-from portkey_migrate.results import CheckResult, not_yet, ok
-from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.talos import state_of
-from portkey_migrate.systems.talos.configuration import Setup
-from portkey_migrate.systems.talos.etcd_members import member_at
-from portkey_migrate.systems.talos.machines import (
+from portkey_migrate.model.results import CheckResult, not_yet, ok
+from portkey_migrate.nodes.talos_etcd_members import member_at
+from portkey_migrate.nodes.talos_machines import (
     CONTROL_PLANE,
     address_of,
     disks_to_erase,
@@ -27,6 +24,9 @@ from portkey_migrate.systems.talos.machines import (
     prefixed_address,
     waits_for_bootstrap,
 )
+from portkey_migrate.steps import Step
+from portkey_migrate.systems.talos import state_of
+from portkey_migrate.systems.talos.configuration import Setup
 
 _EXISTS = {"exists": True}
 

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
 
 #: In place of a kind: a label of a namespace.
 LABEL = "label"

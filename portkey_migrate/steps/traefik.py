@@ -9,12 +9,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.apps import probe_path
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url
 from portkey_migrate.model import Change, Fields, Host, Observation, Ref, Side, escape_key
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.traffic import EXCLUDE, ProbeIngress, ProxyService, closed_service, inventory_of, own, redirected, rule, tls
-from portkey_migrate.systems import probe_path
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url
 
 _ANNOTATION = "traefik.ingress.kubernetes.io/"
 _TRANSPORT = f"metadata.annotations.{escape_key(_ANNOTATION + 'service.serverstransport')}"

@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 from urllib.parse import unquote
 
+from portkey_migrate.apps import probe_path
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url, nginx_annotation, of_app
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Change, Fields, Host, Observation, Ref, Side, escape_key
 from portkey_migrate.steps import Step
-from portkey_migrate.systems import probe_path
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url, nginx_annotation, of_app
 
 EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"
 

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref
-from portkey_migrate.results import CheckResult, not_yet, ok
+from portkey_migrate.model.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.vm_configuration import free_key
+from portkey_migrate.systems.proxmox.vm_configuration import free_key
 
 
 @dataclass(frozen=True)

@@ -8,13 +8,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import lineage_of, own_snapshots
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref
-from portkey_migrate.quoting import shell_word
-from portkey_migrate.results import CheckResult, block, not_yet, ok
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import lineage_of, own_snapshots
+from portkey_migrate.text.quoting import shell_word
 
 SYSTEM, KIND = "proxmox", "Snapshot"
 #: Errors of a Proxmox task if an earlier request of `migrate`, sent before a crash, is still running or was completed first.

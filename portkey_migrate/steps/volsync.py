@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Change, Fields, Observation, Ref, value_at
-from portkey_migrate.results import CheckResult, block, not_yet, ok, unknown
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok, unknown
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.volsync import is_idle, last_sync_start
+from portkey_migrate.volumes.volsync import is_idle, last_sync_start
 
 MANUAL = "spec.trigger.manual"
 REQUESTED_AT = "metadata.annotations.portkey-migrate\\.io/asked-at"

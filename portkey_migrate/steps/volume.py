@@ -9,12 +9,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, Volume, escape_key, flatten, value_at
-from portkey_migrate.results import CheckResult, not_yet, ok
+from portkey_migrate.model.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import MADE_BY_FIELD
 
 _POLICY = "spec.persistentVolumeReclaimPolicy"
 #: Annotations that make a volume a dynamically provisioned one.

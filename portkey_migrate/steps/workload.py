@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.node_liveness import allow_silent_node, record_nodes
+from portkey_migrate.apps.pod_problems import LogExcerpt, explain, log_excerpts
+from portkey_migrate.cluster.context import Context, is_node_ready, is_ready
+from portkey_migrate.cluster.workloads import REPLICAS, WORKLOADS, is_off, wanted_pods
 from portkey_migrate.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.results import CheckResult, block, not_yet, ok
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context, is_node_ready, is_ready
-from portkey_migrate.systems.node_liveness import allow_silent_node, record_nodes
-from portkey_migrate.systems.pod_problems import LogExcerpt, explain, log_excerpts
-from portkey_migrate.systems.workloads import REPLICAS, WORKLOADS, is_off, wanted_pods
 
 _MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"
 

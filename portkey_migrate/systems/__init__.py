@@ -1,1 +1,1 @@
-"""One module for each external system, and `context.py`, through which checks and steps read them."""
+"""The clients of outside systems, and the settings that say how to reach them."""

@@ -20,7 +20,7 @@ from typing import Any
 from urllib.parse import unquote, urlsplit, urlunsplit
 
 from portkey_migrate.errors import MigrateError
-from portkey_migrate.systems.real import RealRun
+from portkey_migrate.systems.local.real import RealRun
 from portkey_migrate.systems.settings import resolve_secret
 
 #: Seconds for one request, and for everything that is left when the command has ended.

@@ -30,11 +30,11 @@ from typing import Any, Protocol
 
 import yaml
 
-from portkey_migrate import yaml_writer
 from portkey_migrate.errors import MigrateError, NoKubeconfig, Usage
 from portkey_migrate.ports import RunCommand
-from portkey_migrate.quoting import shell_word
-from portkey_migrate.systems.credential_files import require_private
+from portkey_migrate.systems.local.credential_files import require_private
+from portkey_migrate.text import yaml_writer
+from portkey_migrate.text.quoting import shell_word
 
 SIDES = ("source", "target")
 _KNOWN_KEYS = frozenset({*SIDES, "proxmox", "ceph", "hosts", "talos", "repo", "notify", "alertmanager"})

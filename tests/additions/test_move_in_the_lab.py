@@ -22,9 +22,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from portkey_migrate.items import Recipe
+from portkey_migrate.steps.items import Recipe
 from portkey_migrate.model import App, AppInventory
-from portkey_migrate.recipes import stateless
+from portkey_migrate.recipes.apps import stateless
 
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
@@ -51,7 +51,7 @@ from __future__ import annotations
 from portkey_migrate.kinds import Kind
 from portkey_migrate.kinds.lifecycles.rules import NEEDS_ARE_MET, UNDOS_ARE_KNOWN
 from portkey_migrate.kinds.lifecycles.triggers import ABORT, ROLLBACK
-from portkey_migrate.state_machines import Lifecycle, advance, back
+from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle, advance, back
 
 STATES = ("missing", "created", "closed")
 ARROWS = (
@@ -77,7 +77,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.items import Recipe, Undo
+from portkey_migrate.steps.items import Recipe, Undo
 from portkey_migrate.model import Task
 from portkey_migrate.recipes import Method
 from portkey_migrate.steps.fence import Fence
@@ -102,7 +102,7 @@ GITOPS = '''"""Argo CD, with a second look at every pause."""
 
 from __future__ import annotations
 
-from portkey_migrate.items import Check, Item
+from portkey_migrate.steps.items import Check, Item
 from portkey_migrate.model import AppInventory
 from portkey_migrate.platforms.gitops.argocd import ArgoCd
 
@@ -120,7 +120,7 @@ INGRESS = '''"""ingress-nginx, with a second look at the other side before users
 
 from __future__ import annotations
 
-from portkey_migrate.items import Check, Item
+from portkey_migrate.steps.items import Check, Item
 from portkey_migrate.model import AppInventory
 from portkey_migrate.platforms.ingress.ingress_nginx import IngressNginx
 

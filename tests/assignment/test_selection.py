@@ -4,9 +4,9 @@ import copy
 
 import pytest
 
+from portkey_migrate.cluster.names import MADE_BY
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.model import Selector
-from portkey_migrate.systems.names import MADE_BY
 from tests.assignment.manifests import assigned, claim, ingress, manifest, place_of, website, workload, workloads_by_app
 
 MEDIA = [

@@ -11,12 +11,12 @@ from typing import Any
 import pytest
 
 from portkey_migrate import platforms
+from portkey_migrate.cluster.context import Context, PlannedCall
+from portkey_migrate.cluster.names import key_path, key_url
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import NotServed, Unreachable
 from portkey_migrate.model import App, AppInventory, Change, Observation, Ref
 from portkey_migrate.ports import HttpReply
-from portkey_migrate.systems.context import Context, PlannedCall
-from portkey_migrate.systems.names import key_path, key_url
 from tests.inventories import all_objects, make_inventory
 
 APP = App("speedtest", "stateless", ("speedtest",), 300.0, 0.0)

@@ -5,9 +5,9 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.checks.admission import differences_by_admission, node_selectors_match
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.pod_resources import OF_A_HELPER, with_demanded_resources
 from portkey_migrate.model import App, Observation
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.pod_resources import OF_A_HELPER, with_demanded_resources
 from tests.inventories import make_inventory
 
 PLAIN = {"containers": [{"name": "web"}]}

@@ -10,7 +10,7 @@ from portkey_migrate.checks import by_id
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import CalledService
-from portkey_migrate.results import CheckResult
+from portkey_migrate.model.results import CheckResult
 
 from .conftest import APP, Clusters, make_object
 

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Any, cast
 import pytest
 
 from portkey_migrate.checks import applicable, by_id, page, registry
+from portkey_migrate.cluster.names import key_path, key_url
 from portkey_migrate.engine.entry_checks import run_checks
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.kinds.lifecycles.app import PREPARATION
 from portkey_migrate.model import Change, Cluster, CountedLines, Ref
+from portkey_migrate.model.tasks import MOVE_INGRESS_ADDRESS
 from portkey_migrate.ports import HttpReply
-from portkey_migrate.systems.names import key_path, key_url
-from portkey_migrate.tasks import MOVE_INGRESS_ADDRESS
 
 from .conftest import APP, INVENTORY, KEY, Clusters, closed_quota, endpoints, external_dns, make_object, node, pod
 

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Change, Observation
 from portkey_migrate.steps.schedule import CarryLastRun
-from portkey_migrate.systems.context import Context
 
 EARLY, LATE, NOW = "2026-01-01T08:00:00Z", "2026-01-01T09:00:00Z", "2026-01-01T09:30:00Z"
 BACK = CarryLastRun("source", "shop", "send", "unsuspend:target/CronJob/send")

@@ -9,9 +9,9 @@ import yaml
 from portkey_migrate.checks import by_id
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, Volume
+from portkey_migrate.model.results import FOR_THE_QUESTION
 from portkey_migrate.plan.entries import LeaveBehindEntry
 from portkey_migrate.ports import CommandResult
-from portkey_migrate.results import FOR_THE_QUESTION
 
 from .conftest import INVENTORY, make_object
 from .test_node_checks import NODE, SERVERS, Home, pod, server

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from portkey_migrate.checks import by_id
-from portkey_migrate.results import CheckResult
+from portkey_migrate.model.results import CheckResult
 
 from .conftest import Clusters, closed_quota, make_object
 

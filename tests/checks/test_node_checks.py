@@ -11,17 +11,17 @@ from typing import Any, cast
 import pytest
 
 from portkey_migrate.checks import by_id, registry
+from portkey_migrate.cluster.context import Context, PlannedCall
 from portkey_migrate.engine.planned_calls import calls_of
 from portkey_migrate.kinds.lifecycles.node import CONVERSION, DRAIN
 from portkey_migrate.model import App, MachineSettings, Node, NodeInventory, Plan
+from portkey_migrate.nodes.placement import quantity, requests_of
+from portkey_migrate.nodes.vm_privileges import privileges_for
 from portkey_migrate.plan.windows import parse_window
 from portkey_migrate.ports import CommandResult, HttpReply
 from portkey_migrate.recipes import methods
 from portkey_migrate.steps.usb import MapUsbDevice
-from portkey_migrate.systems.context import Context, PlannedCall
-from portkey_migrate.systems.k3s_service import K3sService
-from portkey_migrate.systems.placement import quantity, requests_of
-from portkey_migrate.systems.vm_privileges import privileges_for
+from portkey_migrate.systems.k3s.k3s_service import K3sService
 
 from .conftest import INVENTORY, Cluster, make_object
 

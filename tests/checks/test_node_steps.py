@@ -9,6 +9,7 @@ import pytest
 
 from portkey_migrate import steps
 from portkey_migrate.checks import permissions
+from portkey_migrate.cluster.context import Context, PlannedCall
 from portkey_migrate.errors import Blocked, Unreachable
 from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.steps import Step
@@ -16,7 +17,6 @@ from portkey_migrate.steps.drain import Drain, RestartPod
 from portkey_migrate.steps.k3s_host import CopyK3sEtcdSnapshot, DisableK3s, JoinThrough, K3sEtcdSnapshot, KeepK3sStopped, StartK3s, StopK3s
 from portkey_migrate.steps.node import Cordon, RestoreLabelsAndTaints
 from portkey_migrate.steps.reboots import LockKured, stop_updates
-from portkey_migrate.systems.context import Context, PlannedCall
 
 from .test_node_checks import Home, home, server
 

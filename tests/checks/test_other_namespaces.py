@@ -7,7 +7,9 @@ import pytest
 import yaml
 
 from portkey_migrate import checks
+from portkey_migrate.apps.ingress_address import moving_address
 from portkey_migrate.checks.storage import rook_namespace
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.objects import ClusterObjects
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.products import recognize, unusual_names
@@ -18,8 +20,6 @@ from portkey_migrate.session.plan_files import load_plan
 from portkey_migrate.steps import seed
 from portkey_migrate.steps.gitops import PauseSync, ResumeSync, StagedSync
 from portkey_migrate.steps.ingress_address import PauseIngressSync, ReleaseAddress, TakeAddress
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.ingress_address import moving_address
 
 
 def manifest(kind, place, metadata=None, **fields):

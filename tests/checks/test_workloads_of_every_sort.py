@@ -6,13 +6,13 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate import checks, recipes
+from portkey_migrate.cluster.workloads import ON_NO_NODE
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Member, Selector, Volume
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.volume import Retain
 from portkey_migrate.steps.workload import scale
-from portkey_migrate.systems.workloads import ON_NO_NODE
 
 from .conftest import APP, make_object
 

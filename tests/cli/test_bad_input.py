@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from portkey_migrate.journal import Journal
-from portkey_migrate.systems.real import RealClock, RealIds
+from portkey_migrate.systems.local.real import RealClock, RealIds
 
 Migrate = Callable[..., Any]
 PLAN = Path(__file__).resolve().parents[1] / "plans" / "two-apps"

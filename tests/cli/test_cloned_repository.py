@@ -21,7 +21,7 @@ from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Change, Ref
 from portkey_migrate.session import load_plan
-from portkey_migrate.systems.real import RealClock, RealIds
+from portkey_migrate.systems.local.real import RealClock, RealIds
 
 Migrate = Callable[..., Any]
 PLAN = Path(__file__).resolve().parents[1] / "plans" / "two-apps"

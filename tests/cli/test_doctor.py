@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 
 from portkey_migrate.errors import Unreachable
+from portkey_migrate.model.results import block, ok, warn
 from portkey_migrate.report.doctor import Doctor
 from portkey_migrate.report.pages import Line
-from portkey_migrate.results import block, ok, warn
 from portkey_migrate.session import doctor
 from portkey_migrate.session.connections import Connections
 from portkey_migrate.session.doctor import Examination, Finding, first_on_path, folder_fits, helm_fits, kubectl_fits, same_clock

@@ -10,7 +10,7 @@ import pytest
 
 from benchmarks.journals import make
 from portkey_migrate.cli import printing
-from portkey_migrate.systems.real import RealClock
+from portkey_migrate.systems.local.real import RealClock
 
 
 @pytest.fixture

@@ -17,10 +17,10 @@ from portkey_migrate.errors import MigrateError, Unreachable
 from portkey_migrate.journal import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Cluster, Plan, Task
+from portkey_migrate.model.tasks import Commands as OwnCommands
 from portkey_migrate.ports import Attended, CommandResult, Ports
 from portkey_migrate.session.commands import Commands
 from portkey_migrate.systems.settings import Settings
-from portkey_migrate.tasks import Commands as OwnCommands
 from tests.engine.test_interrupted_moves import Ids
 from tests.engine.toy_system import Killed, ToyClock
 

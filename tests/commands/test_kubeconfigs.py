@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.errors import NoKubeconfig
-from portkey_migrate.systems.real import RealRun
+from portkey_migrate.systems.local.real import RealRun
 from portkey_migrate.systems.settings import Settings
 
 

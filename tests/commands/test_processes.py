@@ -17,8 +17,8 @@ from portkey_migrate.errors import Blocked, NoTarget, SendRefused
 from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.ports import Attended, CommandResult, Ports
 from portkey_migrate.session.commands import Commands
-from portkey_migrate.systems import attended_process
-from portkey_migrate.systems.real import RealClock, RealRun
+from portkey_migrate.systems.local import attended_process
+from portkey_migrate.systems.local.real import RealClock, RealRun
 from tests.commands.conftest import TOKEN, Console
 
 pytestmark = pytest.mark.world("subprocess")
@@ -124,7 +124,7 @@ from pathlib import Path
 from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.ports import Ports
 from portkey_migrate.session.commands import Commands
-from portkey_migrate.systems.real import RealClock, RealRun
+from portkey_migrate.systems.local.real import RealClock, RealRun
 from portkey_migrate.systems.settings import Settings
 
 sleeper = "import os, time; print(os.getpid(), flush=True); time.sleep(60)"

@@ -5,14 +5,14 @@ import subprocess
 
 import pytest
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.objects import ObjectKey, read_objects
 from portkey_migrate.errors import NotServed, SendRefused
 from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.steps.copied_object import CopyLabelledSecret, CopyObject
-from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.kube import Kube, catalog, kubectl_commands
 from portkey_migrate.systems.kube.exported import ExportedKube, export
-from portkey_migrate.systems.real import RealClock, RealTransport
+from portkey_migrate.systems.local.real import RealClock, RealTransport
 from portkey_migrate.systems.settings import KubeContext
 from tests.conformance.cluster import Cluster
 from tests.e2e.programs import find

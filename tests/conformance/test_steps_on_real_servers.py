@@ -17,26 +17,27 @@ from typing import Any
 import pytest
 
 from portkey_migrate import platforms
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import MADE_BY, MARK
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.engine.hooks import Hooks
 from portkey_migrate.engine.rollback_rows import rollback_rows
 from portkey_migrate.engine.transition_runner import TransitionRunner
 from portkey_migrate.errors import Interrupted
-from portkey_migrate.items import Item, Recipe, Undo, from_data, to_data
 from portkey_migrate.journal import Journal
 from portkey_migrate.journal.rows import NewRow, Row, Transition
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import App, AppInventory, Plan, Ref
 from portkey_migrate.model import Cluster as Side
 from portkey_migrate.model.kind_names import BARE_KINDS
-from portkey_migrate.recipes import Method, stop_and_start
+from portkey_migrate.recipes import Method
+from portkey_migrate.recipes.apps import stop_and_start
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.items import Item, Recipe, Undo, from_data, to_data
 from portkey_migrate.steps.namespace import CloseNamespace
-from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.kube import Kube
 from portkey_migrate.systems.kube.kinds import kind_of, url
-from portkey_migrate.systems.names import MADE_BY, MARK
-from portkey_migrate.systems.real import RealClock, RealIds, RealRun, RealTransport
+from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTransport
 from portkey_migrate.systems.settings import KubeContext
 from tests.conformance.app_objects import APP, create_deployment, create_objects, delete_deployment
 from tests.conformance.cluster import Cluster, Supervisor

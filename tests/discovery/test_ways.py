@@ -14,7 +14,7 @@ from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App
 from portkey_migrate.model.plan import Selector
 from portkey_migrate.model.ways import VolumeSettings
-from portkey_migrate.systems.databases import engine_of
+from portkey_migrate.volumes.databases import engine_of
 from tests.assignment.manifests import plan
 
 NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "attic"}, "status": {"addresses": [{"address": "192.168.1.10"}]}}

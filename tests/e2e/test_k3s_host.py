@@ -4,9 +4,9 @@ import pytest
 
 from portkey_migrate.errors import SendRefused
 from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.systems.hosts import Hosts, over_ssh
-from portkey_migrate.systems.real import RealRun
-from portkey_migrate.systems.snapshot_copies import SnapshotCopies
+from portkey_migrate.systems.k3s.hosts import Hosts, over_ssh
+from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
+from portkey_migrate.systems.local.real import RealRun
 from tests.e2e.site.k3s_host import DATA, UNIT
 
 KEY = "pm-1a2b-3"

@@ -6,7 +6,7 @@ import pytest
 
 from portkey_migrate.errors import Conflict, SendRefused
 from portkey_migrate.model import Change, Cluster, Observation, Plan, Ref
-from portkey_migrate.systems.real import RealClock, RealRun
+from portkey_migrate.systems.local.real import RealClock, RealRun
 from portkey_migrate.systems.talos import Talos
 from portkey_migrate.systems.talos.configuration import Setup
 from tests.e2e import programs

@@ -7,12 +7,12 @@ from json import dumps, loads
 import pytest
 
 from portkey_migrate import checks, recipes
-from portkey_migrate.items import Confirm, Question
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.kinds.node import KIND
 from portkey_migrate.model import Change, Cluster, MachineSettings, Node, Observation, Plan
+from portkey_migrate.steps.items import Confirm, Question
 from portkey_migrate.steps.talos import ApplyConfig, MakeSecrets
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.real import RealClock, RealRun
+from portkey_migrate.systems.local.real import RealClock, RealRun
 from portkey_migrate.systems.talos import Talos
 from tests.e2e import programs
 from tests.e2e.site import hardware

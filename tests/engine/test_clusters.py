@@ -17,7 +17,7 @@ from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import App, Cluster, Phase, Plan, Task
 from portkey_migrate.ports import Ports
 from portkey_migrate.session import Options, Prompter
-from portkey_migrate.systems.real import RealIds, RealRun, RealTasks, RealTransport
+from portkey_migrate.systems.local.real import RealIds, RealRun, RealTasks, RealTransport
 
 from .toy_system import ToyClock
 

@@ -23,9 +23,9 @@ from portkey_migrate.journal.rows import Subject
 from portkey_migrate.kinds import app as app_kind
 from portkey_migrate.kinds.lifecycles import app, node, task
 from portkey_migrate.kinds.lifecycles import phase as phase_lifecycle
+from portkey_migrate.kinds.lifecycles.state_machines import ADVANCE
 from portkey_migrate.model import App, Need, Phase
-from portkey_migrate.results import block, ok
-from portkey_migrate.state_machines import ADVANCE
+from portkey_migrate.model.results import block, ok
 from tests.engine import toy_system
 from tests.engine.test_interrupted_moves import APP, PLAN, ConfirmingOperator, advance, harness, rollback
 

@@ -20,8 +20,8 @@ from portkey_migrate.journal import Journal
 from portkey_migrate.kinds import app as app_kind
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import App, Cluster, Plan, Ref
+from portkey_migrate.model.results import ok
 from portkey_migrate.ports import Ports
-from portkey_migrate.results import ok
 from tests.engine import toy_system
 from tests.inventories import make_inventory
 

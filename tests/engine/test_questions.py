@@ -12,21 +12,21 @@ from typing import Any
 import pytest
 
 from portkey_migrate import recipes
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.estimates import about, fill_in, rounded
 from portkey_migrate.engine.outage_events import OutageEvents, resumed_event
 from portkey_migrate.engine.preconditions import Preconditions
 from portkey_migrate.engine.rollback_question import data_loss_warning, question_about_all, rollback_question
 from portkey_migrate.errors import Refused, Unreachable, Usage
-from portkey_migrate.items import Confirm, to_data
 from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.model import Change, Direction, Member, Observation, Ref
+from portkey_migrate.model.results import ok
 from portkey_migrate.recipes import Method, methods
-from portkey_migrate.results import ok
 from portkey_migrate.steps.ceph import RestorePoint
+from portkey_migrate.steps.items import Confirm, to_data
 from portkey_migrate.steps.traffic import Route
-from portkey_migrate.systems.context import Context
 from tests.inventories import make_image, make_inventory
 
 NOW = datetime(2026, 11, 24, 14, 6, tzinfo=UTC)

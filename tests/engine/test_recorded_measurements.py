@@ -11,7 +11,7 @@ from portkey_migrate.engine import written
 from portkey_migrate.journal.read import history
 from portkey_migrate.journal.rows import CheckRecord
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.results import ok
+from portkey_migrate.model.results import ok
 from portkey_migrate.session.viewer import Viewer
 from tests.journal.conftest import FixedIds, TickingClock
 

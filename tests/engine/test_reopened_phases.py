@@ -15,7 +15,7 @@ from portkey_migrate.engine.triggers.phase import AdvancePhase
 from portkey_migrate.errors import Blocked
 from portkey_migrate.kinds.lifecycles.phase import PHASE
 from portkey_migrate.model import Need
-from portkey_migrate.results import block
+from portkey_migrate.model.results import block
 
 
 def _subjects(**states: str) -> Any:

@@ -8,12 +8,12 @@ from typing import Any, ClassVar
 import pytest
 
 from portkey_migrate import recipes
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import MigrateError, NeedsOperator, Refused, Unreachable
-from portkey_migrate.items import Recipe, Undo
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref
 from portkey_migrate.recipes import Method
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
+from portkey_migrate.steps.items import Recipe, Undo
 from tests.engine import toy_system
 from tests.engine.test_interrupted_moves import Harness, advance, harness, rollback, run_until_done
 

@@ -8,8 +8,8 @@ import pytest
 
 from portkey_migrate import recipes
 from portkey_migrate.errors import Refused, Usage
-from portkey_migrate.items import Confirm, Item, Question, Recipe, Undo
 from portkey_migrate.recipes import Method
+from portkey_migrate.steps.items import Confirm, Item, Question, Recipe, Undo
 from tests.engine import test_interrupted_moves as interrupted_moves
 from tests.engine import toy_system
 from tests.engine.test_interrupted_moves import Harness, advance, run_until_done

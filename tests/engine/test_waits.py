@@ -12,7 +12,7 @@ from portkey_migrate.engine.hooks import Hooks
 from portkey_migrate.engine.transition_runner import TransitionRunner
 from portkey_migrate.engine.waiting import RETRY_INTERVAL, repeat_until_final
 from portkey_migrate.errors import NotServed, Unreachable
-from portkey_migrate.results import CheckResult, not_yet, ok
+from portkey_migrate.model.results import CheckResult, not_yet, ok
 
 
 class Clock:

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.written import size, written
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import AppInventory, Change, Database, Member, Ref
-from portkey_migrate.results import CheckResult, ok
+from portkey_migrate.model.results import CheckResult, ok
 from portkey_migrate.steps.ceph import RestorePoint
-from portkey_migrate.systems.context import Context
 from tests.inventories import make_image, make_inventory
 
 FOUND = make_inventory("photos", make_image("photos", "csi-vol-1"))

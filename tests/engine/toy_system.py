@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Conflict, NoReply
-from portkey_migrate.items import Confirm, Recipe, Undo
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, unflatten
 from portkey_migrate.recipes import Method
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
+from portkey_migrate.steps.items import Confirm, Recipe, Undo
 
 
 class Killed(BaseException):

@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 
 from portkey_migrate import platforms, session
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.lab import worlds
 from portkey_migrate.lab.pve import pve
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.model import Change, Observation, Plan, Ref
-from portkey_migrate.systems.context import Context
 
 
 @dataclass

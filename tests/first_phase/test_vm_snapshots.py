@@ -13,8 +13,8 @@ from portkey_migrate import checks, recipes, steps
 from portkey_migrate.errors import Blocked, Usage
 from portkey_migrate.lab.pve import Snapshot, pve
 from portkey_migrate.model import Change, Observation, Ref, Task
-from portkey_migrate.recipes.vm_snapshots import METHOD
-from portkey_migrate.results import CheckResult
+from portkey_migrate.model.results import CheckResult
+from portkey_migrate.recipes.tasks.vm_snapshots import METHOD
 from portkey_migrate.steps.vm import DropOldSnapshot, VmSnapshot
 
 from .conftest import PlannedWorld

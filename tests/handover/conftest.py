@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from portkey_migrate import platforms
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import App, AppInventory, Change, Observation, Ref
 from portkey_migrate.ports import HttpReply
-from portkey_migrate.systems.context import Context
 from tests.inventories import all_objects, make_image, make_inventory
 
 DIGEST = "sha256:84fd8a47f58d79a1ad824c27be0a9492750c0fa5216b35c749863093bfa3c3d7"

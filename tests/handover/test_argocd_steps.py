@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from portkey_migrate.cluster.names import AUTOMATED
 from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.steps.gitops import ResumeSync, StagedSync
-from portkey_migrate.systems.names import AUTOMATED
 from tests.handover.conftest import Clusters, make_object
 
 

@@ -3,11 +3,11 @@
 from dataclasses import replace
 from types import SimpleNamespace
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import App, Change, Member, Observation
-from portkey_migrate.recipes import stop_and_start
+from portkey_migrate.recipes.apps import stop_and_start
 from portkey_migrate.steps.helm_fields import GiveToHelm
 from portkey_migrate.steps.images import PinImages
-from portkey_migrate.systems.context import Context
 from tests.inventories import make_image, make_inventory
 
 CONTAINERS = [{"name": "job", "image": "busybox:1.35"}]

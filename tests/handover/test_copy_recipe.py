@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import chain
 
-from portkey_migrate.items import Confirm
 from portkey_migrate.model import App, AppInventory, CalledService, Change, Ref
 from portkey_migrate.recipes import applicable, methods
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.items import Confirm
 
 from .conftest import APP, INVENTORY, VOLUME
 

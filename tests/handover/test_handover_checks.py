@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 
 from portkey_migrate import kinds, recipes
+from portkey_migrate.apps.node_liveness import Report
 from portkey_migrate.checks import by_id, registry
 from portkey_migrate.model import App, Change, Member, Ref
+from portkey_migrate.model.results import CheckResult, ok
 from portkey_migrate.ports import HttpReply
-from portkey_migrate.results import CheckResult, ok
 from portkey_migrate.steps.copied_object import CopyObject
-from portkey_migrate.systems.node_liveness import Report
 
 from .conftest import KEY, NAME, VOLUME, Clusters, attachment, backup, lease, make_object, pod
 

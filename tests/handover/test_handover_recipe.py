@@ -8,10 +8,10 @@ from itertools import chain
 import pytest
 
 from portkey_migrate.checks import registry
-from portkey_migrate.items import Check, Confirm, Item, Undo, from_data, to_data
 from portkey_migrate.model import Change, Ref
 from portkey_migrate.recipes import applicable, methods
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.items import Check, Confirm, Item, Undo, from_data, to_data
 
 from .conftest import APP, INVENTORY
 

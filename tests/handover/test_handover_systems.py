@@ -12,7 +12,7 @@ from portkey_migrate.errors import Blocked, Conflict, NoReply, SendRefused, Unre
 from portkey_migrate.model import App, Change, Observation, Ref
 from portkey_migrate.ports import CommandResult
 from portkey_migrate.systems.ceph import Ceph
-from portkey_migrate.systems.volsync import saved_snapshot, seconds
+from portkey_migrate.volumes.volsync import saved_snapshot, seconds
 
 from .conftest import APP, NAME, VOLUME, Clusters, add_routing, backup, make_object
 

@@ -11,7 +11,7 @@ import pytest
 
 from portkey_migrate.checks import by_id
 from portkey_migrate.model import CountedLines, Database
-from portkey_migrate.results import CheckResult, ok
+from portkey_migrate.model.results import CheckResult, ok
 
 from .conftest import NAME, Clusters, pod
 

@@ -8,12 +8,12 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.checks import by_id
+from portkey_migrate.cluster.context import RETRY_AFTER
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.results import CheckResult, ok
+from portkey_migrate.model.results import CheckResult, ok
 from portkey_migrate.steps.ceph import Blocklist
 from portkey_migrate.steps.workload import Scale
-from portkey_migrate.systems.context import RETRY_AFTER
 
 from .conftest import APP, NAME, WRITER, Clusters, lease, node
 

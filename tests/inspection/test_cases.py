@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from portkey_migrate import recipes
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.assignment import assign
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.discovery.objects import ClusterObjects, ObjectKey
@@ -17,7 +18,6 @@ from portkey_migrate.inspection.home import Home, warnings
 from portkey_migrate.inspection.overview import overview
 from portkey_migrate.model import Observation
 from portkey_migrate.session.plan_files import load_plan
-from portkey_migrate.systems.context import Context
 from tests.assignment.manifests import ingress, manifest, service, workload
 from tests.inspection.conftest import answer
 from tests.inspection.test_written_plans import write

@@ -82,7 +82,7 @@ def test_move_imports_nothing_after_the_journal_is_open(state):
     code = """
         from benchmarks.journals import plan, rows
         from portkey_migrate.kinds import lifecycle
-        from portkey_migrate.results import ok
+        from portkey_migrate.model.results import ok
         journal = opened()
         journal.seed(plan(1), lifecycle)
         new_rows, before = rows(1), set(sys.modules)

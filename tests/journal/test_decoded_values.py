@@ -6,13 +6,14 @@ from typing import Literal
 
 import pytest
 
-from portkey_migrate import items, kinds, recipes, steps
+from portkey_migrate import kinds, recipes, steps
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.journal.rows import text
 from portkey_migrate.model import NodeInventory
 from portkey_migrate.model.hardware import Disk, Hardware, Link, Route
+from portkey_migrate.model.stored_values import OtherFieldsError, decode, decoder
+from portkey_migrate.steps import items
 from portkey_migrate.steps.command import RunCommands
-from portkey_migrate.stored_values import OtherFieldsError, decode, decoder
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from portkey_migrate.journal import Journal
-from portkey_migrate.systems.real import RealClock, RealIds
+from portkey_migrate.systems.local.real import RealClock, RealIds
 
 
 def open_and_close(state):

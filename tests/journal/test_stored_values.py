@@ -15,7 +15,7 @@ from portkey_migrate.journal import rows
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, change_text, result_text, undo_text, when
 from portkey_migrate.journal.tables import Table, schema
 from portkey_migrate.model import Change, Ref
-from portkey_migrate.results import CheckResult, ok
+from portkey_migrate.model.results import CheckResult, ok
 
 TEXTS = st.text(max_size=12)
 VALUES = st.recursive(

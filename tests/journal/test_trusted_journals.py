@@ -22,8 +22,8 @@ from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
-from portkey_migrate.results import ok
-from portkey_migrate.systems.real import RealIds
+from portkey_migrate.model.results import ok
+from portkey_migrate.systems.local.real import RealIds
 
 from .conftest import CHANGE, FixedIds, TickingClock, plan_of
 

@@ -19,8 +19,8 @@ from portkey_migrate.journal.rows import CheckRecord, NewRow, Row, Transition
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Node
-from portkey_migrate.results import block as failed
-from portkey_migrate.results import ok
+from portkey_migrate.model.results import block as failed
+from portkey_migrate.model.results import ok
 
 from .conftest import CHANGE, STATES, TickingClock, plan_of
 

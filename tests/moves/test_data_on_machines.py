@@ -11,8 +11,8 @@ from portkey_migrate import checks
 from portkey_migrate.inspection.files import files
 from portkey_migrate.inspection.home import warnings
 from portkey_migrate.inspection.installs import wanted
+from portkey_migrate.model.results import ok
 from portkey_migrate.rehearsal.rehearse import rehearse
-from portkey_migrate.results import ok
 from portkey_migrate.session.prompts import Prompter
 from tests.inspection.conftest import home as home_of
 from tests.lab_operator import lab_operator

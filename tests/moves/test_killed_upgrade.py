@@ -15,7 +15,7 @@ UPGRADE = """
 import sys
 from pathlib import Path
 from portkey_migrate.journal import Journal, trust
-from portkey_migrate.systems.real import RealClock, RealIds
+from portkey_migrate.systems.local.real import RealClock, RealIds
 trust.needs_seal = lambda world: True
 Journal.open(Path(sys.argv[1]), world="lab:1", clock=RealClock(), ids=RealIds()).close()
 """

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from portkey_migrate.cluster.names import FENCE
 from portkey_migrate.lab.faults.call_hooks import CallHook, add_hook
 from portkey_migrate.lab.verdict import other_objects
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
-from portkey_migrate.systems.names import FENCE
 from tests.mutation.lab_run import LabRun, RunResult, RunSettings
 
 pytestmark = pytest.mark.world("fork")

@@ -16,7 +16,7 @@ from portkey_migrate.lab import scenarios
 from portkey_migrate.lab.machines import nodes
 from portkey_migrate.lab.machines.control_planes import control_planes
 from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
-from portkey_migrate.results import ok
+from portkey_migrate.model.results import ok
 from tests.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork")

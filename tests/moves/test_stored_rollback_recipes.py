@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate import recipes
-from portkey_migrate.items import Check
 from portkey_migrate.journal import ReadOnlyJournal, trust
-from portkey_migrate.results import block
+from portkey_migrate.model.results import block
+from portkey_migrate.steps.items import Check
 from portkey_migrate.steps.namespace import MakeNamespace
 from portkey_migrate.steps.vm import VmSnapshot
 from portkey_migrate.steps.workload import Scale

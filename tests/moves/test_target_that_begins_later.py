@@ -14,7 +14,7 @@ from portkey_migrate.lab import worlds
 from portkey_migrate.lab.connection.kubeconfig import kubeconfig
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.rehearsal import processes
-from portkey_migrate.systems.real import RealClock, RealIds
+from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.lab_operator import LabOperator
 from tests.talos.fake_talosctl import Machine, Talosctl
 

@@ -12,7 +12,7 @@ from portkey_migrate.lab.storage.restic import volsync
 from portkey_migrate.lab.verdict import backup_audit
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.model import Observation, Ref, value_at
-from portkey_migrate.results import CheckResult, block, not_yet, ok
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import volsync as steps_volsync
 from tests.mutation.lab_run import APP, LabRun
 from tests.mutation.mutation import DIFFERS, Metric, Mutation, Removal, always_passing, change_rollback, without

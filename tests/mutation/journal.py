@@ -9,7 +9,6 @@ import pytest
 from sqlmodel import update
 
 from portkey_migrate.engine.transition_runner import TransitionRunner
-from portkey_migrate.items import Undo
 from portkey_migrate.journal import writer
 from portkey_migrate.journal.commit import Commits
 from portkey_migrate.journal.rows import Row, change_text, undo_text
@@ -21,6 +20,7 @@ from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
 from portkey_migrate.model import Change, Observation
 from portkey_migrate.steps import Step, gitops
+from portkey_migrate.steps.items import Undo
 from portkey_migrate.systems.kube import operation
 from portkey_migrate.systems.kube.api import Kube
 from tests.mutation.lab_run import LabRun, RunResult

@@ -8,14 +8,15 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.apps import node_liveness
 from portkey_migrate.checks import writers
-from portkey_migrate.items import Item
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.lab.commands.databases import LAST_DUMPS
 from portkey_migrate.lab.verdict import write_audit
 from portkey_migrate.steps import copy
+from portkey_migrate.steps.items import Item
 from portkey_migrate.steps.workload import Scale
-from portkey_migrate.systems import copies, databases, node_liveness
-from portkey_migrate.systems.context import Context
+from portkey_migrate.volumes import copies, databases
 from tests.mutation import disturbances
 from tests.mutation.lab_run import LabRun, RunResult
 from tests.mutation.mutation import DOWN, LOST, TWO_WRITERS, Metric, Mutation, Removal, always_passing, change_recipe, without

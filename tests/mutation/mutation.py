@@ -8,9 +8,9 @@ from dataclasses import dataclass, replace
 import pytest
 
 from portkey_migrate import checks, recipes
-from portkey_migrate.items import Check, Item, Recipe
-from portkey_migrate.results import CheckResult, ok
-from portkey_migrate.systems.context import Context
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.model.results import CheckResult, ok
+from portkey_migrate.steps.items import Check, Item, Recipe
 from tests.mutation.lab_run import LabRun, RunResult
 
 Patch = Callable[[pytest.MonkeyPatch], None]

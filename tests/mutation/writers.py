@@ -7,14 +7,14 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.apps import node_liveness
 from portkey_migrate.checks import writers
-from portkey_migrate.items import Item
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Change
-from portkey_migrate.results import CheckResult, ok
+from portkey_migrate.model.results import CheckResult, ok
 from portkey_migrate.steps import gitops, workload
+from portkey_migrate.steps.items import Item
 from portkey_migrate.steps.workload import Scale
-from portkey_migrate.systems import node_liveness
-from portkey_migrate.systems.context import Context
 from tests.mutation import disturbances
 from tests.mutation.lab_run import LabRun
 from tests.mutation.mutation import DOWN, TWO_WRITERS, Mutation, Patch, Removal, always_passing, change_recipe, change_rollback, combined, without

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from portkey_migrate import recipes
-from portkey_migrate.items import Confirm, Item, Question
 from portkey_migrate.model import NEW_NODE, STOPPED_NODE, Change, Node, NodeInventory, Ref, Task
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.items import Confirm, Item, Question
 from portkey_migrate.steps.talos import ApplyConfig, Bootstrap
 
 NODE = Node("metal2", 104, "controlplane")

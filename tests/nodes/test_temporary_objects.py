@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.kinds.task import KIND
 from portkey_migrate.model import Task
-from portkey_migrate.systems.context import Context
 from tests.inventories import make_inventory
 
 TASK = Task("free-k3s-disks", "free-k3s-disks", apps=("notes", "not-moved"))

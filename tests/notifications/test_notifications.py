@@ -19,8 +19,8 @@ from portkey_migrate.report import announcement, messages
 from portkey_migrate.report.user_notices import ComingMove
 from portkey_migrate.session import notifications
 from portkey_migrate.session.notifications import Notifications
-from portkey_migrate.systems.installation import command_for_extras
-from portkey_migrate.systems.real import RealClock
+from portkey_migrate.systems.local.installation import command_for_extras
+from portkey_migrate.systems.local.real import RealClock
 from portkey_migrate.systems.settings import Settings
 
 THURSDAY = datetime(2026, 1, 8, 12, tzinfo=UTC)

@@ -6,9 +6,9 @@ from datetime import UTC, datetime
 
 import pytest
 
-from portkey_migrate.durations import as_in_a_plan
 from portkey_migrate.plan import durations
 from portkey_migrate.plan.windows import next_opening, parse_window
+from portkey_migrate.text.durations import as_in_a_plan
 
 
 @pytest.mark.parametrize(("text", "amount"), [("3m", 180), ("1h30m", 5400), ("7d", 604_800), ("45s", 45), ("1d2h3m4s", 93_784), ("0s", 0)])

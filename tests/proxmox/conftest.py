@@ -20,7 +20,7 @@ from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.pve import Pve, pve
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.ports import HttpReply
-from portkey_migrate.systems.proxmox import Proxmox
+from portkey_migrate.systems.proxmox.api import Proxmox
 
 PEM = Path(__file__).parents[1] / "systems" / "loopback.pem"
 #: SHA-256 of the certificate in that file.

@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.checks import by_id
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.lab import worlds
 from portkey_migrate.model import Change, MachineSettings, Node, NodeInventory, Ref
 from portkey_migrate.ports import CommandResult
 from portkey_migrate.steps.efi_disk import AttachNewEfiDisk
 from portkey_migrate.steps.machine import AttachNewDisk, DetachDisk, PowerOff, prepare_for_talos
 from portkey_migrate.steps.vm import VmSnapshot
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.hosts import Hosts, over_ssh
-from portkey_migrate.systems.snapshot_copies import SnapshotCopies
+from portkey_migrate.systems.k3s.hosts import Hosts, over_ssh
+from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
 
 from .conftest import Host
 from .test_machine_steps import change_of

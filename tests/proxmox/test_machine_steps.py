@@ -8,9 +8,11 @@ from datetime import UTC, datetime
 
 import pytest
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked, Conflict, NoReply, SendRefused, Unreachable
 from portkey_migrate.model import Change, Cluster, MachineSettings, Node, NodeInventory, Observation, Plan, Ref
 from portkey_migrate.model.hardware import Hardware, Link
+from portkey_migrate.nodes.vm_privileges import privileges_for
 from portkey_migrate.ports import CommandResult, HttpReply
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.machine import (
@@ -24,9 +26,8 @@ from portkey_migrate.steps.machine import (
     prefix_length,
     prepare_for_talos,
 )
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.proxmox import Proxmox, http_client
-from portkey_migrate.systems.vm_privileges import privileges_for
+from portkey_migrate.systems.proxmox import http_client
+from portkey_migrate.systems.proxmox.api import Proxmox
 
 from .fake_vms import K3S, FakeVms
 

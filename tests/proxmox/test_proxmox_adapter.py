@@ -12,7 +12,7 @@ from portkey_migrate.errors import NoReply, SendRefused, UnknownName, Unreachabl
 from portkey_migrate.lab.pve import Snapshot
 from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.systems import proxmox
-from portkey_migrate.systems.proxmox import Proxmox
+from portkey_migrate.systems.proxmox.api import Proxmox
 
 from .conftest import FINGERPRINT, Host, proxy_error, reset_connection
 

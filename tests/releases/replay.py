@@ -17,7 +17,7 @@ from portkey_migrate.lab.connection import kubeconfig
 from portkey_migrate.lab.machines import person
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.rehearsal import processes
-from portkey_migrate.systems.real import RealClock, RealIds
+from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.lab_operator import LabOperator
 from tests.releases import same_lab
 from tests.releases.stories import STORIES

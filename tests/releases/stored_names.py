@@ -5,7 +5,7 @@ from dataclasses import MISSING, fields, is_dataclass
 
 from portkey_migrate import checks, kinds, platforms, recipes, steps
 from portkey_migrate.model import AppInventory, NodeInventory
-from portkey_migrate.tasks import CopiedObjects
+from portkey_migrate.model.tasks import CopiedObjects
 
 
 def stored_names():
@@ -21,8 +21,8 @@ def stored_names():
 
 def earlier_names():
     """What today's code reads under another name: checks, methods with their strategy, and the storage of a cluster (`AppInventory.way_of`)."""
-    from portkey_migrate import aliases
-    from portkey_migrate.tasks import ALL_AT_ONCE
+    from portkey_migrate.model import aliases
+    from portkey_migrate.model.tasks import ALL_AT_ONCE
 
     storage = {f"product {name}": [] for name in ("ceph-rbd", "local-path", "longhorn", "nfs")}
     at_once = {f"method {name}-at-once": recipes.method_for(name, ALL_AT_ONCE) for name in recipes.methods()}

@@ -12,7 +12,7 @@ import pytest
 from portkey_migrate.cli import main
 from portkey_migrate.errors import NotAJournal, UntrustedJournal
 from portkey_migrate.journal import acceptance, format_1, formats, read, seal
-from portkey_migrate.systems.real import RealClock, RealIds
+from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.releases import outcomes, replay
 from tests.releases.replay import Point
 from tests.releases.upgrades import open_and_close, stored_format

@@ -8,10 +8,11 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from portkey_migrate import aliases, checks, errors, recipes
+from portkey_migrate import checks, errors, recipes
 from portkey_migrate.cli import main
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.lab import faults, scenarios, worlds
+from portkey_migrate.model import aliases
 from portkey_migrate.plan import rules
 from portkey_migrate.session.plan_files import load_plan
 from portkey_migrate.systems.settings import load_settings

@@ -5,9 +5,10 @@ from dataclasses import asdict
 
 import pytest
 
-from portkey_migrate import checks, items, kinds
+from portkey_migrate import checks, kinds
 from portkey_migrate.cli import main
 from portkey_migrate.journal import formats, read, seal
+from portkey_migrate.steps import items
 from tests.releases import outcomes, replay
 from tests.releases.replay import Point
 

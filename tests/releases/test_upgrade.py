@@ -13,7 +13,7 @@ import pytest
 from portkey_migrate.cli import main
 from portkey_migrate.errors import NewerSchema, NotAJournal, UntrustedJournal
 from portkey_migrate.journal import acceptance, formats, key, read, seal, tables, trust
-from portkey_migrate.systems.real import RealClock, RealIds
+from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.releases import replay
 from tests.releases.upgrades import KILLED, check_recovery, content, open_and_close, restore, stored_format
 

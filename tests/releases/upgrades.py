@@ -5,7 +5,7 @@ import sqlite3
 from contextlib import closing
 
 from portkey_migrate.journal import Journal, formats, read, seal, trust
-from portkey_migrate.systems.real import RealClock, RealIds
+from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.releases.replay import Point
 
 #: The release was killed here, so the newest commits are only in the -wal file.

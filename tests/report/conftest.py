@@ -15,7 +15,7 @@ from portkey_migrate.journal.read import Move, Past, Snapshot
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Change, Ref
-from portkey_migrate.results import CheckResult
+from portkey_migrate.model.results import CheckResult
 from tests.report.recorded_items import recorded_item
 
 NOW = datetime(2026, 11, 24, 14, 2, 7, tzinfo=UTC)

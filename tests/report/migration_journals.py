@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate import recipes
-from portkey_migrate.items import to_data
 from portkey_migrate.journal.rows import NewRow, Row
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import AppInventory, Change, Ref
-from portkey_migrate.results import CheckResult, ok
+from portkey_migrate.model.results import CheckResult, ok
 from portkey_migrate.session import load_plan
+from portkey_migrate.steps.items import to_data
 from tests.inventories import make_image, make_inventory
 from tests.journal.conftest import FixedIds, TickingClock
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.items import to_data
 from portkey_migrate.model import App
-from portkey_migrate.recipes import methods, stateless
+from portkey_migrate.recipes import methods
+from portkey_migrate.recipes.apps import stateless
+from portkey_migrate.steps.items import to_data
 from tests.inventories import make_image, make_inventory
 
 _IMAGES = ("csi-vol-2f1c7d90", "csi-vol-1")

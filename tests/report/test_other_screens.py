@@ -11,11 +11,11 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.durations import duration
 from portkey_migrate.errors import Locked, NotVerified, PlanInvalid, RolledBack
 from portkey_migrate.journal.read import HistoryEntry, Move
 from portkey_migrate.journal.rows import CheckRecord
 from portkey_migrate.model import API_VERSION
+from portkey_migrate.model.results import CheckResult
 from portkey_migrate.report import API_VERSION as REPORTED
 from portkey_migrate.report import failures, formats, rehearsal
 from portkey_migrate.report.history import History
@@ -24,7 +24,7 @@ from portkey_migrate.report.preview import PlanPreview
 from portkey_migrate.report.progress import Progress
 from portkey_migrate.report.rehearsal import Rehearsal
 from portkey_migrate.report.terminal import Terminal
-from portkey_migrate.results import CheckResult
+from portkey_migrate.text.durations import duration
 
 GOLDEN = Path(__file__).parent / "golden"
 

@@ -10,8 +10,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from portkey_migrate.quoting import markdown, shell_line, shell_word, visible
-from portkey_migrate.results import CheckResult, block, unknown, warn
+from portkey_migrate.model.results import CheckResult, block, unknown, warn
+from portkey_migrate.text.quoting import markdown, shell_line, shell_word, visible
 
 TEXT = st.text(st.characters(codec="utf-8", exclude_characters="\0"))
 

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate import checks
+from portkey_migrate.apps.pod_problems import LogExcerpt
 from portkey_migrate.engine import entry_checks
 from portkey_migrate.errors import Blocked, NeedsOperator, NotVerified, RolledBack
 from portkey_migrate.journal import outages
@@ -19,14 +20,13 @@ from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.read import Past
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.model import Change, Ref
+from portkey_migrate.model.results import CheckResult
 from portkey_migrate.report import active_writer, app_facts, causes, failures, formats, status_page
 from portkey_migrate.report.failures import Failure
 from portkey_migrate.report.preflight import Preflight
 from portkey_migrate.report.progress import Progress
 from portkey_migrate.report.rehearsal import Rehearsal
 from portkey_migrate.report.terminal import Terminal
-from portkey_migrate.results import CheckResult
-from portkey_migrate.systems.pod_problems import LogExcerpt
 from tests.report.recorded_items import recorded_item
 
 GOLDEN = Path(__file__).parent / "golden"

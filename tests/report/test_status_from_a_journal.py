@@ -16,10 +16,10 @@ from portkey_migrate.journal.rows import CheckRecord, NewRow
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import App, Change, Cluster, Node, Phase, PhaseItem, Plan, Ref, Task
+from portkey_migrate.model.results import ok
 from portkey_migrate.recipes import methods
 from portkey_migrate.report import formats, serving, status_page
 from portkey_migrate.report.terminal import Terminal
-from portkey_migrate.results import ok
 from tests.journal.conftest import FixedIds, TickingClock
 from tests.report.recorded_items import recorded_item
 

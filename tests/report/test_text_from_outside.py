@@ -19,6 +19,7 @@ from hypothesis import strategies as st
 from portkey_migrate.errors import Blocked, Locked, NeedsOperator, PlanInvalid
 from portkey_migrate.journal.read import HistoryEntry, Move
 from portkey_migrate.journal.rows import CheckRecord
+from portkey_migrate.model.results import CheckResult, block
 from portkey_migrate.report import formats, status_page
 from portkey_migrate.report.failures import Failure
 from portkey_migrate.report.history import History
@@ -32,7 +33,6 @@ from portkey_migrate.report.progress import Progress
 from portkey_migrate.report.rehearsal import Rehearsal
 from portkey_migrate.report.rollback_runbooks import RollbackRunbooks
 from portkey_migrate.report.terminal import Terminal
-from portkey_migrate.results import CheckResult, block
 
 NOW = datetime(2026, 11, 24, 14, 2, 7, tzinfo=UTC)
 #: Control characters, invisible characters, symbols that `migrate` uses, and Markdown.

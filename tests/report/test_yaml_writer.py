@@ -7,8 +7,8 @@ import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from portkey_migrate import yaml_writer
 from portkey_migrate.plan import document
+from portkey_migrate.text import yaml_writer
 
 LOOK_LIKE_OTHER_TYPES = [
     "no",

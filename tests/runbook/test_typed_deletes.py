@@ -7,9 +7,9 @@ import subprocess
 
 import pytest
 
+from portkey_migrate.cluster.names import MADE_BY, MADE_BY_FIELD
 from portkey_migrate.model import Change, Ref
 from portkey_migrate.systems.kube import kubectl_commands
-from portkey_migrate.systems.names import MADE_BY, MADE_BY_FIELD
 from tests.contract.client import Api
 from tests.contract.conftest import Eventually, _lab, api, eventually, maps, name, namespace
 

@@ -18,14 +18,14 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import SendRefused, Unreachable
 from portkey_migrate.model import Change, Observation
-from portkey_migrate.results import CheckResult
+from portkey_migrate.model.results import CheckResult
 from portkey_migrate.steps.export import BackUpVolume, EndExport, ExportObjects, TryRestore
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.exports import PASSWORD, TRIAL, Exports, Job
-from portkey_migrate.systems.real import RealRun
+from portkey_migrate.systems.local.real import RealRun
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
+from portkey_migrate.volumes.exports import PASSWORD, TRIAL, Exports, Job
 from tests.engine.toy_system import ToyClock
 from tests.systems.test_copies import Cluster
 

@@ -10,15 +10,15 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import FENCE, FENCE_ON, MADE_BY_FIELD
 from portkey_migrate.errors import SendRefused, Unreachable
 from portkey_migrate.model import Change, Observation, Ref, value_at
-from portkey_migrate.results import CheckResult
+from portkey_migrate.model.results import CheckResult
 from portkey_migrate.steps.copy import CopyVolume, EndCopy
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
 from portkey_migrate.systems.kube import questions
 from portkey_migrate.systems.kube.http_client import ApiReply
-from portkey_migrate.systems.names import FENCE, FENCE_ON, MADE_BY_FIELD
+from portkey_migrate.volumes.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
 from tests.engine.toy_system import ToyClock, ToySystem
 from tests.inventories import make_inventory
 

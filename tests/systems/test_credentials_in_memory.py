@@ -17,7 +17,7 @@ import pytest
 
 from portkey_migrate.errors import NoKubeconfig
 from portkey_migrate.systems.kube.http_client import HttpClient, RequestFailed
-from portkey_migrate.systems.real import RealTransport
+from portkey_migrate.systems.local.real import RealTransport
 
 from .conftest import PEM, RENEWED, FakeClock, Server, common_name
 

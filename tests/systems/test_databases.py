@@ -11,8 +11,8 @@ import pytest
 
 from portkey_migrate.errors import SendRefused
 from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.systems.databases import DUMP, ENGINES, SYSTEM, Databases
-from portkey_migrate.systems.real import RealRun
+from portkey_migrate.systems.local.real import RealRun
+from portkey_migrate.volumes.databases import DUMP, ENGINES, SYSTEM, Databases
 
 pytestmark = pytest.mark.world("subprocess")
 PLACE = {"side": "source", "namespace": "photos", "pod": "photos-1", "container": "db", "engine": "postgres"}

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.cluster.drained_pods import budgets_of, has_to_move, interrupted_apps, is_blocked
 from portkey_migrate.errors import Conflict
 from portkey_migrate.model import App, Change, Ref
 from portkey_migrate.report import messages
-from portkey_migrate.systems.drained_pods import budgets_of, has_to_move, interrupted_apps, is_blocked
 
 from .conftest import Api, error_reply, reply
 

@@ -18,9 +18,9 @@ from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.ports import CommandResult
 from portkey_migrate.session import connections
 from portkey_migrate.session.connections import Connections, Systems
-from portkey_migrate.systems.hosts import Hosts, over_guest_agent, over_ssh
+from portkey_migrate.systems.k3s.hosts import Hosts, over_guest_agent, over_ssh
+from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
 from portkey_migrate.systems.settings import Settings
-from portkey_migrate.systems.snapshot_copies import SnapshotCopies
 
 MACHINE, KEY = "metal2@192.168.0.13", "pm-1a2b-7"
 UNIT, DATABASE = Ref("hosts", "Unit", MACHINE, "k3s.service"), Ref("hosts", "Database", MACHINE, KEY)

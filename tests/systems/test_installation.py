@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.systems.installation import command_for_extras
+from portkey_migrate.systems.local.installation import command_for_extras
 
 
 def installed_from(url, monkeypatch):

@@ -9,9 +9,9 @@ import threading
 import pytest
 
 from portkey_migrate.ports import CommandResult, HttpReply
-from portkey_migrate.systems import log
-from portkey_migrate.systems.logged_ports import LoggedRun, LoggedTransport
-from portkey_migrate.systems.real import RealTasks
+from portkey_migrate.systems.local import log
+from portkey_migrate.systems.local.logged_ports import LoggedRun, LoggedTransport
+from portkey_migrate.systems.local.real import RealTasks
 from tests.engine.toy_system import ToyClock
 
 SECRET = "canary-5f1c"

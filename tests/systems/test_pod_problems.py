@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Change, Ref
 from portkey_migrate.steps.workload import Scale
-from portkey_migrate.systems.context import Context
 
 WORKLOAD = Ref("target", "Deployment", "a", "web")
 STEP = Scale("target", "Deployment", "a", "web", 1)

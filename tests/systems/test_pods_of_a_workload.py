@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.workloads import is_pod_of
 from portkey_migrate.model import Ref
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.workloads import is_pod_of
 
 WORKLOAD = Ref("source", "Deployment", "a", "web")
 LABELS = {"app": "web"}

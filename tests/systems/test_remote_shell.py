@@ -16,9 +16,9 @@ from hypothesis import strategies as st
 
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.quoting import is_plain, shell_line
 from portkey_migrate.systems.ceph import Ceph
-from portkey_migrate.systems.real import RealRun
+from portkey_migrate.systems.local.real import RealRun
+from portkey_migrate.text.quoting import is_plain, shell_line
 
 #: Behaves like ssh and sshd: options, a host, and the rest as one line for a shell.
 SSH = """#!/bin/sh

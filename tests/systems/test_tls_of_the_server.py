@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.systems.kube.http_client import HttpClient, RequestFailed
-from portkey_migrate.systems.real import RealTransport
+from portkey_migrate.systems.local.real import RealTransport
 
 from .conftest import PEM, RENEWED, FakeClock, Server, common_name
 from .test_credentials_in_memory import embedded_credentials

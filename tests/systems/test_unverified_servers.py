@@ -15,9 +15,9 @@ import pytest
 from portkey_migrate.cli import main
 from portkey_migrate.errors import NoKubeconfig, Usage
 from portkey_migrate.journal.read import load
-from portkey_migrate.systems import credential_files
 from portkey_migrate.systems.kube.http_client import HttpClient
-from portkey_migrate.systems.real import RealRun, RealTransport
+from portkey_migrate.systems.local import credential_files
+from portkey_migrate.systems.local.real import RealRun, RealTransport
 from portkey_migrate.systems.settings import load_settings, resolve_secret
 
 from .conftest import PEM, FakeClock, Server

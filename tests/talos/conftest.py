@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Conflict, NoReply
 from portkey_migrate.model import Change, Cluster, MachineSettings, Node, NodeInventory, Observation, Plan
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.talos import ApplyConfig, MakeSecrets
-from portkey_migrate.systems.context import Context
 from portkey_migrate.systems.talos import Talos
 from tests.engine.toy_system import ToyClock
 

@@ -19,7 +19,7 @@ from portkey_migrate.journal import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Cluster, Node, Plan, Task
 from portkey_migrate.ports import Attended, CommandResult, Ports
-from portkey_migrate.recipes.bootstrap import BOOTSTRAP
+from portkey_migrate.recipes.tasks.bootstrap import BOOTSTRAP
 from portkey_migrate.systems import kube
 from portkey_migrate.systems.settings import KubeContext, load_settings
 from tests.engine.test_clusters import K3S, KUBERNETES, TALOS, Api, Operator

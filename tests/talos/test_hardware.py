@@ -7,7 +7,7 @@ import pytest
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Node
 from portkey_migrate.model.hardware import Disk
-from portkey_migrate.systems import hardware
+from portkey_migrate.systems.k3s import hardware
 from portkey_migrate.systems.talos import install_disk, network
 
 ADDRESS = "192.168.0.12"

@@ -10,7 +10,7 @@ import pytest
 import trustme
 
 from portkey_migrate import checks
-from portkey_migrate.systems.real import RealTransport
+from portkey_migrate.systems.local.real import RealTransport
 from portkey_migrate.systems.registry import Image, Registry, parse
 
 

@@ -7,7 +7,7 @@ import pytest
 from portkey_migrate.checks.talos_disk import talos_disk_has_no_data
 from portkey_migrate.errors import Blocked, Unreachable
 from portkey_migrate.model import Observation, Ref
-from portkey_migrate.results import ok, warn
+from portkey_migrate.model.results import ok, warn
 from portkey_migrate.steps.copy import MakeEmptyClaim
 from portkey_migrate.steps.machine import AttachNewDisk, DetachDisk
 from tests.proxmox.fake_vms import FakeVms

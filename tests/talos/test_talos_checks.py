@@ -11,7 +11,7 @@ import pytest
 from portkey_migrate import checks
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import App, Change, Ref
-from portkey_migrate.results import CheckResult
+from portkey_migrate.model.results import CheckResult
 from portkey_migrate.steps.talos import MakeSecrets
 from tests.talos.test_local_data import local_volume
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
-from portkey_migrate.systems.volume_copy import ENVIRONMENT, program_files
+from portkey_migrate.volumes.volume_copy import ENVIRONMENT, program_files
 
 #: Kills the program right before one of its changes to the volume. The first argument is the number of changes that still happen.
 KILLED = """

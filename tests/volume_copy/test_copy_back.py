@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate.systems.volume_copy.tree import FILLED, KEPT, WORK
+from portkey_migrate.volumes.volume_copy.tree import FILLED, KEPT, WORK
 from tests.volume_copy.processes import lines
 from tests.volume_copy.volumes import describe, write
 

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.systems.volume_copy import program_files
-from portkey_migrate.systems.volume_copy.connection import CopyError
-from portkey_migrate.systems.volume_copy.difference import compare
-from portkey_migrate.systems.volume_copy.hashing import checksums
-from portkey_migrate.systems.volume_copy.sender import check_space
-from portkey_migrate.systems.volume_copy.tree import Rules, scan
+from portkey_migrate.volumes.volume_copy import program_files
+from portkey_migrate.volumes.volume_copy.connection import CopyError
+from portkey_migrate.volumes.volume_copy.difference import compare
+from portkey_migrate.volumes.volume_copy.hashing import checksums
+from portkey_migrate.volumes.volume_copy.sender import check_space
+from portkey_migrate.volumes.volume_copy.tree import Rules, scan
 from tests.volume_copy.processes import Copy
 from tests.volume_copy.volumes import write
 

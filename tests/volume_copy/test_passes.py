@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.systems.volume_copy.frames import BLOCK, HEADER
+from portkey_migrate.volumes.volume_copy.frames import BLOCK, HEADER
 from tests.volume_copy.processes import Copy, lines
 from tests.volume_copy.volumes import describe, fill, write
 

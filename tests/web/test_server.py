@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.cli import main
-from portkey_migrate.systems import installation
+from portkey_migrate.systems.local import installation
 from portkey_migrate.web import qr_code, server
 from portkey_migrate.web.server import Address
 from tests.report.migration_journals import REPOSITORY, Migration

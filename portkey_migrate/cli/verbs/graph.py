@@ -8,9 +8,9 @@ import click
 
 from portkey_migrate.cli import options, printing, run_command, subjects
 from portkey_migrate.cli.subjects import kind_names
+from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.report.diagram import Diagram, StateDiagram
 from portkey_migrate.report.mermaid import state_diagram
-from portkey_migrate.state_machines import Lifecycle
 
 
 @click.command("graph")

@@ -7,8 +7,8 @@ from typing import Any
 import click
 
 from portkey_migrate.cli import options, paths, printing, run_command
+from portkey_migrate.model.tasks import ALL_AT_ONCE, ROLLING
 from portkey_migrate.report.init import InitPage
-from portkey_migrate.tasks import ALL_AT_ONCE, ROLLING
 
 STRATEGIES = ROLLING, ALL_AT_ONCE
 

@@ -7,11 +7,11 @@ from typing import Any
 
 import click
 
-from portkey_migrate import aliases
 from portkey_migrate.cli import options, paths, printing, run_command, subjects
 from portkey_migrate.errors import Usage
-from portkey_migrate.quoting import shell_line
+from portkey_migrate.model import aliases
 from portkey_migrate.report.pages import Lines
+from portkey_migrate.text.quoting import shell_line
 
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 

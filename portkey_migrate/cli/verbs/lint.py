@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from portkey_migrate import aliases
 from portkey_migrate.cli import options, printing, run_command
+from portkey_migrate.model import aliases
+from portkey_migrate.model.tasks import method_text
 from portkey_migrate.report import words
 from portkey_migrate.report.plan_faults import Faults
-from portkey_migrate.tasks import method_text
 
 if TYPE_CHECKING:
     from portkey_migrate.model import Plan

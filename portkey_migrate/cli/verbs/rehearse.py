@@ -6,8 +6,8 @@ from typing import Any
 
 import click
 
-from portkey_migrate import aliases
 from portkey_migrate.cli import options, printing, run_command, subjects
+from portkey_migrate.model import aliases
 from portkey_migrate.report.rehearsal import Rehearsal
 
 

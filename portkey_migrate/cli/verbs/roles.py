@@ -12,8 +12,8 @@ from portkey_migrate.report.roles import Manifest, Roles
 
 if TYPE_CHECKING:
     from portkey_migrate.checks.permissions import Permission
+    from portkey_migrate.cluster.context import Context
     from portkey_migrate.session import Viewer
-    from portkey_migrate.systems.context import Context
 
 
 @click.command("roles")

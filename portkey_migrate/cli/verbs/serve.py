@@ -32,12 +32,12 @@ def command(lan: bool, port: int, address: str | None, name: str, cert: str, key
     except ModuleNotFoundError as error:
         if error.name not in _EXTRA:
             raise
-        from portkey_migrate.systems.installation import command_for_extras
+        from portkey_migrate.systems.local.installation import command_for_extras
 
         raise Usage("`migrate serve` needs portkey-migrate[serve], which is not installed", hint=command_for_extras()) from None
     from portkey_migrate.cli import library_logs
     from portkey_migrate.cli.team_status import TeamStatus
-    from portkey_migrate.systems.real import RealIds
+    from portkey_migrate.systems.local.real import RealIds
 
     if bool(cert) != bool(key):
         raise Usage("--cert and --key are needed together", hint="migrate serve --help")

@@ -40,7 +40,7 @@ def command(subject: tuple[str, ...], watch: bool, **values: Any) -> int:  # noq
         return 0
     if not printing.redraws():
         raise Usage("--watch needs a terminal", hint="migrate status")
-    from portkey_migrate.systems.real import RealClock
+    from portkey_migrate.systems.local.real import RealClock
 
     try:
         while True:

@@ -38,7 +38,7 @@ def command(**values: Any) -> int:
 def _accept(shared: run_command.SharedOptions, name: str) -> None:
     from portkey_migrate.journal.acceptance import accept
     from portkey_migrate.session import Prompter
-    from portkey_migrate.systems.real import RealClock, RealIds
+    from portkey_migrate.systems.local.real import RealClock, RealIds
 
     operator, hint = Prompter(shared.options(), None), f"migrate trust --confirm {name}"
     if not operator.can_answer(severe=True, name=name):

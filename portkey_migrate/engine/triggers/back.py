@@ -7,7 +7,9 @@ from dataclasses import asdict, dataclass, field
 from functools import partial
 from typing import ClassVar, NoReturn
 
-from portkey_migrate import items, kinds
+from portkey_migrate import kinds
+from portkey_migrate.cluster.computed_once import computed_once
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.deleted_machines import data_lost_with_vm
 from portkey_migrate.engine.ended_target import target_has_ended
 from portkey_migrate.engine.execution import STEP_FAILURES, Execution
@@ -18,10 +20,9 @@ from portkey_migrate.engine.waiting import check_until
 from portkey_migrate.engine.waivers import RollbackNeeds, Waiver
 from portkey_migrate.errors import MigrateError, Refused
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
+from portkey_migrate.kinds.lifecycles.state_machines import RESUME_ROLLBACK
 from portkey_migrate.kinds.lifecycles.triggers import ABORT, ADOPT, COMPLETE, ROLLBACK, WAIVE
-from portkey_migrate.state_machines import RESUME_ROLLBACK
-from portkey_migrate.systems.computed_once import computed_once
-from portkey_migrate.systems.context import Context
+from portkey_migrate.steps import items
 
 
 @dataclass

@@ -7,8 +7,10 @@ from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import NoReturn
 
-from portkey_migrate import items, kinds
+from portkey_migrate import kinds
 from portkey_migrate.checks import CheckDefinition
+from portkey_migrate.cluster.computed_once import computed_once
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.entry_checks import checks_of, failure_of, run_check
 from portkey_migrate.engine.execution import STEP_FAILURES, Execution
 from portkey_migrate.engine.rollback_recipes import row_names
@@ -16,9 +18,8 @@ from portkey_migrate.engine.rollback_rows import is_switchover
 from portkey_migrate.engine.triggers.model import Model
 from portkey_migrate.errors import MigrateError, Refused, Unreachable
 from portkey_migrate.journal.rows import CheckRecord, NewRow, Row, Subject, Transition
-from portkey_migrate.state_machines import ADVANCE, RESUME
-from portkey_migrate.systems.computed_once import computed_once
-from portkey_migrate.systems.context import Context
+from portkey_migrate.kinds.lifecycles.state_machines import ADVANCE, RESUME
+from portkey_migrate.steps import items
 
 
 @dataclass

@@ -6,11 +6,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import ClassVar
 
-from portkey_migrate import state_machines
 from portkey_migrate.errors import Interrupted, MigrateError, UnknownName
 from portkey_migrate.journal.rows import Subject
-from portkey_migrate.state_machines import Lifecycle, Rule
-from portkey_migrate.systems import log
+from portkey_migrate.kinds.lifecycles import state_machines
+from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle, Rule
+from portkey_migrate.systems.local import log
 
 
 @dataclass

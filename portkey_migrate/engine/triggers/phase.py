@@ -8,12 +8,13 @@ from datetime import datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
-from portkey_migrate import aliases, checks
+from portkey_migrate import checks
 from portkey_migrate.engine.triggers.model import Model
 from portkey_migrate.errors import Blocked, NoMethod, Refused
 from portkey_migrate.kinds.lifecycles.phase import PENDING, SOAKING
+from portkey_migrate.kinds.lifecycles.state_machines import ADVANCE
 from portkey_migrate.kinds.lifecycles.triggers import ROLLBACK
-from portkey_migrate.state_machines import ADVANCE
+from portkey_migrate.model import aliases
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.subjects import Subjects

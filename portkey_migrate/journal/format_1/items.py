@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
-from portkey_migrate.aliases import CHECKS
+from portkey_migrate.model.aliases import CHECKS
 
 Data = dict[str, Any]
 

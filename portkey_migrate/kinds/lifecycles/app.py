@@ -14,8 +14,8 @@ from portkey_migrate.kinds.lifecycles.rules import (
     UNDOS_ARE_KNOWN,
     WINDOW_IS_OPEN,
 )
+from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle, advance, back, stay
 from portkey_migrate.kinds.lifecycles.triggers import ABORT, ADOPT, COMPLETE, RESOLVE, ROLLBACK, WAIVE
-from portkey_migrate.state_machines import Lifecycle, advance, back, stay
 
 STATES = ("planned", "prepared", "quiesced", "transferred", "started", "routed", "protected", "committed", "reclaimed")
 

@@ -11,8 +11,8 @@ from portkey_migrate.kinds.lifecycles.rules import (
     UNDOS_ARE_KNOWN,
     VM_HOLDS_NO_DATA,
 )
+from portkey_migrate.kinds.lifecycles.state_machines import Arrow, Lifecycle, advance, back, stay
 from portkey_migrate.kinds.lifecycles.triggers import ABORT, RESOLVE, ROLLBACK
-from portkey_migrate.state_machines import Arrow, Lifecycle, advance, back, stay
 
 STATES = ("k3s", "drained", "removed", "detached", "installed", "joined")
 STATES_OF_A_NEW_NODE = ("absent", "provisioned", "installed", "joined")

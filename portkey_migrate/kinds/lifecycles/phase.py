@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from portkey_migrate.kinds.lifecycles.rules import DONE_WHEN_HOLDS, K3S_HAS_NOT_ENDED, NEEDS_ARE_MET, NOBODY_NEEDS_IT, OPERATOR_AGREES, SOAK_IS_OVER
+from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle, advance, back
 from portkey_migrate.kinds.lifecycles.triggers import REOPEN, RESET, ROLLBACK
-from portkey_migrate.state_machines import Lifecycle, advance, back
 
 PENDING: Final = "pending"
 OPEN: Final = "open"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.state_machines import Rule
+from portkey_migrate.kinds.lifecycles.state_machines import Rule
 
 # ---- forward ----
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from portkey_migrate.state_machines import ADVANCE
+from portkey_migrate.kinds.lifecycles.state_machines import ADVANCE
 
 ROLLBACK: Final = "rollback"
 ABORT: Final = "abort"

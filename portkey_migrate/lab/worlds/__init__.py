@@ -16,10 +16,10 @@ from typing import Any
 
 import yaml
 
-from portkey_migrate import aliases
 from portkey_migrate.lab.objects.store import merge_patch
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.builder import build_world
+from portkey_migrate.model import aliases
 
 _BELONGS_TO_APPS = ("apps", "git", "together", "usb", "pinned")
 

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from portkey_migrate.apps.shared_deployers import others_among, resource_name
+from portkey_migrate.cluster.context import Context, PlannedCall
+from portkey_migrate.cluster.names import ARGOCD, AUTOMATED
 from portkey_migrate.errors import NotServed
-from portkey_migrate.items import Check, Item
 from portkey_migrate.model import AppInventory, Fields, Ref, value_at
 from portkey_migrate.model.inventory import SharedDeployer
 from portkey_migrate.platforms import GitOps, clusters_of, listing
 from portkey_migrate.platforms.gitops.copied import copy_objects, kind_in, objects_to_copy, refuse_unlisted_kinds
 from portkey_migrate.steps.copied_backup import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.steps.gitops import TRACKED_BY, PauseSync, ResumeSync, StageBackup, StagedSync
+from portkey_migrate.steps.items import Check, Item
 from portkey_migrate.steps.object_rules import rule_of
-from portkey_migrate.systems.context import Context, PlannedCall
-from portkey_migrate.systems.names import ARGOCD, AUTOMATED
-from portkey_migrate.systems.shared_deployers import others_among, resource_name
 
 
 class ArgoCd(GitOps):

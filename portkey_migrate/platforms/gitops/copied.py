@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
-from portkey_migrate.items import Item
 from portkey_migrate.model import AppInventory, Ref, value_at
 from portkey_migrate.platforms import clusters_of
-from portkey_migrate.quoting import listed
 from portkey_migrate.steps.copied_object import CopyLabelledSecret, CopyObject
+from portkey_migrate.steps.items import Item
 from portkey_migrate.steps.object_rules import in_order, is_unknown, is_untouched_account, rule_of
-from portkey_migrate.systems.context import Context
+from portkey_migrate.text.quoting import listed
 
 
 def kind_in(name: str) -> str:

@@ -6,21 +6,21 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, groupby
 from typing import Any
 
+from portkey_migrate.apps.shared_deployers import others_among
+from portkey_migrate.cluster.context import Context, PlannedCall
+from portkey_migrate.cluster.names import FLUX
+from portkey_migrate.cluster.workloads import BUILT_IN, OWNERS, is_off
 from portkey_migrate.errors import Blocked
-from portkey_migrate.items import Check, Confirm, Item
 from portkey_migrate.model import AppInventory, Ref, value_at
 from portkey_migrate.model.inventory import SharedDeployer
 from portkey_migrate.model.kind_names import kind_name
 from portkey_migrate.platforms import clusters_of, listing
 from portkey_migrate.platforms.gitops.copied import kind_in, objects_to_copy
 from portkey_migrate.platforms.gitops.none import NoGitOps
-from portkey_migrate.quoting import listed
 from portkey_migrate.steps.copied_object import pins_images
 from portkey_migrate.steps.flux import KeepClaim, ResumeFlux, SuspendFlux
-from portkey_migrate.systems.context import Context, PlannedCall
-from portkey_migrate.systems.names import FLUX
-from portkey_migrate.systems.shared_deployers import others_among
-from portkey_migrate.systems.workloads import BUILT_IN, OWNERS, is_off
+from portkey_migrate.steps.items import Check, Confirm, Item
+from portkey_migrate.text.quoting import listed
 
 #: Kinds of Flux with the groups of their labels, which Flux sets on each object that it deploys (facts/flux#labels).
 _GROUPS = {"Kustomization": "kustomize.toolkit.fluxcd.io", "HelmRelease": "helm.toolkit.fluxcd.io"}

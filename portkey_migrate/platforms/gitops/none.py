@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
-from portkey_migrate.items import Item
 from portkey_migrate.model import AppInventory
 from portkey_migrate.platforms import GitOps, clusters_of
 from portkey_migrate.platforms.gitops.copied import copy_objects, objects_to_copy, refuse_unlisted_kinds
 from portkey_migrate.steps.copied_backup import CopyBackupRepository, CopyBackupSchedule
-from portkey_migrate.systems.context import Context
+from portkey_migrate.steps.items import Item
 
 #: Annotations that only one ingress controller understands.
 _OF_A_CONTROLLER = ("traefik.ingress.kubernetes.io/", "nginx.ingress.kubernetes.io/")

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from portkey_migrate.items import Check, Item, Undo
+from portkey_migrate.apps.ingress_address import address_of, addresses, controller_services, published_addresses, service_of
+from portkey_migrate.cluster.context import Context, PlannedCall
+from portkey_migrate.cluster.names import nginx_annotation
 from portkey_migrate.model import AppInventory, value_at
 from portkey_migrate.platforms import Ingress
+from portkey_migrate.steps.items import Check, Item, Undo
 from portkey_migrate.steps.traffic import ClosedService, CloseRoute, ProbeIngress, ProxyEndpoints, ProxyService, Route
-from portkey_migrate.systems.context import Context, PlannedCall
-from portkey_migrate.systems.ingress_address import address_of, addresses, controller_services, published_addresses, service_of
-from portkey_migrate.systems.names import nginx_annotation
 
 
 class IngressNginx(Ingress):

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from portkey_migrate.items import Item
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import AppInventory
 from portkey_migrate.platforms import Ingress
-from portkey_migrate.systems.context import Context
+from portkey_migrate.steps.items import Item
 
 
 class NoIngress(Ingress):

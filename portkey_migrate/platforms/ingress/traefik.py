@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, ClassVar
 
-from portkey_migrate.items import Check, Item, Undo
+from portkey_migrate.apps.ingress_address import address_of
+from portkey_migrate.cluster.context import Context, PlannedCall
 from portkey_migrate.model import AppInventory, Ref
 from portkey_migrate.platforms import Ingress
+from portkey_migrate.steps.items import Check, Item, Undo
 from portkey_migrate.steps.traefik import ProbeMiddleware, ProxyTransport, TraefikCloseRoute, TraefikProbe, TraefikProxyService, TraefikRoute
 from portkey_migrate.steps.traffic import ClosedService, ProxyEndpoints, ProxyService
-from portkey_migrate.systems.context import Context, PlannedCall
-from portkey_migrate.systems.ingress_address import address_of
 
 _NAMED_IN = "traefik.ingress.kubernetes.io/router.middlewares"
 #: Middlewares that change the path. Both clusters would do it, one after the other.

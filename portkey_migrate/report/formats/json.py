@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from portkey_migrate import aliases
+from portkey_migrate.model import aliases
 from portkey_migrate.report.pages import Page
 from portkey_migrate.report.terminal import Terminal
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
-from portkey_migrate.quoting import markdown
 from portkey_migrate.report.pages import Column, Command, Line, Page, Rule, Table, Verbatim
 from portkey_migrate.report.terminal import Terminal
+from portkey_migrate.text.quoting import markdown
 
 
 def render(page: Page, terminal: Terminal) -> str:

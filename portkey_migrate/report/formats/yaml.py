@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from portkey_migrate import aliases, yaml_writer
+from portkey_migrate.model import aliases
 from portkey_migrate.report.pages import Page
 from portkey_migrate.report.terminal import Terminal
+from portkey_migrate.text import yaml_writer
 
 
 def render(page: Page, terminal: Terminal) -> str:

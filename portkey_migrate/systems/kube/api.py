@@ -11,16 +11,16 @@ import threading
 from collections.abc import Mapping, Sequence
 from typing import Any, NoReturn
 
+from portkey_migrate.cluster.workloads import LAST_RUN
 from portkey_migrate.errors import Conflict, NoReply, NotServed, SendRefused, Unreachable
 from portkey_migrate.model import Change, Observation, Ref, unflatten, value_at
 from portkey_migrate.ports import Clock, Transport
-from portkey_migrate.quoting import shell_line
 from portkey_migrate.systems.kube import drain, kubectl_commands, operation, questions, secret, unrecorded
 from portkey_migrate.systems.kube.catalog import Catalog, ServedKinds, discover, not_served_text
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, HttpClient, RequestFailed
 from portkey_migrate.systems.kube.kinds import NOT_LISTED, Kind, kind_of
 from portkey_migrate.systems.settings import KubeContext
-from portkey_migrate.systems.workloads import LAST_RUN
+from portkey_migrate.text.quoting import shell_line
 
 READ, WRITE = 15.0, 60.0  # seconds without data; with a frozen etcd, the server replies with a 504 after 60
 _RETRY_DELAYS = (0.01, 1.2)  # seconds before a read is repeated; a single error must not lengthen a downtime

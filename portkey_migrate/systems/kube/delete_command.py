@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from urllib.parse import quote
 
+from portkey_migrate.cluster.names import FENCE, identifying_fields
 from portkey_migrate.model import Change, Ref
-from portkey_migrate.quoting import shell_line
 from portkey_migrate.systems.kube.contents import DEPENDENT_KINDS
 from portkey_migrate.systems.kube.kinds import Kind
-from portkey_migrate.systems.names import FENCE, identifying_fields
+from portkey_migrate.text.quoting import shell_line
 
 _OPTIONS = '{"apiVersion":"v1","kind":"DeleteOptions","propagationPolicy":"Background","preconditions":{"uid":"%s"}}'
 #: Objects that every namespace contains, and the fence, as `kubectl get -o name` prints them.

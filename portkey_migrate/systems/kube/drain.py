@@ -10,9 +10,9 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
+from portkey_migrate.cluster.drained_pods import budgets_of, has_to_move, is_blocked, name_of
 from portkey_migrate.errors import Conflict
 from portkey_migrate.model import Change, Observation
-from portkey_migrate.systems.drained_pods import budgets_of, has_to_move, is_blocked, name_of
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.reader import Reader

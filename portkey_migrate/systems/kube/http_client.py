@@ -26,8 +26,8 @@ from urllib3.util.ssl_match_hostname import CertificateError
 from portkey_migrate import __version__
 from portkey_migrate.errors import NoKubeconfig
 from portkey_migrate.ports import Clock, Transport
-from portkey_migrate.systems import log
 from portkey_migrate.systems.kube.access import Access
+from portkey_migrate.systems.local import log
 
 CONNECT = 5.0  # seconds to open a connection
 _UNQUOTED = "/?%:@!$&'()*+,;=~"  # characters that are not quoted; the path of an app can contain a query and quoted characters

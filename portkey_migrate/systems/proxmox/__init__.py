@@ -3,8 +3,3 @@
 A call that changes something returns the id of a task, and an error can still happen in that task: only its `exitstatus` shows the result.
 The text of an error is the HTTP reason phrase, and a missing VM is a 500 (facts/proxmox#errors).
 """
-
-from portkey_migrate.systems.proxmox.api import Proxmox
-from portkey_migrate.systems.proxmox.http_client import TIMEOUT
-
-__all__ = ["TIMEOUT", "Proxmox"]

@@ -17,8 +17,8 @@ from typing import Any
 from portkey_migrate.errors import Conflict, SendRefused, UnknownName, Unreachable
 from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.ports import Clock, Transport
-from portkey_migrate.systems import vm_configuration as configuration
 from portkey_migrate.systems.proxmox import questions
+from portkey_migrate.systems.proxmox import vm_configuration as configuration
 from portkey_migrate.systems.proxmox.http_client import DoesNotExist, HttpClient
 
 _POLL_INTERVAL = 1.0  # seconds

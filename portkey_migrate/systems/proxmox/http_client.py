@@ -20,8 +20,8 @@ from portkey_migrate import __version__
 from portkey_migrate.errors import Conflict, NoReply, SendRefused, Unreachable, Usage
 from portkey_migrate.model import Ref
 from portkey_migrate.ports import Clock, Transport
-from portkey_migrate.systems import log
 from portkey_migrate.systems.kube.http_client import CONNECT, pool_over
+from portkey_migrate.systems.local import log
 
 with warnings.catch_warnings():  # proxmoxer ignores urllib3's warnings for the whole process when it is imported
     from proxmoxer.backends.https import Backend

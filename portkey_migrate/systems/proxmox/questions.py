@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol
 
 from portkey_migrate.errors import UnknownName, Unreachable
-from portkey_migrate.systems import vm_configuration as configuration
 from portkey_migrate.systems.proxmox import guest_agent
+from portkey_migrate.systems.proxmox import vm_configuration as configuration
 from portkey_migrate.systems.proxmox.http_client import DoesNotExist
 
 if TYPE_CHECKING:

@@ -13,8 +13,8 @@ from typing import Any
 
 from portkey_migrate.errors import Conflict, NoReply, SendRefused, UnknownName, Unreachable
 from portkey_migrate.model import Change, Observation, Plan, Ref
+from portkey_migrate.model.stored_values import decode
 from portkey_migrate.ports import TIMED_OUT, Clock, RunCommand
-from portkey_migrate.stored_values import decode
 from portkey_migrate.systems.talos import output
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.private_folder import PrivateFolder

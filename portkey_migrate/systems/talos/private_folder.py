@@ -6,7 +6,7 @@ import hashlib
 import os
 from pathlib import Path
 
-from portkey_migrate.systems.credential_files import require_private
+from portkey_migrate.systems.local.credential_files import require_private
 
 
 class PrivateFolder:

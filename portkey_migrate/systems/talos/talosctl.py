@@ -17,12 +17,12 @@ from portkey_migrate.errors import Blocked, SendRefused, Unreachable, Usage
 from portkey_migrate.model import Plan, value_at
 from portkey_migrate.model.talos_settings import minor
 from portkey_migrate.ports import NOT_FOUND, CommandResult, RunCommand
-from portkey_migrate.quoting import shell_line
-from portkey_migrate.systems.hardware import is_boot_medium, is_disk
+from portkey_migrate.systems.k3s.hardware import is_boot_medium, is_disk
 from portkey_migrate.systems.talos import output
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.documents import documents_in
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
+from portkey_migrate.text.quoting import shell_line
 
 SECRETS, TALOSCONFIG = "secrets.yaml", "talosconfig"
 READ, WRITE = 15.0, 60.0  # seconds

@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.errors import Blocked
-from portkey_migrate.items import Item
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, flatten
 from portkey_migrate.platforms import GitOps
 from portkey_migrate.steps import Step
-from portkey_migrate.systems.context import Context
-from portkey_migrate.systems.names import MADE_BY_FIELD
+from portkey_migrate.steps.items import Item
 
 #: Fields of a Service that its cluster has set.
 _OF_THE_CLUSTER = ("clusterIP", "clusterIPs")

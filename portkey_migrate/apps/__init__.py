@@ -1,0 +1,1 @@
+"""What checks and steps find out about an app: its calls, images, neighbours, fence and Pods."""

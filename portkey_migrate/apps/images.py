@@ -1,0 +1,37 @@
+"""Which images run. A digest names one image for ever, while a tag can be moved to another one."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from portkey_migrate.cluster.context import Context, is_ready
+from portkey_migrate.cluster.workloads import containers_of, pod_spec
+from portkey_migrate.model import Ref, value_at
+
+
+def digest(reference: str) -> str:
+    """The digest `sha256:…` in an image reference or an imageID. "": it has none."""
+    _, at, found = reference.partition("@")
+    return found if at else ""
+
+
+def _images(pods: Mapping[str, Any]) -> dict[str, str]:
+    return {str(one["name"]): str(one["image"]) for one in containers_of(pods)}
+
+
+def running_digests(context: Context, workload: Ref) -> dict[str, str]:
+    """Container → the digest of the image that it runs. For a CronJob: that of its newest run, unless its image was changed since."""
+    pods = context.pods(workload, ended=True)
+    if workload.kind == "CronJob":
+        images = _images(pod_spec(workload.kind, context.get(workload).object))
+        pods = [pod for pod in pods if _images(pod["spec"]) == images]
+    else:
+        pods = [pod for pod in pods if is_ready(pod)]
+    return {
+        str(status["name"]): found
+        for pod in sorted(pods, key=lambda one: str(value_at(one, "metadata.creationTimestamp")))
+        for part in ("initContainerStatuses", "containerStatuses")
+        for status in value_at(pod, f"status.{part}") or []
+        if (found := digest(str(status.get("imageID", ""))))
+    }

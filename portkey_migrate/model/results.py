@@ -1,0 +1,76 @@
+"""The result of one run of a check, or of the verification of a step."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, Literal
+
+from portkey_migrate.text.quoting import visible
+
+if TYPE_CHECKING:
+    from portkey_migrate.model import Ref
+
+#: A value of a result: a sentence that `migrate` repeats when it asks the operator to confirm the move.
+FOR_THE_QUESTION = "for_the_question"
+
+Verdict = Literal["ok", "warn", "block", "skip", "unknown", "not-yet"]
+#: The key in the values of a result that names something which stays after a rollback, and which the operator has to know of.
+LEFTOVER = "kept"
+
+
+@dataclass(frozen=True)
+class CheckResult:
+    verdict: Verdict
+    values: Mapping[str, Any] = field(default_factory=dict)  # such as value and threshold; never a secret
+    message: str = ""  # one sentence for the operator: what was observed
+    fix: str = ""  # lines to commit or commands to run; only the functions below join several lines
+    watch: Ref | None = None  # objects whose change can change the result; None: the engine polls
+    waits_for: str = ""  # for `not-yet`: the missing condition, as listed in the `waits` of a rehearsal
+
+    @property
+    def passes(self) -> bool:
+        return self.verdict in ("ok", "warn", "skip")
+
+    def changed(self, **values: Any) -> CheckResult:
+        """A copy with other values in some fields."""
+        return replace(self, **values)
+
+
+def ok(why: str = "", **values: Any) -> CheckResult:
+    return CheckResult("ok", values, why)
+
+
+def skip(why: str, **values: Any) -> CheckResult:
+    """There is nothing to check."""
+    return CheckResult("skip", values, why)
+
+
+def warn(why: str, fix: str | Iterable[str] = "", **values: Any) -> CheckResult:
+    return CheckResult("warn", values, why, _lines(fix))
+
+
+def block(why: str, fix: str | Iterable[str] = "", **values: Any) -> CheckResult:
+    return CheckResult("block", values, why, _lines(fix))
+
+
+def unknown(why: str, fix: str | Iterable[str] = "", **values: Any) -> CheckResult:
+    return CheckResult("unknown", values, why, _lines(fix))
+
+
+def not_yet(why: str, watch: Ref | None = None, waits_for: str = "", **values: Any) -> CheckResult:
+    return CheckResult("not-yet", values, why, watch=watch, waits_for=waits_for)
+
+
+def first_problem(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
+    """The first result that does not pass, else the last one. `none`: if there are no results. Later ones are not computed."""
+    result = none
+    for result in results:
+        if not result.passes:
+            break
+    return result
+
+
+def _lines(fix: str | Iterable[str]) -> str:
+    """Escapes line breaks inside each line: one in an object's name could otherwise add a command for the operator to run."""
+    return "\n".join(map(visible, [fix] if isinstance(fix, str) else fix))

@@ -1,0 +1,113 @@
+"""Method `stateless`, for an app without data: it runs on both clusters while traffic is switched over, so there is no downtime.
+
+Its CronJobs are handed over last, in both directions, and are never active on both clusters.
+"""
+
+from __future__ import annotations
+
+from portkey_migrate import platforms
+from portkey_migrate.model import App, AppInventory
+from portkey_migrate.recipes import APP_NEXT, Guarantee, Method
+from portkey_migrate.recipes.apps import arrival
+from portkey_migrate.recipes.apps.stop_and_start import delete_namespaces, prepare_namespaces, undo_called_services
+from portkey_migrate.steps.calls import lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
+from portkey_migrate.steps.fence import always_fenced, open_fence, release_fence
+from portkey_migrate.steps.items import Check, Confirm, Recipe, undo
+from portkey_migrate.steps.namespace import copy_secrets
+from portkey_migrate.steps.traffic import note_on_client_addresses
+from portkey_migrate.steps.workload import scale
+
+
+def forward(app: App, inventory: AppInventory) -> Recipe:
+    source, target = platforms.clusters_of(inventory.platforms)
+    serving, cron_jobs = arrival.split_off_cron_jobs(inventory)
+    return {
+        "prepared": [
+            *prepare_namespaces(inventory),
+            *copy_secrets(inventory),
+            *target.gitops.create_app(inventory),
+            *scale("target", inventory, up=False),
+            Check("node-selectors-match"),
+            Check("target-admits-the-pods"),
+            *prepare_called_services(inventory),
+            *source.ingress.prepare_forwarding(inventory),
+            *target.ingress.probe(inventory),
+            *source.ingress.probe(inventory),
+            *([Check("target-ingress-answers")] if inventory.hosts else []),
+        ],
+        "started": [
+            *open_fence("target", always_fenced(inventory)),
+            *scale("target", serving, up=True),
+            *([Check("app-answers-on-target")] if inventory.hosts else []),
+        ],
+        "routed": [
+            *source.gitops.pause(inventory),
+            *platforms.check_paused(source, target),
+            Confirm(
+                f"{app.name}: switch users over to Talos? No downtime is expected, also not for a rollback.{note_on_client_addresses(inventory)}"
+                f"{arrival.note_on_tags(inventory)}"
+            ),
+            Check("objects-are-as-prepared"),
+            *source.ingress.switch(inventory),
+            *stop_leading_to_source(inventory),
+            *lead_to_target(inventory),
+            Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
+        ],
+        "protected": [
+            *scale("source", inventory, up=False),
+            *arrival.carry_last_runs("target", inventory),
+            *scale("target", cron_jobs, up=True),
+            *arrival.give_to_helm(inventory),
+        ],
+        "committed": [*release_fence(inventory), *target.gitops.resume(inventory)],
+    }
+
+
+def back(app: App, inventory: AppInventory) -> Recipe:
+    source, target = platforms.clusters_of(inventory.platforms)
+    serving, cron_jobs = arrival.split_off_cron_jobs(inventory)
+    return {
+        "prepared": [
+            *undo(target.gitops.resume(inventory)),
+            *target.gitops.pause(inventory),
+            *target.gitops.check_paused(),
+            *undo(release_fence(inventory)),
+            *undo(scale("source", serving, up=False)),
+            *([Check("source-answers")] if inventory.hosts else []),
+            *source.ingress.switch_back(inventory, closed=False),
+            *undo(lead_to_target(inventory)),
+            *undo(stop_leading_to_source(inventory)),
+            *lead_back_to_source(inventory),
+            Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
+            *undo(open_fence("target", always_fenced(inventory))),
+            *undo(scale("target", inventory, up=True)),
+            *arrival.carry_last_runs("source", inventory),
+            *undo(scale("source", cron_jobs, up=False)),
+            *undo(source.gitops.pause(inventory)),
+        ],
+        "planned": [
+            *undo(source.ingress.probe(inventory)),
+            *undo(target.ingress.probe(inventory)),
+            *undo(source.ingress.prepare_forwarding(inventory)),
+            *undo_called_services(inventory),
+            # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
+            *undo(target.gitops.create_app(inventory)),
+            *undo(copy_secrets(inventory)),
+            *delete_namespaces(inventory),
+        ],
+    }
+
+
+METHOD = Method(
+    name="stateless",
+    forward=forward,
+    back=back,
+    rollback_seconds=0.0,
+    outage_states=(),
+    guarantee=Guarantee(data="none", writes="none"),
+    next=APP_NEXT,
+    words={
+        "moves": "The app has no data. It runs on both clusters while traffic is switched over.",
+        "back": "no data to keep, no downtime",
+    },
+)

@@ -1,0 +1,250 @@
+"""Stops an app on K3s, then starts it on Talos: it never runs on both clusters. `handover`, `shared`, `database`, `singleton` and `copy` use it.
+
+Users are down from the stop on the source until traffic is routed to the target. The order of the items matters: each one relies on the ones
+above it. Items that an app does not need, such as those for backups or an Ingress, are left out.
+"""
+
+from __future__ import annotations
+
+from portkey_migrate import platforms
+from portkey_migrate.model import App, AppInventory
+from portkey_migrate.recipes.apps import arrival, volumes
+from portkey_migrate.steps.calls import end_leading_to_source, lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
+from portkey_migrate.steps.command import SnapshotFiles
+from portkey_migrate.steps.database import DumpDatabase
+from portkey_migrate.steps.fence import close_fence, open_fence, prepare_fence, release_fence
+from portkey_migrate.steps.items import Check, Confirm, Item, Question, Recipe, Undo, undo
+from portkey_migrate.steps.namespace import CloseNamespace, MakeNamespace, ReopenNamespace, copy_secrets
+from portkey_migrate.steps.traffic import note_on_client_addresses
+from portkey_migrate.steps.usb import MapUsbDevice
+from portkey_migrate.steps.volsync import SafetyBackup
+from portkey_migrate.steps.workload import Scale, Suspend, scale
+from portkey_migrate.text.durations import as_in_a_plan
+
+#: If an old Pod of the source is still running when its workload is started again, two Pods write to the data.
+SOURCE_HAS_ENDED = ("source-pods-have-ended",)
+OUTAGE_STATES = ("quiesced", "transferred", "started")
+
+
+def _start_target(inventory: AppInventory) -> list[Scale | Suspend]:
+    """Checks before every attempt that the source does not write. After a crash an earlier result may be out of date."""
+    # Once the app writes on the target, that copy is the newest. This can be before the route changes: callers on Talos do not need the route.
+    is_switchover = bool(inventory.copied) and (not inventory.hosts or bool(inventory.called))
+    return scale("target", inventory, up=True, required_checks=volumes.no_writer(inventory, "source"), switchover=is_switchover)
+
+
+def keeps_claims(inventory: AppInventory) -> tuple[str, ...]:
+    """The check before an app is scaled to 0. Only a StatefulSet can delete its claims."""
+    return ("statefulsets-keep-their-claims",) if inventory.volumes and any(member.kind == "StatefulSet" for member in inventory.members) else ()
+
+
+def start_source(inventory: AppInventory) -> list[Item]:
+    """Starts the app on K3s again. A StatefulSet would create an empty claim in place of a missing one."""
+    has_volumes = ("claims-have-their-volumes",) if inventory.volumes else ()
+    return undo(scale("source", inventory, up=False), required_checks=(*SOURCE_HAS_ENDED, *has_volumes))
+
+
+def count_and_dump(app: App, inventory: AppInventory) -> list[Item]:
+    """What has to be complete on the target, and dumps of the databases."""
+    return [
+        *([Check("rows-are-counted")] if inventory.databases or app.count else []),
+        *(DumpDatabase(one.namespace, one.member, one.container) for one in inventory.databases),
+    ]
+
+
+def back_up(inventory: AppInventory) -> list[Item]:
+    """Safety copies by VolSync, while the app runs."""
+    return [*_backups(inventory), Check("backup-is-real", 1800.0)] if inventory.backups else []
+
+
+def _backups(inventory: AppInventory) -> list[Item]:
+    places = (name.split("/") for name in inventory.backups)
+    return [SafetyBackup(namespace, replication_source, ("volsync-is-idle",)) for namespace, replication_source in places]
+
+
+def forward(app: App, inventory: AppInventory) -> Recipe:
+    source, target = platforms.clusters_of(inventory.platforms)
+    is_counted = bool(inventory.databases or app.count)
+    return {
+        "prepared": [
+            *prepare_namespaces(inventory),
+            *prepare_fence("source", inventory, closed=False),  # now, so that the downtime needs only a patch to close it
+            *([] if inventory.installed else _create(inventory)),
+            *scale("target", inventory, up=False),
+            Check("node-selectors-match"),
+            Check("target-admits-the-pods"),
+            *(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
+            *prepare_called_services(inventory),
+            *source.ingress.prepare_forwarding(inventory),
+            *source.ingress.prepare_closing(inventory),
+            *target.ingress.probe(inventory),
+            *source.ingress.probe(inventory),
+            *([Check("target-ingress-answers")] if inventory.hosts else []),
+            *volumes.copy(inventory, "source", "first"),
+        ],
+        "quiesced": [
+            *source.gitops.pause(inventory),
+            *([] if inventory.installed else target.gitops.pause(inventory)),
+            *platforms.check_paused(source, target),
+            *back_up(inventory),
+            *count_and_dump(app, inventory),
+            *volumes.copy(inventory, "source", "again"),
+            *arrival.pin_images_again(inventory),
+            *volumes.record_writer(inventory),
+            Confirm(
+                # `engine/estimates.py` replaces the braces when the operator is asked.
+                f"{app.name}: expected downtime: {{down}}. Limit: {as_in_a_plan(app.outage)}. If a step fails before the switchover, `migrate` "
+                "rolls back to K3s automatically (downtime: {automatic_rollback}). After it, `migrate rollback` {rollback_keeps} "
+                f"(downtime: {{requested_rollback}}).{note_on_client_addresses(inventory)} Continue?"
+            ),
+            # Again, because the operator may answer much later.
+            *platforms.check_paused(source, target),
+            Check("objects-are-as-prepared"),
+            *arrival.compare_images(inventory),
+            *([Check("rows-are-counted")] if is_counted else []),
+            *close_fence("source", inventory),
+            *scale("source", inventory, up=False),
+            Check("source-is-quiet"),
+            Check("node-is-responsive"),
+            *volumes.block_writer(inventory),
+        ],
+        "transferred": [*volumes.hand_over(inventory, "source"), *snapshot_of_files(app, inventory), *by_hand(app, "talos")],
+        "started": [
+            *(Check(check) for check in volumes.no_writer(inventory, "source")),
+            *stop_leading_to_source(inventory),
+            *arrival.carry_last_runs("target", inventory),
+            *open_fence("target", inventory),
+            *_start_target(inventory),
+            *volumes.check_one_writer(inventory, "target"),
+            *([Check("database-is-complete")] if is_counted else []),
+            *([Check("app-answers-on-target")] if inventory.hosts else []),
+        ],
+        "routed": [
+            *source.ingress.switch(inventory),
+            *lead_to_target(inventory),
+            Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
+        ],
+        "protected": [
+            *arrival.give_to_helm(inventory),
+            *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
+        ],
+        "committed": [
+            *release_fence(inventory),
+            *([] if inventory.installed else volumes.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])),
+            *volumes.check_one_writer(inventory, "target"),
+        ],
+    }
+
+
+def back(app: App, inventory: AppInventory) -> Recipe:
+    source, target = platforms.clusters_of(inventory.platforms)
+    return {
+        "prepared": [
+            *([] if inventory.installed else _pause_target_again(inventory)),
+            *undo(release_fence(inventory)),
+            *volumes.copy(inventory, "target", "again"),
+            *source.ingress.close(inventory),
+            *undo(lead_to_target(inventory)),
+            *undo(open_fence("target", inventory)),
+            *undo(_start_target(inventory), required_checks=keeps_claims(inventory)),
+            *(Check(check) for check in volumes.no_writer(inventory, "target")),
+            *volumes.hand_over(inventory, "target"),
+            *volumes.stop_copies(inventory, "again", "last"),
+            *undo(volumes.block_writer(inventory), required_checks=SOURCE_HAS_ENDED),
+            *undo(close_fence("source", inventory), required_checks=SOURCE_HAS_ENDED),
+            *by_hand(app, "k3s"),
+            *arrival.carry_last_runs("source", inventory),
+            *start_source(inventory),
+            *volumes.check_one_writer(inventory, "source"),
+            *undo(stop_leading_to_source(inventory)),
+            *lead_back_to_source(inventory),
+            *([Check("source-answers")] if inventory.hosts else []),
+            *source.ingress.switch_back(inventory, closed=True),
+            Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
+            *(undo(target.gitops.create_backup(inventory)) if inventory.backups else []),
+            *undo(_backups(inventory)),
+            # Sync stays paused on the target, where the app remains prepared for the next move.
+            *undo(source.gitops.pause(inventory)),
+            *volumes.end_copies(inventory, "again", "last"),  # last, because it needs Talos
+        ],
+        "planned": [
+            *volumes.end_copies(inventory, "first"),
+            *undo(source.ingress.probe(inventory)),
+            *undo(target.ingress.probe(inventory)),
+            *undo(source.ingress.prepare_closing(inventory)),
+            *undo(source.ingress.prepare_forwarding(inventory)),
+            *undo_called_services(inventory),
+            *undo(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
+            # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
+            *([] if inventory.installed else _delete(inventory)),
+            *undo(prepare_fence("source", inventory, closed=False)),
+            *([] if inventory.installed else undo(target.gitops.pause(inventory))),
+            *delete_namespaces(inventory),
+        ],
+    }
+
+
+def _create(inventory: AppInventory) -> list[Item]:
+    """Creates the objects of the app on the target."""
+    _, target = platforms.clusters_of(inventory.platforms)
+    return [
+        *copy_secrets(inventory),
+        *volumes.prepare_source(inventory),
+        *volumes.create_claims(inventory),
+        *target.gitops.create_app(inventory),
+        *volumes.mount_claims(inventory),
+        *arrival.pin_images(inventory),
+        *arrival.compare_images(inventory),
+    ]
+
+
+def _pause_target_again(inventory: AppInventory) -> list[Item]:
+    _, target = platforms.clusters_of(inventory.platforms)
+    return [*undo(target.gitops.resume(inventory)), *target.gitops.pause(inventory), *target.gitops.check_paused()]
+
+
+def _delete(inventory: AppInventory) -> list[Item]:
+    """Undoes `_create`."""
+    _, target = platforms.clusters_of(inventory.platforms)
+    return [
+        *undo(target.gitops.create_app(inventory)),
+        *volumes.delete_claims(inventory),
+        *volumes.release_source(inventory),
+        *undo(copy_secrets(inventory)),
+    ]
+
+
+def snapshot_of_files(app: App, inventory: AppInventory) -> list[Item]:
+    own = app.snapshot
+    return [SnapshotFiles(app.name, own.run, own.done, (), own.timeout)] if own.run and inventory.shares else []
+
+
+def by_hand(app: App, where: str) -> list[Item]:
+    """What a person has to do before the app starts there, such as carrying a USB device."""
+    return [Question(app.while_stopped[where])] if where in app.while_stopped else []
+
+
+def undo_called_services(inventory: AppInventory) -> list[Item]:
+    """The namespaces are deleted last, with those of the app."""
+    steps = (step for step in prepare_called_services(inventory) if not isinstance(step, MakeNamespace))
+    return [*end_leading_to_source(inventory), *undo(steps)]
+
+
+def prepare_namespaces(inventory: AppInventory) -> list[Item]:
+    """Creates the namespaces of the app on the target, with a closed fence."""
+    return [
+        *(MakeNamespace(namespace) for namespace in inventory.namespaces if not inventory.installed),
+        *prepare_fence("target", inventory, closed=True),
+    ]
+
+
+def delete_namespaces(inventory: AppInventory) -> list[Item]:
+    """Deletes the fence on the target, and each namespace that a move has created there, unless somebody else uses it."""
+    fence, namespaces = undo(prepare_fence("target", inventory, closed=True)), reversed(inventory.target_namespaces)
+    deletions = [
+        item
+        for namespace in namespaces
+        for item in (CloseNamespace(namespace), Undo(MakeNamespace(namespace), only_if=("namespace-is-empty",)), ReopenNamespace(namespace))
+    ]
+    # The fence of an earlier release is the quota that also closes the namespace.
+    return [*fence, *deletions] if inventory.own_name else [*deletions, *fence]

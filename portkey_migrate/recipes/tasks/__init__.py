@@ -1,0 +1,1 @@
+"""The built-in tasks, and those that the operator defines."""

@@ -1,0 +1,30 @@
+"""Tasks that copy Secrets of the platform from K3s to Talos and compare those that exist on both."""
+
+from __future__ import annotations
+
+from portkey_migrate.model import Task
+from portkey_migrate.model.tasks import CopiedObjects
+from portkey_migrate.recipes import Method
+from portkey_migrate.steps import seed
+from portkey_migrate.steps.items import Recipe
+from portkey_migrate.steps.namespace import MakeNamespace
+
+
+def forward(task: Task, copies: CopiedObjects | None) -> Recipe:
+    if not isinstance(copies, CopiedObjects):  # to read the recipe without asking a cluster
+        copies = CopiedObjects(("Secret/a/b", "ConfigMap/a/b"))
+    namespaces = sorted({one.split("/")[1] for one in copies.objects})
+    return {"done": [*map(MakeNamespace, namespaces), *seed.seed(copies)]}
+
+
+def back(task: Task, copies: CopiedObjects | None) -> Recipe:
+    """The copies stay: the components that use them would generate new passwords and request new certificates."""
+    return {"todo": []}
+
+
+_WORDS = {
+    "moves": "copies Secrets to Talos",
+    "back": "the copies stay",
+    "stays": "the copies stay on Talos, because its components use them, until its last machine is rolled back",
+}
+METHODS = tuple(Method(name, forward, back, 0.0, (), _WORDS, kind="task") for name in seed.METHODS)

@@ -1,0 +1,1 @@
+"""The machines of K3s, through commands that run on them."""

@@ -1,0 +1,175 @@
+"""Reads the disks and the network of a K3s machine, with programs that Debian, Ubuntu and Fedora have (facts/talos#the-old-system)."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from ipaddress import ip_interface
+from pathlib import PurePosixPath
+from typing import Any
+
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.errors import Blocked, Unreachable
+from portkey_migrate.model.hardware import Disk, Hardware, Link, Route
+
+Object = Mapping[str, Any]
+
+_JSON_COMMANDS = (
+    "lsblk --json --bytes --paths --output NAME,TYPE,SIZE,RO,TRAN,MODEL,SERIAL,WWN,FSTYPE,LABEL,PARTLABEL,UUID,MOUNTPOINT",
+    "findmnt --json --list --nofsroot --output TARGET,SOURCE",
+    "ip -json -details address show",
+    "ip -json -4 route show",
+)
+#: One line, so that a machine is called once.
+LINE = " && ".join([*_JSON_COMMANDS, r"find /dev -path '/dev/disk/by-*' -type l -printf '%p %l\n'"])
+
+_NO_DISK = re.compile(r"/dev/(zram|ram|loop|rbd|nbd|drbd|zd|dm-|md|mmcblk\d+(boot|rpmb))")
+_SYSTEM_FOLDERS = ("/boot/efi", "/efi", "/etc/rancher", "/usr/local/bin", "/var/lib/kubelet", "/var/lib/rancher/k3s/server/db")
+_OF_PODS = ("/var/lib/kubelet/", "/run/")
+_VIRTUAL_CARD = "veth"
+_ON_CARDS = ("vlan", "macvlan", "ipvlan")
+TUNNELS = ("wireguard", "tun")
+_OF_CLUSTER = ("flannel", "cilium", "wireguard.cali", "wg-v6.cali")
+
+
+def read(context: Context, machine: str) -> Hardware:
+    """`machine`: as `systems/k3s/hosts.py` names it. Raises `Unreachable` if it does not answer, or with something else than expected."""
+    text = context.ask("hosts", "output", machine=machine, line=LINE)["stdout"]
+    try:
+        found = parse(text)
+    except (ValueError, KeyError, TypeError) as error:
+        raise Unreachable(f"the disks and the network of {machine.partition('@')[0]} cannot be read", why=f"lsblk, findmnt or ip: {error}") from None
+    return replace(found, disks=tuple(replace(disk, has_k3s=disk.has_k3s or _has_data_dir(context, machine, disk)) for disk in found.disks))
+
+
+def _has_data_dir(context: Context, machine: str, disk: Disk) -> bool:
+    """Whether K3s was told to keep its data on this disk."""
+    for role in ("server", "agent") if disk.mounts else ():
+        with suppress(Blocked):  # it has the other role
+            folder = PurePosixPath(context.ask("hosts", "service", machine=machine, role=role)["data_dir"])
+            return any(folder.is_relative_to(target) or PurePosixPath(target).is_relative_to(folder) for target in disk.mounts)
+    return False
+
+
+def parse(text: str) -> Hardware:
+    """The output of `LINE`."""
+    decoder, parts = json.JSONDecoder(), []
+    for _ in _JSON_COMMANDS:
+        part, end = decoder.raw_decode(text := text.lstrip())
+        parts.append(part)
+        text = text[end:]
+    devices, mounts, addresses, routes = parts
+    return Hardware(_disks(devices["blockdevices"], mounts["filesystems"], text), _links(addresses, routes))
+
+
+def is_disk(name: str, transport: str, size: int) -> bool:
+    """Whether a block device is a disk of the machine itself, and not one in memory, on other disks or from the network."""
+    return size > 0 and transport != "iscsi" and not _NO_DISK.match(name)
+
+
+def is_boot_medium(file_system: str, label: str) -> bool:
+    """Whether a volume shows that its disk is a USB stick with an ISO image."""
+    return file_system == "iso9660" or label.startswith("TALOS_V") or label == "VTOYEFI"
+
+
+# ---- disks ----
+
+
+def _disks(devices: Sequence[Object], mounts: Sequence[Object], listing: str) -> tuple[Disk, ...]:
+    links = defaultdict(list)
+    for line in listing.splitlines():
+        link, _, target = line.rpartition(" ")
+        links[f"/dev/{PurePosixPath(target).name}"].append(link)
+    volumes = [volume for device in devices for volume in _volumes(device)]
+    disks = [
+        (device, sorted({target for volume in _volumes(device) for target in _mounts(volume, volumes, mounts)}))
+        for device in devices
+        if device["type"] == "disk"
+        and not int(device["ro"])  # util-linux before 2.33 prints numbers and flags as text
+        and is_disk(device["name"], device.get("tran") or "", int(device["size"]))
+        and not any(is_boot_medium(volume.get("fstype") or "", volume.get("label") or "") for volume in _volumes(device))
+    ]
+    root_is_known = any("/" in mounted for _, mounted in disks)
+    return tuple(_disk(device, mounted, links[device["name"]], root_is_known=root_is_known) for device, mounted in disks)
+
+
+def _disk(device: Object, mounted: Sequence[str], links: Sequence[str], *, root_is_known: bool) -> Disk:
+    """If no disk is known to have the root file system, each one with content counts as having K3s."""
+    volumes = [*_volumes(device)]
+    file_systems = sorted({volume["fstype"] for volume in volumes if volume.get("fstype")})
+    content = tuple(file_systems) or (("partitions",) if len(volumes) > 1 else ("unknown data",) if mounted else ())
+    is_needed = any(PurePosixPath(folder).is_relative_to(target) for folder in _SYSTEM_FOLDERS for target in mounted)
+    return Disk(
+        name=device["name"],
+        size=int(device["size"]),
+        model=(device.get("model") or "").strip(),
+        serial=(device.get("serial") or "").strip(),
+        wwid=device.get("wwn") or "",
+        links=tuple(sorted(links)),
+        content=content,
+        mounts=tuple(target for target in mounted if not target.startswith(_OF_PODS)),
+        has_k3s=is_needed or (bool(content) and not root_is_known),
+        has_talos=any(volume.get("partlabel") == "META" or volume.get("label") == "EPHEMERAL" for volume in volumes),
+    )
+
+
+def _volumes(device: Object) -> Iterator[Object]:
+    """A device and all that is built on it: partitions, LVM, RAID, encryption."""
+    yield device
+    for child in device.get("children") or ():
+        yield from _volumes(child)
+
+
+def _mounts(volume: Object, volumes: Sequence[Object], mounts: Sequence[Object]) -> set[str]:
+    """Where a volume is mounted. Btrfs on several disks is mounted from one of them, and ZFS by the name of its pool."""
+    same = [volume, *(other for other in volumes if volume.get("fstype") == "btrfs" and other.get("uuid") == volume.get("uuid"))]
+    names = {other["name"] for other in same}
+    pool = volume.get("label") if volume.get("fstype") == "zfs_member" else None
+    found = {mount["target"] for mount in mounts if mount["source"] in names or (pool and (mount["source"] or "").partition("/")[0] == pool)}
+    return found | {other["mountpoint"] for other in same if (other.get("mountpoint") or "").startswith("/")}
+
+
+# ---- network ----
+
+
+def _links(links: Sequence[Object], routes: Sequence[Object]) -> tuple[Link, ...]:
+    every = [_link(link, routes) for link in links if link.get("ifname") and link.get("link_type") != "loopback"]
+    cards = [link for link in every if not link.kind]
+    masters = {link.master for link in every if link in cards or link.kind in ("bond", *_ON_CARDS)}
+    return tuple(
+        link
+        for link in every
+        if link in cards or link.name in masters or (link.kind in (*_ON_CARDS, *TUNNELS) and not link.name.startswith(_OF_CLUSTER))
+    )
+
+
+def _link(link: Object, routes: Sequence[Object]) -> Link:
+    own = [address for address in link.get("addr_info") or () if address.get("scope") == "global"]
+    addresses = _lasting_addresses(own)
+    kind = (link.get("linkinfo") or {}).get("info_kind", "")
+    through = sorted(
+        (route for route in routes if route.get("dev") == link["ifname"] and "gateway" in route), key=lambda route: route.get("metric", 0)
+    )
+    # In a network namespace, the card is a veth. Those of Pods have no address.
+    is_card = kind == _VIRTUAL_CARD and bool(addresses) and not link["ifname"].startswith(_OF_CLUSTER)
+    return Link(
+        name=link["ifname"],
+        mac=(link.get("permaddr") or link.get("address") or "").lower(),
+        kind="" if is_card else kind or ("" if link.get("link_type") == "ether" else link.get("link_type", "")),
+        mtu=link["mtu"],
+        addresses=addresses,
+        leased=any(address.get("dynamic") for address in own if address["family"] == "inet"),
+        routes=tuple(Route(route["dst"], route["gateway"]) for route in through),
+        master=link.get("master", ""),
+    )
+
+
+def _lasting_addresses(addresses: Sequence[Object]) -> tuple[str, ...]:
+    """The addresses of a link, the primary one of each network first, without IPv6 addresses that a router hands out."""
+    own = [address for address in addresses if address["family"] == "inet" or not address.get("dynamic")]
+    ordered = sorted(own, key=lambda address: bool(address.get("secondary")))
+    return tuple(str(ip_interface(f"{address['local']}/{address['prefixlen']}")) for address in ordered)

@@ -1,0 +1,1 @@
+"""The operator's machine: its clock, processes, network, files and log."""

@@ -7,7 +7,7 @@ from typing import Any
 
 from portkey_migrate.apps.node_liveness import claims_of, nodes_of
 from portkey_migrate.cluster.context import Context, is_finished
-from portkey_migrate.cluster.workloads import claims_of_pods, pod_spec
+from portkey_migrate.cluster.workloads import STOPPED_LABEL, claims_of_pods, pod_spec
 from portkey_migrate.model import AppInventory, Ref, Side, value_at
 
 Place = dict[str, Any]
@@ -47,8 +47,10 @@ def place_of_app(context: Context, side: Side, namespace: str, claim: str) -> Pl
             if claim in (claims := [*of_pod, *sorted(folders.difference(of_pod))]):
                 affinity = value_at(spec, "affinity.nodeAffinity")
                 others = {f"other-{n}": other for n, other in enumerate(claims) if other != claim and other not in reused}
+                selector = {label: value for label, value in (spec.get("nodeSelector") or {}).items() if label != STOPPED_LABEL}
                 return {
-                    **{key: spec[key] for key in ("nodeSelector", "tolerations") if spec.get(key)},
+                    **({"nodeSelector": selector} if selector else {}),
+                    **({"tolerations": spec["tolerations"]} if spec.get("tolerations") else {}),
                     **({"affinity": {"nodeAffinity": affinity}} if affinity else {}),
                     # Without a mount, they only take part in the choice of the node.
                     "volumes": [{"name": name, "persistentVolumeClaim": {"claimName": other}} for name, other in others.items()],

@@ -6,13 +6,14 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate import checks, recipes
-from portkey_migrate.cluster.workloads import ON_NO_NODE
+from portkey_migrate.cluster.workloads import ON_NO_NODE, STOPPED_LABEL
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Member, Selector, Volume
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.volume import Retain
 from portkey_migrate.steps.workload import scale
+from portkey_migrate.volumes.volume_place import place_of_app
 
 from .conftest import APP, make_object
 
@@ -52,6 +53,18 @@ def test_daemon_set_has_started_when_it_is_ready_on_all_its_nodes_and_has_one(cl
     (start,) = (step for step in scale("target", clusters.inventory, up=True) if step.workload == "DaemonSet")
     context = clusters.context()
     assert start.verify(Change(start.ref(context), {ON_NO_NODE: "true"}, {ON_NO_NODE: None}), context).verdict == verdict
+
+
+def test_copy_for_a_stopped_daemon_set_runs_where_its_pods_will(clusters):
+    """With the selector that stops it, the Pod that receives the files would get no node."""
+    for cluster in (clusters.source, clusters.target):
+        add_daemon_set(cluster)
+    clusters.inventory = read_inventory(WHOLE, clusters.context(), "none")
+    clusters.target.objects["DaemonSet", "speedtest", "agent"]["spec"]["template"]["spec"] |= {
+        "nodeSelector": {STOPPED_LABEL: "true", "disk": "fast"},
+        "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}],
+    }
+    assert place_of_app(clusters.context(), "target", "speedtest", "data")["nodeSelector"] == {"disk": "fast"}
 
 
 def test_app_that_is_switched_off_is_not_started_and_not_asked(clusters):

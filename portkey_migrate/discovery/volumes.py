@@ -64,6 +64,7 @@ def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, c
     way = ways.planned(found, copies=copies, stated=settings.way)
     if way == COPY:
         _refuse_wrong_copy(app, name, found, ways, copies=copies, is_stated=bool(settings.way))
+        _refuse_copy_for_several_apps(app, claim, assignment)
     elif way != way_without_copy(found):
         fix = f"phases/apps.yaml: volumes: {{{name}: {way_without_copy(found) or COPY}}}"
         refuse(app, f"claim {name} is on {storage_of(found)}, so its way cannot be {way}", fix)
@@ -99,6 +100,15 @@ def _refuse_wrong_copy(app: App, claim: str, volume: Mapping[str, Any], ways: Wa
     if not is_stated and (others := ways.claims_with_the_same_files(volume)):
         fix = f"serve the folder from a machine outside K3s, or for a separate copy: phases/apps.yaml: volumes: {{{claim}: copy}}"
         refuse(app, f"claim {claim} has the same files as {', '.join(others)}, and a copy would separate them", fix)
+
+
+def _refuse_copy_for_several_apps(app: App, claim: ObjectKey, assignment: Assignment) -> None:
+    """Each app would fill the same claim on Talos, and the later one would replace what the earlier one has written there."""
+    users = (assignment.apps[name] for name in assignment.places[claim].apps if name != app.name)
+    for other in users:
+        if any(claim in assignment.companions_of(workload) for workload in other.workloads):
+            what = f"claim {claim.namespace}/{claim.name} cannot be copied, because app {other.name} mounts it too"
+            refuse(app, what, "make one app of both with `select` in phases/apps.yaml")
 
 
 def _refuse_copy_of_nothing(app: App, volumes: Sequence[Volume]) -> None:

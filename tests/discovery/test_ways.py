@@ -183,6 +183,26 @@ def test_move_that_would_lose_or_separate_data_is_refused(objects, method, setti
         recorded(objects, method, **settings)
 
 
+@pytest.mark.parametrize("source", [LONGHORN, OWN_NFS])
+@pytest.mark.parametrize("settings", [{}, {"volumes": {"video/files": VolumeSettings("copy")}}])
+def test_claim_that_another_app_mounts_is_not_copied(source, settings):
+    """The copy or the restore for the second app would replace what the first one has written on Talos."""
+    video, *claim = app_with_claims("video", files=source)
+    tagger = workload("tagger", {"persistentVolumeClaim": {"claimName": "files"}})
+    tagger["metadata"]["namespace"], tagger["spec"]["replicas"] = "video", 0
+    objects = ClusterObjects.from_manifests([NODE, video, tagger, *claim])
+    context = SimpleNamespace(plan=None, remembered=lambda _, compute: compute(), list=lambda *_: ())
+
+    def volumes_with(**apps):
+        written = plan({name: {"select": (Selector("video", names=names),), **settings} for name, names in apps.items()})
+        app, assignment = written.apps["video"], assign(objects, written)
+        return read_data(app, assignment, read_workloads(app, assignment), context, "copied")["volumes"]
+
+    with pytest.raises(Blocked, match="claim video/files cannot be copied, because app tagger mounts it too"):
+        volumes_with(video=("video",), tagger=("tagger",))
+    assert [volume.way for volume in volumes_with(video=("video", "tagger"))] == ["copy"]
+
+
 def test_plan_decides_whether_the_history_of_a_prometheus_is_copied():
     dashboards, *history = app_with_claims("metrics", history=LONGHORN)
     owner = {"apiVersion": "monitoring.coreos.com/v1", "kind": "Prometheus", "name": "main", "controller": True}

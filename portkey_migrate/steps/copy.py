@@ -89,7 +89,7 @@ class CopyVolume(Step):
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         """An app can write from its start, before any user reaches it: for example a worker that fetches mail."""
-        has_started = any(name.startswith(("scale-up:target/", "unsuspend:target/")) for name in recorded_changes)
+        has_started = any(name.startswith(("scale-up:target/", "unsuspend:target/", "keep-off:target/")) for name in recorded_changes)
         return self.copies_back and self.copy == LAST and has_started
 
     def replacement(self) -> list[Step]:

@@ -16,6 +16,7 @@ from portkey_migrate.errors import SendRefused, Unreachable
 from portkey_migrate.model import Change, Observation, Ref, value_at
 from portkey_migrate.model.results import CheckResult
 from portkey_migrate.steps.copy import CopyVolume, EndCopy
+from portkey_migrate.steps.workload import KeepOff
 from portkey_migrate.systems.kube import questions
 from portkey_migrate.systems.kube.http_client import ApiReply
 from portkey_migrate.volumes.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
@@ -274,3 +275,11 @@ def test_new_volumes_of_one_pod_are_created_where_it_can_run(home: Home) -> None
     assert spec["nodeSelector"] == {"gpu": "yes"}
     assert [value_at(one, "persistentVolumeClaim.claimName") for one in spec["volumes"]] == [APP, None, None, "more"]
     assert "more" not in str(spec["containers"])
+
+
+def test_files_are_copied_back_after_a_stopped_workload_was_handed_over():
+    """Somebody can have started it on Talos, also if the move was interrupted before the switchover."""
+    handed_over = KeepOff("target", "Deployment", APP, APP, on=False, fields={"spec.replicas": 0})
+    change = Change(Ref("target", "Deployment", APP, APP), {}, {})
+    assert not BACK.rolls_back({FORWARD.name: change})
+    assert BACK.rolls_back({FORWARD.name: change, handed_over.name: change})

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from portkey_migrate.cluster.context import RETRY_AFTER, Context, is_finished
-from portkey_migrate.model import Ref, value_at
+from portkey_migrate.model import AppInventory, Ref, value_at
 from portkey_migrate.model.results import CheckResult, not_yet, ok, unknown
 
 LEASE_NAMESPACE = "kube-node-lease"
@@ -128,7 +128,7 @@ def allow_silent_node(context: Context, answer: CheckResult) -> CheckResult:
         or context.app is None
         or context.app.silent_node != "blocklist"
         or not context.inventory
-        or not context.inventory.images
+        or not _writes_only_to_images(context.inventory)
     ):
         return answer
     if writers_are_blocked(context):
@@ -144,6 +144,11 @@ def allow_silent_node(context: Context, answer: CheckResult) -> CheckResult:
         return answer.changed(values={**answer.values, RETRY_AFTER: left})
     why = f"{answer.message}; {', '.join(nodes)} has not responded for {SILENCE_LIMIT:.0f} s, so its access to Ceph is blocked next"
     return answer.changed(verdict="warn", message=why, values={**answer.values, "silent": True})
+
+
+def _writes_only_to_images(inventory: AppInventory) -> bool:
+    """The blocklist does not keep a node from writing to a share, or to a volume that is copied."""
+    return bool(inventory.images) and not inventory.shares and all(volume.image or volume.share for volume in inventory.volumes)
 
 
 def node_was_silent(context: Context) -> bool:

@@ -10,7 +10,7 @@ import pytest
 from portkey_migrate.checks import by_id
 from portkey_migrate.cluster.context import RETRY_AFTER
 from portkey_migrate.errors import Blocked
-from portkey_migrate.model import Change, Observation, Ref
+from portkey_migrate.model import Change, Observation, Ref, Volume
 from portkey_migrate.model.results import CheckResult, ok
 from portkey_migrate.steps.ceph import Blocklist
 from portkey_migrate.steps.workload import Scale
@@ -138,6 +138,16 @@ def test_silent_node_results_in_a_warning_after_twenty_seconds(blocklisting: Clu
     assert _verify_scale_down(blocklisting, 19).verdict == "not-yet"
     second = _verify_scale_down(blocklisting, 21)
     assert (second.verdict, second.values["silent"]) == ("warn", True)
+
+
+@pytest.mark.parametrize("other", ["copied claim", "share"])
+def test_move_waits_for_a_silent_node_that_can_write_outside_ceph(blocklisting: Clusters, other: str) -> None:
+    """The blocklist would stop only its writes to the image."""
+    inventory, local = blocklisting.inventory, Volume(NAME, "files", "pvc-2", "1Gi", "local-path", way="copy")
+    data = {"shares": ("nas:/files",)} if other == "share" else {"volumes": (*inventory.volumes, local)}
+    blocklisting.inventory = replace(inventory, **data)
+    _verify_scale_down(blocklisting, 0)
+    assert _verify_scale_down(blocklisting, 21).verdict == "not-yet"
 
 
 def test_node_that_renews_its_lease_is_not_silent(blocklisting: Clusters) -> None:

@@ -44,6 +44,7 @@ class Flux(NoGitOps):
         source, target = (cluster.ingress for cluster in clusters_of(inventory.platforms))
         if inventory.deployed_by and inventory.hosts and source.ingress_class != target.ingress_class:
             raise Blocked(f"Git contains routes for {source.name}, and Flux would apply them on the target, which has {target.name}")
+        _refuse_node_folders(inventory)
         copied = []
         for name in inventory.deployed_by:
             if "Kustomization" not in _deployed(name, context):
@@ -77,6 +78,16 @@ class Flux(NoGitOps):
             return []
         names = _copied_deployers(inventory)
         return [Check("flux-can-resume"), *_announce_restart(inventory), *(ResumeFlux(self.side, *name.split("/")) for name in names)]
+
+
+def _refuse_node_folders(inventory: AppInventory) -> None:
+    """Flux does not show what it would apply, so nothing could prove that Git mounts the claim of a copied folder before Flux is resumed."""
+    if inventory.deployed_by and (folders := ", ".join(volume.folder for volume in inventory.folders)):
+        raise Blocked(
+            f"Flux would mount the hostPath {folders} again on Talos, where it is empty",
+            why="in Git, mount it through a claim with a `local` PersistentVolume, "
+            f"or if the app does not need the files: phases/apps.yaml: leave-behind: [{folders}]",
+        )
 
 
 def _copied_deployers(inventory: AppInventory) -> list[str]:

@@ -32,7 +32,7 @@ def others_among(deployed: Iterable[str], inventory: AppInventory) -> tuple[str,
 
 
 def waiting_for(context: Context, deployer: Ref, resuming_step: str) -> list[str]:
-    """The objects of a deployer whose apps are not committed, or that are in no app. It may be resumed if there are none."""
+    """The objects of a deployer that are in no app, or whose apps are not committed or are being rolled back. Without any, it may resume."""
     shared = context.inventory.shared_deployer(deployer.kind, deployer.namespace, deployer.name) if context.inventory is not None else None
     if shared is None:
         return []
@@ -40,7 +40,7 @@ def waiting_for(context: Context, deployer: Ref, resuming_step: str) -> list[str
     committing = context.other_users(deployer, resuming_step)
     waiting = set(shared.others)
     for subject in (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ())):
-        if subject in committing or context.reached(subject, "committed"):
+        if (subject in committing or context.reached(subject, "committed")) and not context.has_open_rollback(subject):
             inventory = context.recorded(subject)
             waiting -= objects_of(inventory) if isinstance(inventory, AppInventory) else set()
     return sorted(waiting)

@@ -61,6 +61,7 @@ class Context:
     unassigned: Callable[[], Sequence[str]] = tuple  # the workloads, claims and routes that would end with K3s; can raise `Blocked`
     changed_objects: Callable[[], Sequence[str]] = tuple  # what has changed in the app on K3s since it was prepared; can raise `Blocked`
     reached: Callable[[str, str], bool] = lambda *_: False  # whether any subject has reached a state
+    has_open_rollback: Callable[[str], bool] = lambda _: False  # of any subject, which keeps its state until that rollback ends
     target_has_writes: Callable[[], bool] = lambda: False  # whether a rollback has left writes on the volumes of Talos that K3s lacks
     #: The other apps whose moves need an object, or with a second argument the step of that name on it (`engine/shared_steps.py`).
     other_users: Callable[..., Sequence[str]] = lambda *_: ()

@@ -119,6 +119,10 @@ class Subjects:
         subject = self.find(id_)
         return self.full_lifecycle(subject).reached(subject.state, state)
 
+    def _has_open_rollback(self, id_: str) -> bool:
+        transition = self.journal.open_transition(id_)
+        return transition is not None and transition.direction == "back"
+
     def goal(self, id_: str) -> str | None:
         """The next state to which the plan takes a subject."""
         items = (item for phase in self.plan.phases for row in phase.items for item in row if item.subject == id_)
@@ -156,6 +160,7 @@ class Subjects:
         return {
             "recorded": self._inventory_of,
             "reached": self.reached,
+            "has_open_rollback": self._has_open_rollback,
             "expected": lambda id_: source()._expected_inventory(id_),  # noqa: SLF001 (of this class)
             "stranded": lambda: self.stranded_apps(source()),
             "unassigned": lambda: unassigned_objects(source().phase_context("K3s")),

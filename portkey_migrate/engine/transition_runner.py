@@ -35,7 +35,7 @@ from portkey_migrate.errors import (
     Unreachable,
     Usage,
 )
-from portkey_migrate.model import Change, Observation, Ref
+from portkey_migrate.model import Change, Fields, Observation, Ref
 from portkey_migrate.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.model.tasks import OwnCommand
 from portkey_migrate.steps import Step, items
@@ -497,10 +497,16 @@ def _expires_at(unanswered: Row) -> datetime:
 
 
 def _external_change(row: Row, change: Change, seen: Observation) -> ExternalChange:
-    why = f"found {_short(seen, change)}, expected {change.before} or {change.after}"
+    why = f"found {_short(seen, change)}, expected {_shown(change.before)} or {_shown(change.after)}"
     what = f"{row.name}: {change.ref} was changed outside of `migrate`"
     return ExternalChange(what, why=why, row=row, name=row.name, change=change, seen=seen)
 
 
 def _short(seen: Observation, change: Change) -> str:
-    return "nothing" if seen.object is None else str(seen.fields(list(change.after or change.before or {})))
+    return "nothing" if seen.object is None else _shown(seen.fields(list(change.after or change.before or {})))
+
+
+def _shown(fields: Fields | None) -> str:
+    """Containers are shown by their images, because their variables and arguments can hold passwords."""
+    lists = (path for path in fields or {} if path.endswith((".containers", ".initContainers")))
+    return str(fields and {**fields, **{path: [container.get("image") for container in fields[path] or []] for path in lists}})

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -12,14 +12,17 @@ from typing import Any
 import pytest
 
 from portkey_migrate import checks, recipes
+from portkey_migrate.apps.shared_deployers import waiting_for
 from portkey_migrate.engine.blockers import stranded_apps
 from portkey_migrate.engine.subjects import Subjects
+from portkey_migrate.engine.transition_runner import _external_change
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.errors import MigrateError
 from portkey_migrate.journal import Journal
 from portkey_migrate.kinds import app as app_kind
 from portkey_migrate.kinds import lifecycle
-from portkey_migrate.model import App, Cluster, Plan, Ref
+from portkey_migrate.model import App, Change, Cluster, Observation, Plan, Ref
+from portkey_migrate.model.inventory import SharedDeployer
 from portkey_migrate.model.results import ok
 from portkey_migrate.ports import Ports
 from tests.engine import toy_system
@@ -199,6 +202,31 @@ def test_resumed_move_stops_at_the_state_of_the_plan(harness: Harness) -> None:
     harness.toy.faults = {harness.toy.sends: "kill-after"}
     assert harness.run(advance("started")) is None
     assert run_until_done(harness, lambda transitions: transitions.advance("app/x", limit="started")).state == "started"
+
+
+def test_shared_kustomization_waits_for_an_app_whose_rollback_was_killed(harness: Harness) -> None:
+    """That app is still `committed`. The commit of its neighbour would let Flux start it on Talos while it returns to K3s."""
+    workloads = [f"{member.kind}/{member.namespace}/{member.name}" for member in FOUND.members]
+
+    def awaited(transitions):
+        context = transitions.subjects.phase_context("app/neighbour")
+        context.inventory = replace(make_inventory("neighbour"), shared_deployers=(SharedDeployer("Kustomization/flux/apps", tuple(workloads)),))
+        return waiting_for(context, Ref("target", "Kustomization", "flux", "apps"), "resume-flux:target/Kustomization/apps")
+
+    run_until_done(harness, advance("committed"))
+    assert harness.run(awaited) == []
+    harness.toy.faults = {harness.toy.sends: "kill-after"}
+    assert harness.run(rollback("prepared")) is None
+    assert harness.run(lambda transitions: transitions.subjects.find("app/x").state) == "committed"
+    assert harness.run(awaited) == workloads != []
+
+
+def test_external_change_of_containers_shows_only_their_images() -> None:
+    """Variables and arguments can hold passwords, and the message goes to the journal, the log and notifications."""
+    before, after, found = ([{"name": "web", "image": image, "env": [{"name": "KEY", "value": "canary"}], "args": ["canary"]}] for image in "abc")
+    change = Change(OLD, {"spec.containers": before}, {"spec.containers": after})
+    error = _external_change(SimpleNamespace(name="pin-images"), change, Observation({"spec": {"containers": found}}))
+    assert error.why == "found {'spec.containers': ['c']}, expected {'spec.containers': ['a']} or {'spec.containers': ['b']}"
 
 
 def test_external_change_is_not_overwritten(harness: Harness) -> None:

@@ -29,7 +29,8 @@ def require_all_kinds(context: Context) -> None:
     if forbidden := [kind for kind, why in unread.items() if why == "forbidden"]:
         raise Blocked(f"`migrate` may not list {listed(forbidden)} on K3s", why="apply the roles that `migrate roles` prints")
     for kind, why in unread.items():
-        raise Blocked(f"K3s does not list {kind}: {why}", why="repair or delete that API: kubectl get apiservices,crds")
+        fix = "start the program that serves it. Delete its API only if nothing uses it, because a CRD takes its objects with it"
+        raise Blocked(f"K3s does not list {kind}: {why}", why=f"{fix}: kubectl get apiservices,crds")
 
 
 def unassigned_objects(context: Context) -> list[str]:

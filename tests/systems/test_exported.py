@@ -58,6 +58,15 @@ def test_export_is_refused_if_a_kind_is_forbidden(api):
         export(api.kube())
 
 
+def test_export_does_not_blame_the_role_for_a_kind_that_fails(api):
+    """All apps are down by then, and one of them may have served the kind."""
+    serve_cluster(api)
+    api.on("GET", "/apis/monitoring.coreos.com/v1/podmonitors", error_reply(500, "InternalError", "conversion webhook failed"))
+    with pytest.raises(SendRefused, match="Start the program that serves") as refused:
+        export(api.kube())
+    assert "migrate roles" not in str(refused.value)
+
+
 def test_export_without_a_list_of_kinds_can_be_read(api):
     """Earlier releases saved only paths."""
     release = {"metadata": {"name": "notes", "namespace": "notes", "uid": "u-4"}}

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Ref, value_at
+from portkey_migrate.model.kind_names import is_kubernetes_group
 from portkey_migrate.platforms import clusters_of
 from portkey_migrate.steps.copied_object import CopyLabelledSecret, CopyObject
 from portkey_migrate.steps.items import Item
@@ -24,6 +25,8 @@ def objects_to_copy(names: Iterable[str], inventory: AppInventory, context: Cont
     secrets = (*inventory.secrets, *inventory.tls_secrets, *_backup_repositories(inventory, context))
     with_own_steps = {f"Secret/{name}" for name in secrets}
     copied = [name for name in names if rule_of(kind_in(name)).is_copied and name not in with_own_steps and not _is_made_by_kubernetes(name, context)]
+    for name in copied:
+        _refuse_webhook_for_others(name, context)
     return in_order([*copied, *(related for name in copied for related in _related(name, context))])
 
 
@@ -67,6 +70,20 @@ def _is_made_by_kubernetes(name: str, context: Context) -> bool:
         account = context.get(ref).object
         return account is None or is_untouched_account(account)
     return (ref.kind, ref.name) == ("ConfigMap", "kube-root-ca.crt")
+
+
+def _refuse_webhook_for_others(name: str, context: Context) -> None:
+    """The server of a webhook is stopped on Talos while its app is prepared. Kubernetes refuses each request for which it gets no answer."""
+    if kind_in(name) not in ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"):
+        return
+    ref = _on_source(name)
+    for webhook in value_at(context.get(ref).object, "webhooks") or []:
+        groups = [group for rule in webhook.get("rules") or [] for group in rule.get("apiGroups") or []]
+        needs_the_app = webhook.get("failurePolicy") != "Ignore" and value_at(webhook, "clientConfig.service")
+        needs_a_label = value_at(webhook, "objectSelector.matchLabels") or value_at(webhook, "namespaceSelector.matchLabels")
+        if needs_the_app and not needs_a_label and any(group == "*" or is_kubernetes_group(group) for group in groups):
+            fix = f"set its `failurePolicy` to Ignore on K3s, or add {ref.kind}/{ref.name} to the app's `leave-behind` and create it after the move"
+            raise Blocked(f"its webhook {webhook['name']} would refuse objects of other apps on Talos until the app runs there", why=fix)
 
 
 def _related(name: str, context: Context) -> list[str]:

@@ -28,7 +28,9 @@ def export(kube: Kube) -> str:
     listing = list_everything(kube, without=PASSING, keep=lambda _, item: item)
     if listing.unread:
         why = "; ".join(f"{name}: {reason}" for name, reason in sorted(listing.unread.items()))
-        raise SendRefused(0, "Incomplete", f"K3s does not list all of its objects ({why}). `migrate roles` prints the role that may list them")
+        is_forbidden = "forbidden" in listing.unread.values()
+        fix = "`migrate roles` prints the role that may list them" if is_forbidden else "Start the program that serves them, or remove its API"
+        raise SendRefused(0, "Incomplete", f"K3s does not list all of its objects ({why}). {fix}")
     kinds = [replace(kube.catalog.remembered(name), verbs=listing.kinds[name].verbs) for name in listing.objects]
     saved = {
         "/version": kube.get("/version", "its version").json,

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import chain
 
 from portkey_migrate import platforms
 from portkey_migrate.cluster.context import Context, PlannedCall
-from portkey_migrate.model import Entry
+from portkey_migrate.errors import NoTarget
+from portkey_migrate.model import Entry, Ref
 from portkey_migrate.recipes import Method
 from portkey_migrate.steps import Step
 
@@ -22,7 +24,14 @@ def calls_of(method: Method, entry: Entry, context: Context) -> list[PlannedCall
         out = {key: call for key, call in out.items() if call.ref.system != "target"}
     for recipe in (forward, back):
         for item in chain.from_iterable(recipe.values()):
-            if isinstance(item, Step):
-                for verb, ref in item.possible_calls(context):
-                    out[verb, ref.system, ref.kind, ref.namespace] = PlannedCall(verb, ref)
+            for verb, ref in _possible_calls(item, context) if isinstance(item, Step) else ():
+                out[verb, ref.system, ref.kind, ref.namespace] = PlannedCall(verb, ref)
     return list(out.values())
+
+
+def _possible_calls(step: Step, context: Context) -> Sequence[tuple[str, Ref]]:
+    """A step that reads Talos to know its calls has none before Talos exists. `migrate` will be the administrator of that cluster."""
+    try:
+        return step.possible_calls(context)
+    except NoTarget:
+        return ()

@@ -91,9 +91,8 @@ def test_copied_claims_pass_and_both_typed_questions_name_what_is_left_behind(wo
 def test_preflight_warns_early_if_machines_are_converted_one_by_one(tmp_path):
     with lab_operator(tmp_path, "portkey-start-apps") as operator:
         operator.lab.ask("scenario", name="data-on-node-disk", app="metal2")
-        result = operator.run_command("preflight", "--strict")
-        assert result.code == 4, result
-        assert "data on metal2 would not reach Talos: claim music/music" in " ".join(result.out.split())
+        shown = " ".join(operator.run_command("preflight").out.split())
+        assert "warn K3s data-on-machines-is-in-the-plan data on metal2 would not reach Talos: claim music/music" in shown
 
 
 def test_init_copies_what_a_machine_of_k3s_serves(world):

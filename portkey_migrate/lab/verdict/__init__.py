@@ -181,6 +181,7 @@ def _judge_app(world: Simulation, app: Mapping[str, Any], since: float, reasons:
     return {
         "name": name,
         "method": app.get("method", ""),
+        "strategy": app.get("strategy", ""),
         "state": app.get("state", ""),
         "serves": _serves(world, name),
         "acknowledged": {"source": answered["source"], "target": answered["target"]},

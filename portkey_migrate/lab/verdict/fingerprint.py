@@ -30,6 +30,7 @@ _SKIPPED = frozenset({
     "nodeName", "hostIP",  # a Pod that starts again can be on another node
     "uid", "resourceVersion", "generation", "observedGeneration", "managedFields", "selfLink", "deletionGracePeriodSeconds", "lastSyncDuration",
     "kustomize.toolkit.fluxcd.io/name", "kustomize.toolkit.fluxcd.io/namespace",  # which Kustomization has applied it, like managedFields
+    "portkey-migrate.io/given-to-helm",  # which transition has rewritten managedFields
 })  # fmt: skip
 #: Operation history and times.
 _SKIPPED_OF_APPLICATIONS = frozenset({"operationState", "history", "reconciledAt", "sourceType", "summary"})

@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from portkey_migrate import platforms
+from portkey_migrate.cluster.names import FENCE
 from portkey_migrate.model import App, AppInventory
 from portkey_migrate.model.tasks import ALL_AT_ONCE
 from portkey_migrate.recipes import Method
@@ -25,7 +26,7 @@ from portkey_migrate.recipes.apps.stop_and_start import (
 )
 from portkey_migrate.recipes.tasks.all_at_once_tasks import BEGIN
 from portkey_migrate.steps import Step
-from portkey_migrate.steps.fence import always_fenced, close_fence, objects_of_fence, open_fence, prepare_fence
+from portkey_migrate.steps.fence import Fence, always_fenced, close_fence, objects_of_fence, open_fence, prepare_fence
 from portkey_migrate.steps.items import Check, Recipe, undo
 from portkey_migrate.steps.namespace import MakeNamespace, copy_secrets
 from portkey_migrate.steps.temporary import RemoveTemporary
@@ -54,6 +55,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *([MapUsbDevice(*app.usb)] if app.usb else []),
             *map(MakeNamespace, inventory.target_namespaces),
             *prepare_fence("target", inventory, closed=True),
+            *(Fence("target", namespace, on=True) for namespace in _fenced_for_calls(inventory)),
             *([] if inventory.installed else copy_secrets(inventory)),
             *volumes.restore(inventory),
             *([] if inventory.installed else target.gitops.create_app(inventory)),
@@ -61,6 +63,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *arrival.pin_images(inventory),
             *scale("target", inventory, up=False),
             *open_fence("target", inventory),
+            *(Fence("target", namespace, on=False) for namespace in _fenced_for_calls(inventory)),
             *scale("target", inventory, up=True, switchover=True),
             *([Check("database-is-complete")] if is_counted else []),
         ],
@@ -72,6 +75,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "committed": [
             *([] if inventory.installed else volumes.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])),
             *(RemoveTemporary(*place) for place in objects_of_fence(inventory)),
+            *(RemoveTemporary("ResourceQuota", namespace, FENCE) for namespace in _fenced_for_calls(inventory)),
         ],
     }
 
@@ -79,6 +83,12 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
 def _prepare_fence(inventory: AppInventory) -> list[Step]:
     """Earlier releases have created it when they closed it."""
     return prepare_fence("source", inventory, closed=False) if inventory.own_name else []
+
+
+def _fenced_for_calls(inventory: AppInventory) -> list[str]:
+    """Earlier releases have put a quota also into the namespaces that the app only calls. Their moves have to remove it."""
+    own = [switch.namespace for switch in open_fence("target", inventory)]
+    return [] if inventory.own_name else [namespace for namespace in inventory.target_namespaces if namespace not in own]
 
 
 def back(app: App, inventory: AppInventory) -> Recipe:

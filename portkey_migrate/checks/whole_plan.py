@@ -46,10 +46,15 @@ def plan_can_finish(context: Context) -> CheckResult:
     if refused := context.stranded():
         what = f"the plan cannot finish, because these apps cannot move: {listed([f'{name} ({why})' for name, why in refused.items()], _SHOWN)}"
         return block(what, "migrate preflight", value=len(refused), threshold=0, cluster="source")
-    ends_k3s = {str(node["metadata"]["name"]) for node in context.list("source", "Node")} <= _machines(plan)
-    if ends_k3s and not (assigned := everything_is_assigned(context)).passes:
+    if ends_k3s(plan, context) and not (assigned := everything_is_assigned(context)).passes:
         return assigned
     return ok("no app on K3s is refused", value=0, threshold=0, cluster="source")
+
+
+def ends_k3s(plan: Plan, context: Context) -> bool:
+    """Whether the phases of the plan convert every node of K3s."""
+    converted = {name for name in _machines(plan) if plan.phase_of(f"node/{name}")}
+    return bool(converted) and all(node["metadata"]["name"] in converted for node in context.list("source", "Node"))
 
 
 def _machines(plan: Plan) -> set[str]:

@@ -6,6 +6,7 @@ here, before anything is changed.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -23,6 +24,7 @@ from portkey_migrate.discovery.volumes import read_data
 from portkey_migrate.discovery.workloads import Workload, claims_of, members_of, read_workloads
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, AppInventory, Database
+from portkey_migrate.model.tasks import ROLLING
 
 
 def read_inventory(app: App, context: Context, data: str) -> AppInventory:
@@ -61,6 +63,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     if hosts and not target.ingress.kinds:
         refuse(app, f"{hosts[0].kind} {hosts[0].ingress} cannot be moved: the plan says that Talos has no ingress controller that `migrate` knows")
     _refuse_unmoved_claims(app, assigned, workloads, inventory)
+    _refuse_equal_names(app, inventory)
     inventory = replace(inventory, databases=_running_databases(inventory))
     try:
         inventory = inventory if app.installed else replace(inventory, objects=target.gitops.objects(inventory, context))
@@ -89,6 +92,15 @@ def _refuse_unmoved_claims(app: App, assigned: AssignedApp, workloads: Sequence[
         if (claim.namespace, claim.name) not in known:
             fix = f"use a method that moves data, or give the claim up in phases/apps.yaml: leave-behind: [{claim}]"
             refuse(app, f"its claim {claim.namespace}/{claim.name} would not move", fix)
+
+
+def _refuse_equal_names(app: App, inventory: AppInventory) -> None:
+    """The steps for routes and backups have no namespace in their names, so a rollback could undo only one of two."""
+    routes = [(route.kind, route.name) for route in inventory.routes] if inventory.strategy == ROLLING else []
+    backups = [("ReplicationSource", backup.partition("/")[2]) for backup in inventory.backups]
+    for (kind, name), count in Counter([*routes, *backups]).items():
+        if count > 1:
+            refuse(app, f"it has {kind} {name} in {count} namespaces, which is not supported", "rename all but one of them")
 
 
 def _running_databases(inventory: AppInventory) -> tuple[Database, ...]:

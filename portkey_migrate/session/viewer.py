@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate import checks
+from portkey_migrate.checks.whole_plan import ends_k3s
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.shared_context import sharing
 from portkey_migrate.discovery.assignment import Assignment
@@ -92,9 +93,10 @@ class Viewer:
 
         Once Talos exists, what is unassigned keeps no app from moving.
         """
-        assigned = [replace(checks.by_id("everything-is-assigned"), blocks=not context.has_target)] if self.plan.nodes else []
+        will_end = "source" in context.sides and ends_k3s(self.plan, context)
+        assigned = [replace(checks.by_id("everything-is-assigned"), blocks=not context.has_target)] if will_end else []
         if context.has_target:
-            return assigned if "source" in context.sides else []
+            return assigned
         data = replace(checks.by_id("data-on-machines-is-in-the-plan"), blocks=self.plan.all_at_once is not None)
         return [checks.by_id("clusters-are-different"), *([data] if self.plan.nodes else []), *assigned]
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.discovery.inventory import read_inventory
+from portkey_migrate.discovery.inventory import _refuse_equal_names, read_inventory
 from portkey_migrate.discovery.reading import unassigned_objects
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, Cluster, Plan, Selector
@@ -60,6 +60,13 @@ def test_only_its_own_app_is_refused(clusters, objects, app, message):
     with pytest.raises(Blocked, match=message):
         read_inventory(app, context, "none")
     assert [member.name for member in read_inventory(NEIGHBOUR, context, "none").members] == ["neighbour"]
+
+
+def test_routes_of_one_name_in_two_namespaces_refuse_the_app(clusters):
+    inventory = read_inventory(SPEEDTEST, context_of(clusters), "none")
+    twin = replace(inventory.hosts[0], namespace="west")
+    with pytest.raises(Blocked, match="it has Ingress speedtest in 2 namespaces"):
+        _refuse_equal_names(SPEEDTEST, replace(inventory, hosts=(*inventory.hosts, twin)))
 
 
 def test_route_can_be_left_behind_as_the_refusal_says(clusters):

@@ -6,10 +6,11 @@ import pytest
 
 from portkey_migrate import checks
 from portkey_migrate.errors import Blocked
-from portkey_migrate.model import Cluster, Node, Plan
+from portkey_migrate.model import Cluster, Node, Phase, PhaseItem, Plan
 
 NODES = {name: Node(name, 100, "controlplane") for name in ("metal0", "metal1")}
-PLAN = Plan("home", "UTC", Cluster("k3s"), Cluster("talos"), NODES, {}, {}, (), {}, "", "")
+PHASES = tuple(Phase(name, "", ((PhaseItem(f"node/{name}", "joined"),),)) for name in NODES)
+PLAN = Plan("home", "UTC", Cluster("k3s"), Cluster("talos"), NODES, {}, {}, PHASES, {}, "", "")
 
 
 @pytest.fixture
@@ -36,6 +37,8 @@ def test_unassigned_object_blocks_only_a_plan_that_ends_k3s(context):
     context.unassigned = lambda: ["TCPRoute.gateway.networking.k8s.io/games/server"]
     assert verdict(context) == "block"
     context.plan = replace(PLAN, nodes={"metal0": NODES["metal0"]})
+    assert verdict(context) == "ok"
+    context.plan = replace(PLAN, phases=PHASES[:1])
     assert verdict(context) == "ok"
 
 

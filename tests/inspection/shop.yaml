@@ -94,7 +94,7 @@
 - {apiVersion: v1, kind: Service, metadata: {name: node, namespace: pair-west}, spec: {selector: {app: node}, ports: [{port: 80}]}}
 - apiVersion: networking.k8s.io/v1
   kind: Ingress
-  metadata: {name: node, namespace: pair-west}
+  metadata: {name: west, namespace: pair-west}
   spec:
     ingressClassName: traefik
     rules: [{host: pair-west.home.arpa, http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: node, port: {number: 80}}}}]}}]

@@ -5,7 +5,7 @@ from dataclasses import MISSING, fields, is_dataclass
 
 from portkey_migrate import checks, kinds, platforms, recipes, steps
 from portkey_migrate.model import AppInventory, NodeInventory
-from portkey_migrate.model.tasks import CopiedObjects
+from portkey_migrate.model.inventory import CopiedObjects  # every release since d6c8758a has it there
 
 
 def stored_names():

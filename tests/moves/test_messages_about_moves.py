@@ -134,9 +134,9 @@ def test_users_are_told_which_apps_a_drained_machine_restarts(lab: Callable[...,
     run(operator, "advance", "node", "metal2", "--to", "drained", "-y")
     down = [app for app in ("speedtest", "pairdrop", "excalidraw", "vaultwarden") if operator.lab.ask("outages", app=app)]
     assert [(message["title"], message["message"]) for message in server.messages] == [
-        ("[simulation] speedtest restarts", "Not available for a moment, usually for less than a minute: speedtest.")
+        ("[simulation] excalidraw restarts", "Not available for a moment, usually for less than a minute: excalidraw.")
     ]
-    assert down == ["speedtest"]
+    assert down == ["excalidraw"]
 
 
 def test_rollback_after_an_update_needs_more_than_yes(lab: Callable[..., LabOperator], monkeypatch: pytest.MonkeyPatch) -> None:

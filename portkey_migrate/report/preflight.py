@@ -21,6 +21,7 @@ class Preflight(NamedTuple):
     world: str = ""
     later: Sequence[str] = ()  # checks that can only run during the move
     down: Sequence[str] = ()  # a sentence for each app that is down now
+    without_target: bool = False  # the checks that read Talos were left out
 
     @property
     def blocked_by(self) -> list[str]:
@@ -68,6 +69,8 @@ class Preflight(NamedTuple):
         out += [Line(sentence, strong=n == 0) for n, sentence in enumerate(causes.summary(self.results, down=bool(self.down)))]
         ordered = sorted(self.results, key=lambda record: _ORDER[record.result.verdict])
         out += [*self._table(ordered, wide=wide), *self._fixes(ordered)]
+        if self.without_target:
+            out.append(Line("Only K3s was checked, because the target does not exist yet."))
         if self.later:
             out.append(Line(f"Checked during the move: {', '.join(self.later)}"))
         out.append(Line())

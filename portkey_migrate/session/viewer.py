@@ -69,10 +69,18 @@ class Viewer:
         if subject is None:
             self._look_at_all_apps()
             context, apps = self.subjects.phase_context("K3s"), [self.subjects.find(f"app/{name}") for name in self.plan.apps]
-            of_apps = [record for app in apps for record in self.preflight(app.id)]
+            of_apps = [record for app in apps for record in (*self._entry_checks(app), *self._written(app))]
             return [*run_checks(context, "K3s", self._checks_of_k3s(context), lambda _: None), *of_apps]
         known = self.subjects.find(subject)
-        return [*self._entry_checks(known), *self._written(known)]
+        records = self._entry_checks(known)
+        if all(record.result.passes for record in records):
+            self._require_target(known)
+        return [*records, *self._written(known)]
+
+    def _require_target(self, known: Subject) -> None:
+        """Raises `NoTarget` for an app whose next move needs Talos before that exists: the checks of K3s alone do not allow it."""
+        if known.id.startswith("app/") and self.subjects.lifecycle(known).next(known.state) not in self.subjects.method(known).before_target:
+            _ = self.subjects.context(known).systems["target"]  # connects on first use
 
     def assignment(self) -> Assignment:
         """Where each object of K3s belongs."""

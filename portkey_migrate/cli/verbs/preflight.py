@@ -32,10 +32,10 @@ def command(subject: tuple[str, ...], strict: bool, **values: Any) -> int:  # no
         results = viewer.preflight(wanted)
         viewer.record_written(results, shared.state_folder)
         later = viewer.checks_during_move(wanted) if wanted else []
+        without_target = wanted is None and not viewer.subjects.phase_context("K3s").has_target
     run_command.warn_unverified(shared.state_folder)
-    page = Preflight(
-        wanted or "every app", results, run_command.world_of(shared.state_folder), later, journal_status.down_apps(shared.home, shared.state)
-    )
+    down = journal_status.down_apps(shared.home, shared.state)
+    page = Preflight(wanted or "every app", results, run_command.world_of(shared.state_folder), later, down, without_target)
     printing.result(page, shared.output)
     if page.blocked_by:
         return REFUSED

@@ -11,6 +11,7 @@ from portkey_migrate.cluster.context import Context, is_node_ready
 from portkey_migrate.model import NodeInventory, Ref, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.nodes.k3s_servers import ETCD, REMOVE, is_removed, is_voter, labels_of
+from portkey_migrate.text.durations import age
 
 SNAPSHOT_LIMIT = timedelta(hours=24)
 _NODES = Ref("source", "Node", "", "")
@@ -122,11 +123,10 @@ def etcd_snapshot_is_fresh(context: Context) -> CheckResult:
     if not copies:
         return block("no snapshot of K3s' etcd is on this machine", again, value="none", **values)
     made = datetime.fromtimestamp(copies[-1]["created"], tz=UTC)
-    hours = int((context.now() - made).total_seconds() // 3600)
-    values["value"] = f"{hours} h"
+    values["value"] = snapshot_age = age((context.now() - made).total_seconds())
     if context.now() - made > SNAPSHOT_LIMIT:
-        return block(f"the newest snapshot of K3s' etcd is {hours} h old (limit 24 h)", again, **values)
-    return ok(f"{copies[-1]['file']} is {hours} h old", **values)
+        return block(f"the newest snapshot of K3s' etcd is {snapshot_age} old (limit 24 h)", again, **values)
+    return ok(f"{copies[-1]['file']} is {snapshot_age} old", **values)
 
 
 def _has(context: Context, size: int) -> CheckResult:

@@ -1,4 +1,4 @@
-"""What the shell offers for subjects and paths. click completes verbs, options and choices.
+"""What the shell offers for subjects, states, scenarios and paths. click completes verbs, options and choices.
 
 Completion prints no error, because the command reports it when it runs.
 """
@@ -47,6 +47,23 @@ def _known_subjects(context: click.Context, kinds: Sequence[str]) -> list[str]:
 def _text(context: click.Context, option: str) -> str | None:
     value = context.params.get(option)
     return value if isinstance(value, str) else None
+
+
+def states(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
+    """The states of the kind that was typed, or those of an app."""
+    from portkey_migrate import kinds
+
+    typed = context.params.get("subject")
+    words = (typed if isinstance(typed, tuple) else ()) or context.args  # click leaves the subject unparsed while an option lacks its value
+    kind = words[0].partition("/")[0] if words else "app"
+    return [state for state in kinds.lifecycle(kind, "").states if state.startswith(incomplete)] if kind in kinds.registry() else []
+
+
+def scenarios(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
+    """The scenarios of the lab."""
+    from portkey_migrate.lab.scenarios import names
+
+    return [name for name in names() if name.startswith(incomplete)]
 
 
 def folders(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[Any]:

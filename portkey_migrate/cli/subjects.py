@@ -45,6 +45,8 @@ def parse(typed: Sequence[str], *, everything: bool = False, kind_alone: bool = 
         if near and names:
             meant = f"{near} {shell_word(names[0])}"
             raise Usage(f"there is no kind {kind!r}, did you mean {near}?", hint=f"migrate {_verb()} {meant}")
+        if near and kind_alone:
+            raise Usage(f"there is no kind {kind!r}, did you mean {near}?", hint=f"migrate {_verb()} {near}")
         if len(words) == 1:
             raise Usage(
                 f"{text!r} is a name without a kind",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
@@ -25,13 +26,22 @@ MAX_WAIT = 60.0  # seconds; a check that waits for a machine to start can take l
 
 
 def failure_of(subject: str, records: Sequence[CheckRecord]) -> Blocked | None:
-    """The error with the first check that has failed, and the names of all that have. None: all have passed."""
+    """The error that begins with the first check that has failed. Its fix names the others, each with its own fix. None: all have passed."""
     failed = [record for record in records if not record.result.passes]
     if not failed:
         return None
     first, names = failed[0], [record.check for record in failed]
     what, hint = f"{first.check}: {first.result.message}", f"migrate preflight {subject}"
-    return Blocked(what, why=first.result.fix, hint=hint, check=first.check, result=first.result, checks=names)
+    lines = [first.result.fix]
+    for record in failed[1:]:
+        lines += [*fix_comment(f"also failed: {record.check}: {record.result.message}"), record.result.fix]
+    result = first.result.changed(fix="\n".join(filter(None, lines)))
+    return Blocked(what, why=result.fix, hint=hint, check=first.check, result=result, checks=names)
+
+
+def fix_comment(text: str) -> list[str]:
+    """A comment above lines to copy. The screen does not wrap such lines, so it is wrapped here."""
+    return textwrap.wrap(text, 64, initial_indent="# ", subsequent_indent="# ", break_long_words=False, break_on_hyphens=False)
 
 
 def run_checks(context: Context, subject: str, definitions: Sequence[checks.CheckDefinition], say: EventHandler) -> list[CheckRecord]:

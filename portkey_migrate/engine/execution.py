@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 from portkey_migrate import kinds
 from portkey_migrate.cluster.context import Context
@@ -54,7 +55,12 @@ class Execution:
     def say_begin(self, transition: Transition, *, switchover: bool = False, why: str = "") -> None:
         states = {"leaves": transition.leaves, "reaches": transition.reaches}
         event = {"event": "begin", "subject": transition.subject, **states, "direction": transition.direction}
-        self.say({**event, "switchover": switchover, "automatic": transition.by_itself, **({"why": why} if why else {})})
+        self.say_about(transition, {**event, "switchover": switchover, "automatic": transition.by_itself, **({"why": why} if why else {})})
+
+    def say_about(self, transition: Transition, event: Mapping[str, Any]) -> None:
+        """Reports an event before or after the rows of a transition. Its line in the log names the transition."""
+        with log.bound(transition=transition.id):
+            self.say(event)
 
     def run(self, transition: Transition, subject: Subject, context: Context, warnings: tuple[str, ...] = ()) -> None:
         """Returns when every row is done. `warnings`: those of the entry checks."""

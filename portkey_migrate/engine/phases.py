@@ -5,7 +5,6 @@ Items are moved in the plan's order, those of an inner list in parallel. The com
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -14,6 +13,7 @@ from typing import TYPE_CHECKING
 from portkey_migrate import kinds
 from portkey_migrate.engine import own_commands
 from portkey_migrate.engine.ended_target import target_has_ended
+from portkey_migrate.engine.entry_checks import fix_comment
 from portkey_migrate.engine.postponed_rows import COMPLETES
 from portkey_migrate.engine.rollback_question import lost_writes_warning, question_about_all
 from portkey_migrate.engine.rollback_rows import states_to_roll_back_to
@@ -312,16 +312,11 @@ def _joint_refusal(id_: str, outcomes: Sequence[Outcome]) -> Blocked | None:
     lines = [
         line
         for subject, error in refused
-        for line in (*_comment(f"{subject}: {error.data['result'].message}"), *error.data["result"].fix.split("\n"))
+        for line in (*fix_comment(f"{subject}: {error.data['result'].message}"), *error.data["result"].fix.split("\n"))
     ]
     result = block(f"{len(refused)} of {len(outcomes)} checks failed", lines)
     what = f"{id_}: {len(refused)} of {len(outcomes)} checks failed: {', '.join(names)}"
     return Blocked(what, hint="migrate advance", check=names[0], checks=names, result=result)
-
-
-def _comment(text: str) -> list[str]:
-    """A comment above lines to copy. The screen does not wrap such lines, so it is wrapped here."""
-    return textwrap.wrap(text, 64, initial_indent="# ", subsequent_indent="# ", break_long_words=False, break_on_hyphens=False)
 
 
 def items_to_go(items: Sequence[PhaseItem], reached: Callable[[str, str], bool]) -> list[PhaseItem]:

@@ -63,7 +63,9 @@ class History(NamedTuple):
     def _refusal(self, one: Any, latest: datetime) -> tuple[str, ...]:
         """Checks that ran without a move: they blocked it, or a preflight ran them."""
         failed = [record for record in one.check_records if not record.result.passes]
-        result = f"{failed[0].check}: {failed[0].result.message}" if failed else f"{words.count(len(one.check_records), 'check')} passed"
+        warnings = sum(record.result.verdict == "warn" for record in one.check_records)
+        passed = f"{words.count(len(one.check_records) - warnings, 'check')} passed" + (f", {words.count(warnings, 'warning')}" if warnings else "")
+        result = "; ".join(f"{record.check}: {record.result.message}" for record in failed) or passed
         text = f"checks before a move: {result}"
         return ("✖" if failed else "✔", "", words.clock(one.at, latest, self.tz), "-", text if self.subject else f"{one.subject} {text}")
 

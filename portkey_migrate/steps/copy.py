@@ -14,12 +14,13 @@ from portkey_migrate.model import Change, Fields, Observation, Ref, Side, flatte
 from portkey_migrate.model.results import LEFTOVER, CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.volume import MakeClaim
+from portkey_migrate.text.durations import duration
 from portkey_migrate.volumes.copies import AGAIN, HAS_EARLIER_FENCE, HELPERS, LAST, RECEIVER, RESTORE, SENDER, Pass
 from portkey_migrate.volumes.helper_pods import PATIENCE
 from portkey_migrate.volumes.volume_place import may_be_anywhere, node_of_app, place_of_app
 
 _PAUSE = 2.0  # seconds between two looks at the progress
-_MINUTE, _MIB = 60, 1024 * 1024
+_MIB = 1024 * 1024
 
 
 @dataclass(frozen=True)
@@ -277,8 +278,7 @@ def _figures(line: Mapping[str, Any]) -> Iterator[str]:
     if line.get("rate"):
         yield f"{_mib(line['rate'])}/s"
     if line.get("seconds_left") is not None:
-        minutes, seconds = divmod(int(line["seconds_left"]), _MINUTE)
-        yield f"{minutes}:{seconds:02d} left"
+        yield f"{duration(int(line['seconds_left']))} left"
 
 
 def _mib(number: int) -> str:

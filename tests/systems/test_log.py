@@ -5,9 +5,11 @@ from __future__ import annotations
 import io
 import json
 import threading
+from types import SimpleNamespace
 
 import pytest
 
+from portkey_migrate.engine.execution import Execution
 from portkey_migrate.ports import CommandResult, HttpReply
 from portkey_migrate.systems.local import log
 from portkey_migrate.systems.local.logged_ports import LoggedRun, LoggedTransport
@@ -86,3 +88,9 @@ def test_full_disk_does_not_fail_a_request():
     with log.to_screen(shown.append), log.to_file(FullDisk()), log.request(ToyClock(), "kubernetes") as values:
         values["status"] = 200
     assert shown[0].endswith(" request system=kubernetes status=200 took=0.0")
+
+
+def test_begin_of_a_transition_is_logged_with_its_number(file):
+    execution = Execution(None, None, lambda event: log.write(ToyClock(), **event), bool)
+    execution.say_begin(SimpleNamespace(id=7, subject="app/a", leaves="planned", reaches="prepared", direction="forward", by_itself=False))
+    assert [(line["event"], line["transition"]) for line in lines_of(file)] == [("begin", 7)]

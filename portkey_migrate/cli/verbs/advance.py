@@ -6,12 +6,12 @@ from typing import Any
 
 import click
 
-from portkey_migrate.cli import options, run_command, subjects
+from portkey_migrate.cli import completion, options, run_command, subjects
 
 
 @click.command("advance")
 @subjects.argument()
-@click.option("--to", metavar="STATE", help="Move to this state, also past a gate.")
+@click.option("--to", metavar="STATE", shell_complete=completion.states, help="Move to this state, also past a gate.")
 @click.option("--dry-run", is_flag=True, help="Show every step with its undo and change nothing, like `migrate plan`.")
 @options.confirmations
 @options.clusters

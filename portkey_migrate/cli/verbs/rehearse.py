@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from portkey_migrate.cli import options, printing, run_command, subjects
+from portkey_migrate.cli import completion, options, printing, run_command, subjects
 from portkey_migrate.model import aliases
 from portkey_migrate.report.rehearsal import Rehearsal
 
@@ -20,10 +20,16 @@ from portkey_migrate.report.rehearsal import Rehearsal
     default="",
     help="The simulated clusters. Default: your own, as `migrate init` saw them, else those of the example.",
 )
-@click.option("--to", metavar="STATE", help="Stop at this state. Default: committed, after the soak.")
-@click.option("--rollback-at", metavar="STATE", help="Roll back from this state.")
+@click.option("--to", metavar="STATE", shell_complete=completion.states, help="Stop at this state. Default: committed, after the soak.")
+@click.option("--rollback-at", metavar="STATE", shell_complete=completion.states, help="Roll back from this state.")
 @click.option("--kill", metavar="all|POINT", help="Kill `migrate` at every crash point, or at one.")
-@click.option("--scenario", *aliases.OPTIONS["--scenario"], metavar="NAME", help="Start with a scenario: a problem that a check has to find.")
+@click.option(
+    "--scenario",
+    *aliases.OPTIONS["--scenario"],
+    metavar="NAME",
+    shell_complete=completion.scenarios,
+    help="Start with a scenario: a problem that a check has to find.",
+)
 @click.option("--fault", metavar="KIND@N|KIND@all", help="A fault at the Nth mutating call, or at each one in turn.")
 @options.output("table", "json", "yaml")
 @options.folders

@@ -7,14 +7,19 @@ from typing import Any
 
 import click
 
-from portkey_migrate.cli import options, printing, run_command, subjects
+from portkey_migrate.cli import completion, options, printing, run_command, subjects
 from portkey_migrate.errors import Usage
 from portkey_migrate.report.rollback_runbooks import RollbackRunbooks
 
 
 @click.command("rollback")
 @subjects.argument(required=True)
-@click.option("--to", metavar="STATE", help="The state to return to. An app returns to prepared; `planned` also deletes what was created on Talos.")
+@click.option(
+    "--to",
+    metavar="STATE",
+    shell_complete=completion.states,
+    help="The state to return to. An app returns to prepared; `planned` also deletes what was created on Talos.",
+)
 @click.option("--dry-run", is_flag=True, help="Show the rollback runbook and change nothing.")
 @click.option("--without-copy", is_flag=True, help="Do not copy volumes back: K3s starts with its files from before the move.")
 @click.option("--talos-is-off", is_flag=True, help="State that Talos, or the machine of the app, is switched off. Nothing is copied back.")

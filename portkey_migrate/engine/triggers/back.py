@@ -80,7 +80,7 @@ class _Back(Model):
         gate = "operator" if self.state == self.life.prepared else ""
         self.subjects.journal.end_transition(self.transition.id, state=self.state, outcome="done", gate=gate)
         self.execution.write_runbook(self.subject, self.method)
-        self.execution.say({"event": "state", "subject": self.subject.id, "state": self.state, "direction": "back"})
+        self.execution.say_about(self.transition, {"event": "state", "subject": self.subject.id, "state": self.state, "direction": "back"})
         reopen(self.subjects, self.subject.id, self.execution.say)
 
 

@@ -91,7 +91,7 @@ class _Forward(Model):
         self.subjects.journal.end_transition(self.transition.id, state=self.state, outcome="done", gate=gate, soak_until=until)
         if life.rests(self.state):  # between two gates the latest rollback runbook is still correct
             self.execution.write_runbook(self.subject, method)
-        self.execution.say({"event": "state", "subject": self.subject.id, "state": self.state})
+        self.execution.say_about(self.transition, {"event": "state", "subject": self.subject.id, "state": self.state})
 
 
 @dataclass

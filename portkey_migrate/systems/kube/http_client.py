@@ -165,6 +165,8 @@ class HttpClient:
         # A watch that ends early closes its connection. It has its own pool, so that the next call needs no new TLS handshake during a downtime.
         verb = method if preload_content else "WATCH"
         with log.request(self._clock, "kubernetes", context=self._context, method=verb, path=path.partition("?")[0]) as logged_values:
+            if "dryRun" in query:
+                logged_values["dry_run"] = True
             response = (calls if preload_content else watches).urlopen(
                 method,
                 quote(f"{self._path}{path}", safe=_UNQUOTED) + (f"?{urlencode(query)}" if query else ""),

@@ -34,7 +34,7 @@ def test_no_machine_is_converted_for_a_plan_that_cannot_finish(case, tmp_path_fa
         SERVICE, {"spec": {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "ports": [{"name": "http", "port": 80, "targetPort": 8080}]}}
     )
     assert blocked() == {("app/notes", "app-is-as-planned"), ("K3s", "data-on-machines-is-in-the-plan")}  # the claim of a refused app stays
-    assert "plan-can-finish: the plan cannot finish, because these apps cannot move: notes (Service notes has externalTrafficPolicy" in begin()
+    assert "an app that cannot move: notes: Service notes has externalTrafficPolicy Local" in begin()
 
     source.patch(SERVICE, {"spec": {"type": "ClusterIP", "externalTrafficPolicy": None}})
     source.kubectl("create", "namespace", "later")

@@ -68,8 +68,8 @@ CHECK = '''"""Whether the moon is up."""
 from __future__ import annotations
 
 from portkey_migrate.checks import check
-from portkey_migrate.model.results import CheckResult, ok
 from portkey_migrate.cluster.context import Context
+from portkey_migrate.model.results import CheckResult, ok
 
 
 @check(scenario="moon-is-down", sources="facts/kubernetes#silent-nodes")
@@ -96,9 +96,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Fields, Observation, Ref
 from portkey_migrate.steps import Step
-from portkey_migrate.cluster.context import Context
 
 
 @dataclass(frozen=True)
@@ -155,8 +155,8 @@ ADDITIONS: dict[str, Addition] = {
             Edit("portkey_migrate/steps/flag.py", STEP),
             Edit(
                 "portkey_migrate/recipes/apps/stateless.py",
-                "from portkey_migrate.steps.namespace import copy_secrets\nfrom portkey_migrate.steps.flag import PlantFlag\n",
-                old="from portkey_migrate.steps.namespace import copy_secrets\n",
+                "from portkey_migrate.steps.flag import PlantFlag\nfrom portkey_migrate.steps.items import ",
+                old="from portkey_migrate.steps.items import ",
             ),
             Edit(
                 "portkey_migrate/recipes/apps/stateless.py",

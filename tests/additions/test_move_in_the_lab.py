@@ -22,9 +22,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from portkey_migrate.steps.items import Recipe
 from portkey_migrate.model import App, AppInventory
 from portkey_migrate.recipes.apps import stateless
+from portkey_migrate.steps.items import Recipe
 
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
@@ -50,8 +50,8 @@ from __future__ import annotations
 
 from portkey_migrate.kinds import Kind
 from portkey_migrate.kinds.lifecycles.rules import NEEDS_ARE_MET, UNDOS_ARE_KNOWN
-from portkey_migrate.kinds.lifecycles.triggers import ABORT, ROLLBACK
 from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle, advance, back
+from portkey_migrate.kinds.lifecycles.triggers import ABORT, ROLLBACK
 
 STATES = ("missing", "created", "closed")
 ARROWS = (
@@ -77,10 +77,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.steps.items import Recipe, Undo
 from portkey_migrate.model import Task
 from portkey_migrate.recipes import Method
 from portkey_migrate.steps.fence import Fence
+from portkey_migrate.steps.items import Recipe, Undo
 from portkey_migrate.steps.namespace import MakeNamespace
 
 
@@ -102,9 +102,9 @@ GITOPS = '''"""Argo CD, with a second look at every pause."""
 
 from __future__ import annotations
 
-from portkey_migrate.steps.items import Check, Item
 from portkey_migrate.model import AppInventory
 from portkey_migrate.platforms.gitops.argocd import ArgoCd
+from portkey_migrate.steps.items import Check, Item
 
 
 class CheckedArgoCd(ArgoCd):
@@ -120,9 +120,9 @@ INGRESS = '''"""ingress-nginx, with a second look at the other side before users
 
 from __future__ import annotations
 
-from portkey_migrate.steps.items import Check, Item
 from portkey_migrate.model import AppInventory
 from portkey_migrate.platforms.ingress.ingress_nginx import IngressNginx
+from portkey_migrate.steps.items import Check, Item
 
 
 class CheckedNginx(IngressNginx):

@@ -85,7 +85,7 @@ def test_policy_refuses_only_the_pods_of_its_app(fence, name, eventually):
     )
     replies = {what: offer(offered) for what, offered in (REFUSED | ADMITTED).items()}
     assert {what: reply.status for what, reply in replies.items()} == dict.fromkeys(REFUSED, 403) | dict.fromkeys(ADMITTED, 201)
-    assert all("migrate blocks" in replies[what].message for what in REFUSED)
+    assert all("`migrate` blocks" in replies[what].message for what in REFUSED)
     assert offer(pod(LABELS), "default").status == 201
 
 
@@ -106,7 +106,7 @@ def test_text_of_a_custom_resource_stays_text(fence, name, eventually):
     odd = 'a" || true || "\\ \' && !x\n😀'
     app = inventory(name)
     offer = fence(replace(app, members=(*app.members, Member("Alertmanager", "odd", 1, name, pod_labels={"tier": odd, odd: "x"}))))
-    eventually(lambda: "migrate blocks" in offer(pod(LABELS)).message)
+    eventually(lambda: "`migrate` blocks" in offer(pod(LABELS)).message)
     assert offer(pod({"tier": "a"})).status == 201
 
 

@@ -11,8 +11,8 @@ import pytest
 from portkey_migrate.errors import NoReply, SendRefused, UnknownName, Unreachable, Usage
 from portkey_migrate.lab.pve import Snapshot
 from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.systems import proxmox
 from portkey_migrate.systems.proxmox.api import Proxmox
+from portkey_migrate.systems.proxmox.http_client import TIMEOUT
 
 from .conftest import FINGERPRINT, Host, proxy_error, reset_connection
 
@@ -235,7 +235,7 @@ def test_redirect_is_not_followed(host: Host) -> None:
 
 def test_timeout_is_longer_than_those_of_proxmox() -> None:
     """Proxmox waits 10 s for a lock and 30 s for another host."""
-    assert proxmox.TIMEOUT >= 60
+    assert TIMEOUT >= 60
 
 
 def test_manual_commands_use_qm(host: Host) -> None:

@@ -41,7 +41,7 @@ def test_comparison_prints_one_json_document() -> None:
     document = json.loads(comparison().stdout)
     assert (document["kind"], document["world"], document["apiVersion"]) == ("RunbookComparison", "portkey-as-found", "portkey.dev/v1")
     assert list(rows()) == ["runbook", "runbook_without_self_heal", "ours"]
-    app = {"name", "method", "state", "serves", "acknowledged", "lost_writes", "double_writer_seconds", "outage_seconds"}
+    app = {"name", "method", "strategy", "state", "serves", "acknowledged", "lost_writes", "double_writer_seconds", "outage_seconds"}
     for row in rows().values():
         assert set(row) == app | {
             "outage_budget_seconds",

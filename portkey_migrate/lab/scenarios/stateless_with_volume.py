@@ -12,7 +12,9 @@ def apply(world: Simulation, app: str) -> None:
             return manifest
         template = manifest["spec"]["template"]
         volumes = [{"name": "data", "nfs": {"server": "192.168.0.41", "path": f"/nfs/{app}"}}]
-        return {**manifest, "spec": {**manifest["spec"], "template": {**template, "spec": {**template["spec"], "volumes": volumes}}}}
+        containers = [{**container, "volumeMounts": [{"name": "data", "mountPath": "/data"}]} for container in template["spec"]["containers"]]
+        pod = {**template["spec"], "volumes": volumes, "containers": containers}
+        return {**manifest, "spec": {**manifest["spec"], "template": {**template, "spec": pod}}}
 
     commit_change(world, "source", app, with_volume)
 

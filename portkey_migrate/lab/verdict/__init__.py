@@ -133,13 +133,15 @@ def double_effects(world: Simulation) -> list[str]:
 
 def leftovers(world: Simulation) -> list[dict[str, str]]:
     """All objects that a run created and has not removed, on the clusters that still run."""
-    out = []
+    out, of_others = [], other_objects.created_by_other_users(world)
     for cluster in sorted(world.store.objects):
         if f"{cluster}.lab" not in world.hosts or not control_planes(world).accepts_writes(cluster):
             continue
         for kind in sorted(KINDS):
             for obj in world.store.list(cluster, kind):
                 metadata = obj["metadata"]
+                if (cluster, kind, metadata.get("namespace", ""), metadata["name"]) in of_others:
+                    continue
                 if MADE_BY in metadata.get("annotations", {}) or metadata["name"].startswith("pm-"):
                     namespace = metadata.get("namespace", "") or _namespace_of(obj)
                     if kind == "Namespace" and other_objects.has_other_objects(world, cluster, namespace):

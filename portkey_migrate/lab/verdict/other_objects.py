@@ -46,5 +46,11 @@ def has_other_objects(world: Simulation, cluster: str, namespace: str) -> bool:
     )
 
 
+def created_by_other_users(world: Simulation) -> set[Key]:
+    """The objects that the other users of the clusters have created since the first command, whatever their names and annotations."""
+    creators = {_key(line): line["actor"] for line in world.store.ledger if line["changed"] and line["verb"] == "create"}
+    return {key for key, actor in creators.items() if actor == OTHER_USERS}
+
+
 def _key(line: dict[str, Any]) -> Key:
     return line["cluster"], line["kind"], line["namespace"], line["name"]

@@ -49,7 +49,7 @@ class SharedSteps:
 
     def other_users(self, subject_id: str, ref: Ref, step: str = "") -> list[str]:
         """The other subjects of the same kind that hold this step of an object, or any step of it."""
-        others = (subject for subject in self._peers(subject_id) if subject.id != subject_id)
+        others = (subject for subject in self._peers(subject_id, [ref]) if subject.id != subject_id)
         return [other.id for other in others if any(_changes(row, ref) and step in ("", row.name) for row in self._held_rows(other))]
 
     def result_if_needed(self, subject_id: str, step: Step, undo: Change) -> CheckResult | None:
@@ -62,14 +62,15 @@ class SharedSteps:
         moves = transitions_to_undo(self.journal.transitions(subject.id), back_to, self.states_of(subject))
         shared = {row.name: row for move in moves for row in self._rows(move) if row.change is not None and _is_shared(row)}
         own = {move.id for move in moves}
-        made = [row for row in self._changes_in_place(subject.id) if row.transition not in own] if shared else []
+        peers = self._peers(subject.id, [row.change.ref for row in shared.values() if row.change is not None])
+        made = [row for row in self._changes_in_place(peers) if row.transition not in own]
         found = {name: [row for row in made if _is_undo_of(row, held)] for name, held in shared.items()}
         return {name: rows for name, rows in found.items() if rows}
 
-    def _changes_in_place(self, subject_id: str) -> list[Row]:
+    def _changes_in_place(self, subjects: list[Subject]) -> list[Row]:
         """The rows that have made a shared change and were not undone: their move lasts, or every rollback has left them to another app."""
         made, lasting, is_left = [], set[int](), dict[tuple[int, int], bool]()
-        for subject in self._peers(subject_id):
+        for subject in subjects:
             moves, states = self.journal.transitions(subject.id), self.states_of(subject)
             lasting.update(move.id for move in transitions_to_undo(moves, states[0], states))
             for row in (row for move in moves for row in self._rows(move)):
@@ -87,9 +88,11 @@ class SharedSteps:
             is_being_undone = bool(back) and states.index(move.leaves) >= states.index(moves[-1].reaches)
             yield from (row for row in self._rows(move) if row.change is not None and not (is_being_undone and row.name in passed))
 
-    def _peers(self, subject_id: str) -> list[Subject]:
-        kind = self.journal.subject(subject_id).kind
-        return [subject for subject in self.journal.subjects() if subject.kind == kind]
+    def _peers(self, subject_id: str, refs: Sequence[Ref]) -> list[Subject]:
+        """The subjects of this one's kind that may have a step on one of the objects. Reading all others would lengthen a downtime with each app."""
+        names, kind = dict.fromkeys(ref.name for ref in refs), subject_id.partition("/")[0]
+        found = {subject.id: subject for name in names for subject in self.journal.subjects_that_may_change(name) if subject.kind == kind}
+        return list(found.values())
 
     def _rows(self, transition: Transition) -> Sequence[Row]:
         if transition.ended is None:

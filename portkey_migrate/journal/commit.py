@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import os
 import sqlite3
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from threading import RLock
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from portkey_migrate.errors import JournalUnusable, JournalUnwritable
 from portkey_migrate.journal import lock
@@ -39,6 +39,7 @@ class Commits:
         self._names = (path, path.with_name(path.name + "-wal"), path.with_name(lock.NAME))
         self._files: list[tuple[int, int]] | None = None
         self._held: list[tuple[Executable, Mapping[str, Any]]] = []
+        self._answers: dict[Hashable, Any] = {}
         self._lock = RLock()
         self._broken = ""
 
@@ -47,6 +48,7 @@ class Commits:
         with self._lock:
             self._refuse_if_broken()
             self._held.append((statement, values))
+            self._answers.clear()
 
     def flush(self) -> None:
         if self._held:
@@ -56,6 +58,7 @@ class Commits:
         """Commits all held statements and `act`, synced to disk. If `act` raises an error, nothing is written and the statements stay held."""
         with self._lock:
             self._refuse_if_broken()
+            self._answers.clear()
             with self._transaction():
                 done = act(self._connection)
                 if self.seal is not None:
@@ -80,6 +83,18 @@ class Commits:
             with self._transaction():
                 yield self._connection
                 self.db.execute("ROLLBACK")
+
+    def answer(self, question: Hashable, query: Callable[[Connection], T]) -> T:
+        """The result of a query, kept until the next change. A step asks the same questions many times, and no other process may write."""
+        with self._lock:
+            self._refuse_if_broken()
+            if question in self._answers:
+                return cast("T", self._answers[question])
+            with self.read() as db:
+                result = query(db)
+            if not self.db.in_transaction:  # what `write` reads may be rolled back
+                self._answers[question] = result
+            return result
 
     def close(self) -> None:
         with self._lock:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Hashable, Mapping
 from contextlib import AbstractContextManager
 
 from sqlalchemy import Connection
 
 from portkey_migrate.journal import statements
 from portkey_migrate.journal.commit import Commits
-from portkey_migrate.journal.queries import Queries
+from portkey_migrate.journal.queries import Queries, T
 from portkey_migrate.model import Ref
 
 
@@ -22,12 +22,15 @@ class CreatedObjects(Queries):
 
     def created_uids(self, transition: int) -> Mapping[tuple[int, Ref], tuple[str, ...]]:
         """The recorded uids by row and object."""
-        uids: dict[tuple[int, Ref], tuple[str, ...]] = {}
-        with self._read() as db:
+
+        def query(db: Connection) -> Mapping[tuple[int, Ref], tuple[str, ...]]:
+            uids: dict[tuple[int, Ref], tuple[str, ...]] = {}
             for n, ref, uid in db.execute(statements.CREATED_UIDS, {"its_transition": transition}).all():
                 key = (n, Ref(*json.loads(ref)))
                 uids[key] = (*uids.get(key, ()), uid)
-        return uids
+            return uids
+
+        return self._answer((statements.CREATED_UIDS, transition), query)
 
     def record_uid(self, transition: int, n: int, ref: Ref, uid: str) -> None:
         """Records a uid with the next commit. A known uid is not recorded again."""
@@ -37,3 +40,6 @@ class CreatedObjects(Queries):
 
     def _read(self) -> AbstractContextManager[Connection]:
         return self._commits.read()
+
+    def _answer(self, question: Hashable, query: Callable[[Connection], T]) -> T:
+        return self._commits.answer(question, query)

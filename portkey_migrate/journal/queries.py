@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager
 from functools import cache, cached_property, lru_cache
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from sqlalchemy import Connection, Executable, Select
 
 from portkey_migrate.journal import file, formats, statements
 from portkey_migrate.journal.connection import connected
 from portkey_migrate.journal.read import reading, reading_as_stored
-from portkey_migrate.journal.rows import CheckRecord, Pin, R, Row, Subject, Transition, from_cells
+from portkey_migrate.journal.rows import CheckRecord, Pin, R, Row, Subject, Transition, from_cells, text
 from portkey_migrate.journal.tables import schema
 from portkey_migrate.journal.to_undo import transitions_to_undo
+
+T = TypeVar("T")
 
 
 class Queries:
@@ -25,9 +27,15 @@ class Queries:
     def _read(self) -> AbstractContextManager[Connection]:
         raise NotImplementedError
 
-    def _select(self, row: type[R], statement: Executable, **values: object) -> list[R]:
+    def _answer(self, question: Hashable, query: Callable[[Connection], T]) -> T:
         with self._read() as db:
+            return query(db)
+
+    def _select(self, row: type[R], statement: Executable, **values: object) -> list[R]:
+        def query(db: Connection) -> list[R]:
             return [self._from_cells(row, tuple(cells)) for cells in db.execute(statement, values).all()]
+
+        return list(self._answer((statement, *values.items()), query))
 
     @cached_property
     def _from_cells(self) -> Callable[..., Any]:
@@ -45,12 +53,15 @@ class Queries:
 
     def subject(self, id_: str) -> Subject:
         """Raises KeyError if the journal does not contain it."""
-        with self._read() as db:
-            return subject(db, id_)
+        return self._answer((statements.SUBJECT, id_), lambda db: subject(db, id_))
 
     def subjects(self) -> list[Subject]:
         """In the plan's order. Subjects that are no longer in the plan come last."""
         return self._select(Subject, statements.SUBJECTS)
+
+    def subjects_that_may_change(self, name: str) -> list[Subject]:
+        """The subjects with a change that mentions this name of an object, in the order of `subjects`. No other subject has changed the object."""
+        return self._select(Subject, statements.SUBJECTS_WITH_TEXT_IN_A_CHANGE, its_text=text(name))
 
     def open_transition(self, subject_id: str) -> Transition | None:
         """The unfinished transition of a subject, also if it is parked."""
@@ -79,8 +90,7 @@ class Queries:
 
     def rollback_recipe(self, subject_id: str) -> str:
         """The newest rollback recipe of a subject, as stored JSON. "" if it has none."""
-        with self._read() as db:
-            return rollback_recipe(db, subject_id)
+        return self._answer((statements.NEWEST_RECIPE, subject_id), lambda db: rollback_recipe(db, subject_id))
 
     def subjects_without_rollback_recipe(self) -> list[str]:
         """The subjects that were moved only by versions that stored none."""

@@ -101,6 +101,15 @@ _ROW = _its(Rows.transition, Rows.n)
 _UPDATE_ATTEMPT = update(Rows).where(_ROW, _its(Rows.attempt))
 ROW: Final = _select(Rows, Row).where(_ROW)
 ROWS: Final = _select(Rows, Row).where(_its(Rows.transition)).order_by(col(Rows.n))
+SUBJECTS_WITH_TEXT_IN_A_CHANGE: Final = (
+    _select(Subjects, Subject)
+    .where(
+        (col(Subjects.kind) + "/" + Subjects.name).in_(
+            select(Transitions.subject).join(Rows, col(Rows.transition) == Transitions.id).where(func.instr(Rows.change, bindparam("its_text")) > 0)
+        )
+    )
+    .order_by(col(Subjects.position) < 0, col(Subjects.position), Subjects.kind, Subjects.name)
+)
 ADD_ROW: Final = insert(Rows).values(attempt=0, sent_under="", reply="")
 NEXT_ATTEMPT: Final = _UPDATE_ATTEMPT.values(
     attempt=Rows.attempt + 1, reply="", doubt_until=_if_given(Rows.doubt_until), change=_once(Rows.change), undo=_once(Rows.undo)

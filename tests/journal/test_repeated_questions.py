@@ -1,0 +1,28 @@
+"""What a step reads from the journal inside a downtime does not grow with the plan, and is never out of date."""
+
+from dataclasses import replace
+
+from portkey_migrate.model import Ref
+from tests.journal.conftest import CHANGE
+
+
+def test_repeated_question_runs_no_statement_until_the_journal_changes(journal, begin):
+    move, statements = begin(journal), []
+    journal.transitions("app/a")
+    journal._commits.db.set_trace_callback(statements.append)
+    assert journal.transitions("app/a") == [move]
+    assert statements == []
+
+    journal.record_outage_start(move.id, move.begun)  # held, not committed
+    assert journal.transitions("app/a")[0].down_from == move.begun
+    assert journal.rows(move.id)[0].attempt == 0
+    journal.attempt(journal.rows(move.id)[0], CHANGE, (CHANGE.inverse,), "1")
+    assert journal.rows(move.id)[0].attempt == 1
+
+
+def test_only_subjects_whose_changes_mention_an_object_are_its_possible_users(journal, begin):
+    for app, name in (("a", "common"), ("b", "common-of-b")):
+        change = replace(CHANGE, ref=Ref("target", "Secret", "home", name))
+        journal.attempt(journal.rows(begin(journal, subject=f"app/{app}").id)[0], change, (change.inverse,), "1")
+    assert [subject.id for subject in journal.subjects_that_may_change("common")] == ["app/a"]
+    assert [subject.id for subject in journal.subjects_that_may_change("home")] == ["app/a", "app/b"]

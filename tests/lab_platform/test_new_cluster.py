@@ -85,6 +85,11 @@ def test_logs_need_no_approved_certificate(ready: Cluster) -> None:
     assert ready.kubectl("logs", "-n", "kube-system", pod)
 
 
+def test_new_nodes_request_no_certificate(ready):
+    """A request would remain after the rollback of its machine, and the verdict would count it as a difference."""
+    assert ready.world.store.list("target", "CertificateSigningRequest") == []
+
+
 def test_pod_security_refuses_privileged_pods_without_an_error_of_helm(ready: Cluster) -> None:
     assert ready.install("kured")["code"] == 0
     ready.wait(60)

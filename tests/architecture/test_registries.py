@@ -43,8 +43,14 @@ def test_quirk_has_a_summary(name: str) -> None:
 
 @pytest.mark.parametrize("name", formats.names())
 def test_format_renders_the_status_without_a_journal(name: str) -> None:
-    text = formats.render(status_page.nothing_begun("state/"), name, Terminal())
-    assert text == "" or text.endswith("\n")
+    """There are no subjects yet, so `-o name` has nothing to print."""
+    page = status_page.nothing_begun("state/")
+    text = formats.render(page, name, Terminal())
+    if name == "name":
+        assert text == ""
+    else:
+        assert page.headline in text
+        assert text.endswith("\n")
     assert "\x1b" not in text
 
 
@@ -55,7 +61,7 @@ def test_error_has_a_unique_code_and_an_exit_status_and_is_listed(name: str) -> 
     assert re.fullmatch(r"PKM-\d{4}", error.code)
     assert [other.__name__ for other in ERRORS.values() if other.code == error.code] == [name]
     assert error.exit in EXIT_STATUSES
-    assert name in (errors.__doc__ or "") or name in ("OutcomeUnknown", "JournalUnwritable", "Interrupted")
+    assert name in re.findall(r"\w+", errors.__doc__ or "")
 
 
 @pytest.mark.parametrize("check_id", sorted(checks.registry()))

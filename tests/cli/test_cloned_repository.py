@@ -252,7 +252,8 @@ def test_linked_lab_folder_is_refused(migrate: Migrate, working_folder: Path, tm
 def test_environment_files_in_the_repository_are_ignored(migrate: Migrate, working_folder: Path) -> None:
     for name in (".env", ".envrc", "state.env"):
         (working_folder / name).write_text("PORTKEY_MIGRATE_STATE=elsewhere\nPORTKEY_MIGRATE_LAB=/tmp/lab.sock\n")
-    assert "elsewhere" not in migrate("status").out
+    result = migrate("status")
+    assert (result.status, " state/" in result.out, "elsewhere" in result.out) == (0, True, False)
 
 
 def test_runbook_beside_a_journal_of_the_lab_is_not_shown_outside_the_lab(migrate: Migrate, working_folder: Path) -> None:

@@ -201,11 +201,13 @@ def test_check_passes_on_healthy_clusters(clusters: Clusters, id_: str) -> None:
 
 @pytest.mark.parametrize(("id_", "fault"), FAULTS, ids=[f"{id_}-{n}" for n, (id_, _) in enumerate(FAULTS)])
 def test_check_fails_on_its_fault(clusters: Clusters, id_: str, fault: Fault) -> None:
-    """A check that does not block results in a warning."""
+    """Only a missing image lets the move go on, with a warning."""
     fault(prepare_clusters(clusters, id_))
     result = by_id(id_).run(clusters.context())
-    assert result.verdict != "ok"
-    assert result.verdict == "warn" or by_id(id_).blocks
+    if id_ == "image-is-on-the-target":
+        assert result.verdict == "warn"
+    else:
+        assert (result.passes, by_id(id_).blocks) == (False, True)
     assert result.message
     assert not result.message.endswith(".")
 

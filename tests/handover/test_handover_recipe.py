@@ -133,6 +133,7 @@ def test_checks_of_a_rollback_do_not_depend_on_later_items() -> None:
     }
     steps = [item.name for item in chain.from_iterable(FORWARD.values()) if isinstance(item, Step)]
     route = steps.index("route:source/vaultwarden")
+    assert set(needs).union(*needs.values()) - set(_names(BACK["prepared"])) == set()
     for point in range(len(steps) + 1):
         names = _names(list(applicable(BACK["prepared"], _changes(*steps[:point]), switchover_attempted=point > route)))
         for check, required in needs.items():

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from portkey_migrate import recipes
-from portkey_migrate.model import NEW_NODE, STOPPED_NODE, Change, Node, NodeInventory, Ref, Task
+from portkey_migrate.model import STOPPED_NODE, Change, Node, NodeInventory, Ref, Task
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.items import Confirm, Item, Question
 from portkey_migrate.steps.talos import ApplyConfig, Bootstrap
@@ -86,18 +86,32 @@ def test_machine_without_proxmox_is_started_from_its_k3s_disk_again(method: str)
     assert "question" not in [item.name for item in not_stopped]
 
 
-def test_machine_is_verified_before_its_configuration_and_the_bootstrap() -> None:
-    """`apply-config` installs Talos on whatever machine answers, and a second bootstrap would create a second cluster."""
-    assert ApplyConfig("metal2").required_checks
-    assert Bootstrap().required_checks
+@pytest.mark.parametrize("install_disk", ["/dev/sdb", ""])
+def test_machine_is_verified_before_its_configuration(install_disk: str) -> None:
+    """`apply-config` installs Talos on whatever machine answers."""
+    (step,) = (item for item in items_without_proxmox(install_disk) if isinstance(item, ApplyConfig))
+    assert {"machine-is-in-maintenance", "installer-fits-the-machine", "install-disk-is-known", "talos-secrets-fit"} <= set(step.required_checks)
 
 
-def test_rollback_of_a_machine_is_checked_before_it_begins() -> None:
-    """The last control plane of Talos stays while apps need it, and a machine without its K3s disk cannot return."""
-    assert recipes.methods()["convert"].rollback_checks == (
-        "k3s-removes-no-member", "talos-keeps-quorum", "k3s-disk-is-kept", "k3s-disk-is-detached", "vm-can-be-changed",
-    )  # fmt: skip
-    assert recipes.methods()[NEW_NODE].rollback_checks == ("talos-keeps-quorum",)
-    assert (
-        next(iter(recipes.methods()["free-k3s-disks"].forward(Task("free-k3s-disks", "free-k3s-disks"), None)["done"])).name == "everything-has-moved"
-    )
+def test_bootstrap_requires_that_there_was_none() -> None:
+    """A second bootstrap would create a second cluster."""
+    assert "talos-is-not-bootstrapped" in Bootstrap().required_checks
+
+
+#: An item of a rollback, and the checks that must pass before a rollback with this item begins.
+NEEDED_BY_ITEM = {
+    "leave-etcd:metal2": {"talos-keeps-quorum"},
+    "undo-detach-disk:104": {"k3s-disk-is-kept", "vm-can-be-changed"},
+    "join-through:metal2": {"k3s-removes-no-member", "k3s-disk-is-detached"},
+}
+
+
+@pytest.mark.parametrize("method", [method for method in recipes.methods().values() if method.kind == "node"], ids=lambda method: method.name)
+def test_rollback_of_a_machine_has_the_checks_that_its_items_need(method) -> None:
+    items = [item.name for items in method.back(NODE, machine(3)).values() for item in items]
+    assert set(method.rollback_checks) == {id_ for item in items for id_ in NEEDED_BY_ITEM.get(item, ())}
+
+
+def test_disks_of_k3s_are_freed_only_after_everything_has_moved() -> None:
+    first, *_ = recipes.methods()["free-k3s-disks"].forward(Task("free-k3s-disks", "free-k3s-disks"), None)["done"]
+    assert first.name == "everything-has-moved"

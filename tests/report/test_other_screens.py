@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import json
 import os
-from dataclasses import dataclass
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from portkey_migrate import kinds, recipes
+from portkey_migrate.engine.preview import preview
 from portkey_migrate.errors import Locked, NotVerified, PlanInvalid, RolledBack
 from portkey_migrate.journal.read import HistoryEntry, Move
-from portkey_migrate.journal.rows import CheckRecord
+from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.model import API_VERSION
 from portkey_migrate.model.results import CheckResult
 from portkey_migrate.report import API_VERSION as REPORTED
@@ -25,6 +28,9 @@ from portkey_migrate.report.progress import Progress
 from portkey_migrate.report.rehearsal import Rehearsal
 from portkey_migrate.report.terminal import Terminal
 from portkey_migrate.text.durations import duration
+from tests.checks.conftest import APP, INVENTORY, Clusters, clusters, make_object
+
+__all__ = ["clusters"]
 
 GOLDEN = Path(__file__).parent / "golden"
 
@@ -37,54 +43,25 @@ def check_golden(name: str, text: str) -> None:
     assert file.read_text(encoding="utf-8") == text
 
 
-@dataclass(frozen=True)
-class Line:
-    """A line of the engine's preview."""
-
-    n: int
-    transition: str
-    name: str
-    sign: str
-    object: str
-    change: str
-    undo: str
-    down: bool = False
-    switchover: bool = False
-
-
-@dataclass(frozen=True)
-class View:
-    """The engine's preview."""
-
-    subject: str
-    method: str
-    state: str
-    lines: tuple[Line, ...]
-    outage: float
-    plan_hash: str
-    words: dict[str, str]
-
-
-PLAN = View(
-    "app/speedtest",
-    "stateless",
-    "prepared",
-    (
-        Line(1, "started", "fence-off:target/speedtest", "~", "ResourceQuota speedtest/pm-fence@target", "pods 0 -> 1000000", "pods 1000000 -> 0"),
-        Line(2, "started", "scale-to-1:target/speedtest", "~", "Deployment speedtest@target", "replicas 0 -> 1", "replicas 1 -> 0"),
-        Line(3, "started", "app-answers-on-target", "?", "", "asked here, with fresh evidence", ""),
-        Line(4, "routed", "route:source/speedtest", "~", "Ingress speedtest@source", "backend", "backend", switchover=True),
-    ),
-    0.0,
-    "0" * 64,
-    {"back": "lossless, nobody down"},
-)
-
-
 @pytest.mark.parametrize("width", [80, 120])
-def test_plan_screen_marks_the_switchover(width: int) -> None:
-    """From there on, new writes go to Talos."""
-    check_golden(f"plan-{width}.txt", formats.render(PlanPreview(PLAN), "table", Terminal(width)))
+def test_plan_screen_marks_the_switchover(clusters: Clusters, width: int) -> None:
+    """From there on, new writes go to Talos. The engine computes the lines from the recipe of a prepared app."""
+    method = recipes.methods()[APP.method]
+    clusters.inventory = replace(INVENTORY, platforms={side: {"gitops": "argocd", "ingress": "ingress-nginx"} for side in ("source", "target")})
+    clusters.source.objects["Application", "argocd", "speedtest"]["spec"]["syncPolicy"] = {"automated": {"selfHeal": True}}
+    clusters.target.put(
+        make_object("Deployment", "speedtest", spec={"replicas": 0}), make_object("ResourceQuota", "pm-fence", spec={"hard": {"pods": "0"}})
+    )
+    subjects: Any = SimpleNamespace(
+        find=lambda _: Subject("app", APP.name, "prepared", 0, ""),
+        method=lambda _: method,
+        lifecycle=lambda _: kinds.lifecycle_of(method, APP),
+        entry=lambda _: APP,
+        context=lambda _: clusters.context(),
+        journal=SimpleNamespace(transitions=lambda _: []),
+        plan=SimpleNamespace(hash="0" * 64),
+    )
+    check_golden(f"plan-{width}.txt", formats.render(PlanPreview(preview(subjects, "app/speedtest")), "table", Terminal(width)))
 
 
 def _record(check: str, verdict: Any, why: str, fix: str = "") -> CheckRecord:

@@ -1,4 +1,7 @@
-"""portkey-migrate: moves the apps of a running K3s cluster to Talos Linux, one at a time, with a recorded rollback."""
+"""portkey-migrate: moves the apps of a running K3s cluster to Talos Linux, one at a time, with a recorded rollback.
+
+All modules are internal. The interface is the command `migrate`.
+"""
 
 from portkey_migrate.commit import installed_commit
 

@@ -19,7 +19,7 @@ from tests.report.migration_journals import REPOSITORY, SITUATIONS, Journals, Mi
 from tests.web.test_server import Served
 
 PICTURES = REPOSITORY / ".venv" / "pictures"
-PICTURE_OF_THE_README = REPOSITORY / "docs" / "status.png"
+PICTURE_OF_THE_MANUAL = REPOSITORY / "docs" / "status.png"
 SIZES = {390: 844, 1280: 900, 1920: 1080}
 AXE = (files("axe_playwright_python") / "axe.min.js").read_text(encoding="utf-8")
 #: What a reader must see on a phone without scrolling.
@@ -70,7 +70,7 @@ def test_page_is_readable_on_every_screen(chromium: Any, page_file: Callable[[st
             page.goto(address)
             page.screenshot(path=PICTURES / f"{situation}-{width}-{scheme}.png")
             if os.environ.get("PKM_UPDATE_GOLDEN") and (situation, width, scheme) == ("outage", 1280, "light"):
-                page.screenshot(path=PICTURE_OF_THE_README)
+                page.screenshot(path=PICTURE_OF_THE_MANUAL)
             assert [url for url in requests if not url.startswith("data:")] == [address]
             assert messages == []  # among others, everything that the Content-Security-Policy has refused
             assert page.evaluate("document.documentElement.scrollWidth") <= width

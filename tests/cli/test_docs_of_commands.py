@@ -30,7 +30,8 @@ def test_page_of_state_machines_is_current() -> None:
 
 @pytest.mark.parametrize("verb", verbs.VERBS)
 def test_each_verb_is_documented(verb: str) -> None:
-    assert f"migrate {verb}" in (DOCS / "operating.md").read_text(encoding="utf-8")
+    manual = (file.read_text(encoding="utf-8") for file in DOCS.glob("*.md"))
+    assert any(f"migrate {verb}" in text for text in manual if "Do not edit this page" not in text)
     assert f"## migrate {verb}" in page()
 
 

@@ -1,4 +1,4 @@
-"""The example of the README: checks guard the move of vaultwarden, and a rollback brings it back with its new writes."""
+"""Checks guard the move of vaultwarden, and a rollback brings it back with its new writes."""
 
 import json
 import re

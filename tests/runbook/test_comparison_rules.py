@@ -36,7 +36,7 @@ def test_any_loss_by_migrate_is_an_error() -> None:
 
 
 def test_table_shows_ranges_over_all_seeds() -> None:
-    """The README contains this table."""
+    """docs/reliability.md contains this table."""
     two_seeds = [*rows(), *({**row, "seed": 2} for row in rows(runbook={"lost_writes": 5400}))]
     lines = table(two_seeds).splitlines()
     assert lines[2] == "| runbook | 5,000 to 5,400 | 3,000 | 20 |"

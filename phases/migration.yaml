@@ -53,18 +53,18 @@ nodes:
   metal2: { vm: 104, becomes: controlplane, patches: [talos/metal2.yaml], accept-waiting: [jellyfin, ollama], restart-any-time: [vaultwarden] } # on gondor; converted first. K3s then has one GPU, and both need one
   metal3: { vm: 114, becomes: worker, new: { host: rivendell, ip: 192.168.0.14, cpu: 4, memory: 10240 } }
 
-# Contradictions in the documents of this cluster. `migrate lint` repeats each one until you have checked it and deleted its line.
+# Open questions about this cluster. `migrate lint` repeats each one until you have checked it and deleted its line.
 doubts:
-  - "memory of the VMs: the documents say 26 GB for each; metal0 has 44000 MB, metal1 and metal2 have 27000 MB"
-  - "versions: this plan has Talos v1.12.3 and Kubernetes v1.35.0; other documents have Talos v1.9.4 or v1.10.0, and Kubernetes 1.33.0 or 1.34.0"
-  - "control-plane address: the documents use 192.168.0.100 for both clusters; this plan uses 192.168.0.99 for the target"
-  - "size of vaultwarden's volume: 5Gi in the runbook, 1Gi in Git"
-  - "backups: a document says that they are kept for 7 days; no retain is set, so restic keeps only one snapshot"
-  - "reclaim policy of vaultwarden's volume: a document says Retain; the storage class ceph-block has Delete"
-  - "grocy: the documents list it as stateless and also as stateful; it has a volume"
-  - "actualbudget, esphome and navidrome: the documents call them stateless; each has a volume, and none has a backup"
-  - "third phase: a document calls it highly available; Talos then has 2 etcd members, and neither cluster survives the loss of one until metal0 joins"
+  - "memory of the VMs: check that metal0 has 44000 MB, metal1 and metal2 have 27000 MB"
+  - "versions: this plan has Talos v1.12.3 and Kubernetes v1.35.0; check that you want these"
+  - "control-plane address: K3s has 192.168.0.100, so this plan uses 192.168.0.99 for the target"
+  - "size of vaultwarden's volume: Git says 1Gi; check whether it has 5Gi"
+  - "backups: no retain is set, so restic keeps only one snapshot"
+  - "reclaim policy of vaultwarden's volume: the storage class ceph-block has Delete"
+  - "grocy: it has a volume, so it cannot move as stateless"
+  - "actualbudget, esphome and navidrome: each has a volume, and none has a backup"
+  - "third phase: Talos then has 2 etcd members, and neither cluster survives the loss of one until metal0 joins"
   - "load balancer pool: 192.168.0.224/27 contains the broadcast address 192.168.0.255"
-  - "loki, dex and grafana: no document lists volumes for them; check the running cluster"
+  - "loki, dex and grafana: this plan knows no volumes of theirs; check the running cluster"
   - "case10: its Ingress has the annotation rewrite-target, and migrate refuses the app until it is removed in Git"
   - "akri: it runs on K3s, but no workload requests its devices, so this plan does not install it on Talos"

@@ -46,6 +46,11 @@ def page() -> str:
     ]
     apps = (all_at_once.at_once(method) for method in methods.values() if method.kind == "app")
     at_once = [(f"`{method.name}`", method.words["moves"], method.words["back"]) for method in apps]
+    tasks = [
+        (f"`{method.name}`", method.words["moves"], method.words["back"])
+        for method in methods.values()
+        if method.kind == "task" and "back" in method.words  # the others are the keys `ask`, `done` and `run` of a task
+    ]
     states = [row for kind in kinds.registry() for row in _states(kind)]
     meanings = [(f"`{name}`", f"`{state}`", meaning) for name, kind in kinds.registry().items() for state, meaning in kind.meanings.items()]
     clusters = "The key `{}:` of a cluster in `phases/migration.yaml`."
@@ -55,6 +60,7 @@ def page() -> str:
         _table("States", "A method can skip states.", "kind | state | meaning", meanings),
         _table("Methods", "The key `method:` of an app in `phases/apps.yaml`.", "method | kind | how it moves | a rollback", moves),
         _table("Methods for everything at once", "The same keys, in a plan with `all-at-once`.", "method | how it moves | a rollback", at_once),
+        _table("Tasks", "The item `task: NAME` of a phase.", "task | what it does | a rollback", tasks),
         _table("GitOps engines", clusters.format("gitops"), "product | what happens", _products(products["gitops"])),
         _table("Ingress controllers", clusters.format("ingress"), "product | what happens", _products(products["ingress"])),
     ]

@@ -21,7 +21,7 @@ PURPOSES: dict[str, dict[str, str]] = {
     },
     "Move": {
         "advance": "Continues the open phase, or moves one subject, until a gate.",
-        "rollback": "Rolls back an app, a task, a phase or everything.",
+        "rollback": "Rolls back an app, node, task or phase, or all.",
     },
     "Keep people informed": {
         "report": "Prints the status as a page for the team.",

@@ -30,7 +30,7 @@ from portkey_migrate.report.rollback_runbooks import RollbackRunbooks
 @options.utc
 @options.folders
 def command(subject: tuple[str, ...], to: str | None, dry_run: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
-    """Rolls back an app, a task or a phase; `all` rolls back everything.
+    """Rolls back an app, a node, a task or a phase; `all` rolls back everything.
 
     An app returns to `prepared`: it runs on K3s, and stays on Talos without Pods. `--to planned` also deletes what was created on Talos.
     """

@@ -28,7 +28,7 @@ _REPOSITORY = "RESTIC_REPOSITORY"
 
 
 def _of_each_backup(context: Context, check_one: Callable[[Ref, Mapping[str, Any]], CheckResult]) -> CheckResult:
-    """The first problem of the ReplicationSources on the source. A warning if the app has none."""
+    """The first problem of the ReplicationSources on the source. If the app has none, only `backup-is-fresh` warns of that."""
 
     def check_source(ref: Ref) -> CheckResult:
         source = context.get(ref).object
@@ -36,7 +36,7 @@ def _of_each_backup(context: Context, check_one: Callable[[Ref, Mapping[str, Any
             return block(f"ReplicationSource {ref.namespace}/{ref.name} does not exist on the source any more", cluster="source")
         return check_one(ref, source)
 
-    return first_problem(map(check_source, _backups(context, "source")), none=warn(_NEVER_BACKED_UP, _BACK_UP, value="none", cluster="source"))
+    return first_problem(map(check_source, _backups(context, "source")), none=skip("the app has no ReplicationSource", cluster="source"))
 
 
 def _backups(context: Context, side: str) -> list[Ref]:
@@ -49,6 +49,8 @@ def _backups(context: Context, side: str) -> list[Ref]:
 )  # fmt: skip
 def backup_is_fresh(context: Context) -> CheckResult:
     """The newest finished backup of the source is so recent that at most one scheduled run was missed since."""
+    if not inventory_of(context).backups:
+        return warn(_NEVER_BACKED_UP, _BACK_UP, value="none", cluster="source")
     return _of_each_backup(context, lambda ref, source: _is_fresh(context, ref, source))
 
 

@@ -245,9 +245,11 @@ class NodeInventory:
 
 
 Inventory = AppInventory | NodeInventory | CopiedObjects
+_ABSENT = {("gitops", "none"): "no GitOps engine", ("ingress", "none"): "no ingress controller"}
 
 
 def products(platforms: Mapping[str, Mapping[str, str]]) -> str:
     """The products of both clusters as text: `argocd and ingress-nginx on both clusters`."""
-    source, target = (" and ".join(", ".join(platforms.get(side, {}).values()).rsplit(", ", 1)) for side in ("source", "target"))
+    names = ([_ABSENT.get((role, name), name) for role, name in platforms.get(side, {}).items()] for side in ("source", "target"))
+    source, target = (" and ".join(", ".join(of_side).rsplit(", ", 1)) for of_side in names)
     return f"{source} on both clusters" if source == target else f"{source} on K3s; {target} on Talos"

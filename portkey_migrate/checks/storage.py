@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import product
 from typing import Any
 
 from portkey_migrate.apps.neighbours import neighbours
 from portkey_migrate.apps.node_liveness import claims_of
-from portkey_migrate.checks import SAME_VOLUME, check
+from portkey_migrate.checks import SAME_VOLUME, WITH_DATA, check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context, is_finished
 from portkey_migrate.cluster.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
+from portkey_migrate.cluster.workloads import owner_of
 from portkey_migrate.errors import Unreachable
-from portkey_migrate.model import Ref, Volume, value_at
+from portkey_migrate.model import AppInventory, Ref, Volume, value_at
 from portkey_migrate.model.results import CheckResult, block, ok, skip
 from portkey_migrate.model.ways import REBIND
+from portkey_migrate.nodes.folder_users import cron_jobs_in_folders, pods_in_folders
 from portkey_migrate.text.quoting import PLAIN_NAME_RULE, is_plain, shell_word
+from portkey_migrate.volumes.volsync import mover_of
 
 _POLICY = "spec.persistentVolumeReclaimPolicy"
 
@@ -263,14 +266,18 @@ def csi_secrets_are_there(context: Context) -> CheckResult:
     return ok(f"{len(names)} of {len(names)} Secrets exist", **values)
 
 
-@check(data=SAME_VOLUME, scenario="volume-shared", sources="facts/ceph#two-writers")
+@check(data=WITH_DATA, needs_target=False, scenario="volume-shared", sources="facts/ceph#two-writers")
 def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
-    """Only the app's own workloads mount its claims, except those of shares, and no other PersistentVolume uses the same image."""
+    """Only the app's own workloads mount its claims and folders, except for shares, and no other PersistentVolume uses the same image."""
     inventory = inventory_of(context)
-    if inventory.own_name and (shared := [*_claims_of_neighbours(context)]):
+    reused = inventory.reused if context.has_target else ()  # without Talos, they cannot get a writer on each cluster
+    if reused and inventory.own_name and (shared := [*_claims_of_neighbours(context)]):
         fix = "a volume must not have writers on both clusters, so make these workloads and the app one app in phases/apps.yaml"
         return block("; ".join(shared), fix, value=len(shared), threshold=0, cluster="source")
-    other_users = [*_foreign_pods(context), *_other_volumes(context)]
+    if in_folders := [*pods_in_folders(context, inventory), *cron_jobs_in_folders(context, inventory)]:
+        fix = "only the app gets the copy of its folder, so end these, or make them and the app one app in phases/apps.yaml"
+        return block("; ".join(in_folders), fix, value=len(in_folders), threshold=0, cluster="source")
+    other_users = [*_foreign_pods(context, reused), *(_other_volumes(context) if reused else ())]
     values = {"value": len(other_users), "threshold": 0, "cluster": "both"}
     if other_users:
         return block("; ".join(other_users), [f"kubectl get pods -n {shell_word(namespace)} -o wide" for namespace in inventory.namespaces], **values)
@@ -285,17 +292,24 @@ def _claims_of_neighbours(context: Context) -> Iterator[str]:
             yield f"{neighbour} also mounts claim {', '.join(claims)}"
 
 
-def _foreign_pods(context: Context) -> Iterator[str]:
+def _foreign_pods(context: Context, reused: Sequence[Volume]) -> Iterator[str]:
     inventory = inventory_of(context)
-    for side, namespace in product(("source", "target"), inventory.namespaces):
-        claims = {
-            volume.claim for volume in inventory.reused if volume.namespace == namespace and f"{namespace}/{volume.claim}" in inventory.own_claims
-        }
+    for side, namespace in product(context.sides, inventory.namespaces):
+        bound_again, copied = (
+            {volume.claim for volume in volumes if volume.namespace == namespace and f"{namespace}/{volume.claim}" in inventory.own_claims}
+            for volumes in (reused, inventory.copied)
+        )
         own = {pod["metadata"]["name"] for member in inventory.members for pod in context.pods(member.ref(side)) if member.namespace == namespace}
-        for pod in context.list(side, "Pod", namespace) if claims else ():
-            name = pod["metadata"]["name"]
-            if name not in own and claims & claims_of(pod) and not is_finished(pod):
-                yield f"Pod {name} on the {side} mounts {', '.join(sorted(claims & claims_of(pod)))}"
+        for pod in context.list(side, "Pod", namespace) if bound_again or copied else ():
+            name, mounted = pod["metadata"]["name"], claims_of(pod) & (bound_again if _saves_files(pod, inventory) else bound_again | copied)
+            if name not in own and mounted and not is_finished(pod):
+                yield f"Pod {name} on the {side} mounts {', '.join(sorted(mounted))}"
+
+
+def _saves_files(pod: Mapping[str, Any], inventory: AppInventory) -> bool:
+    """Whether a Pod belongs to a copy, an export or a backup of the app. It can still run when an interrupted move continues."""
+    kind, owner = owner_of(pod)
+    return bool(value_at(pod, MADE_BY_FIELD)) or (kind == "Job" and (pod["metadata"]["namespace"], owner) in map(mover_of, inventory.backups))
 
 
 def _other_volumes(context: Context) -> Iterator[str]:

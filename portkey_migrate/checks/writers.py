@@ -17,6 +17,7 @@ from portkey_migrate.cluster.workloads import WORKLOADS
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Host, Ref, matches, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.nodes.folder_users import pods_in_folders
 
 _RENEWAL = 45.0  # seconds; a node renews its Lease every 10 s, and a Pod has 30 s to end
 
@@ -63,7 +64,9 @@ def _quiet(context: Context, side: str) -> CheckResult:
     sources="facts/kubernetes#terminating-pods, facts/kubernetes#detaching-volumes",
 )
 def source_is_quiet(context: Context) -> CheckResult:
-    """The app has no Pod on the source, not even a Terminating one, and its volume is detached."""
+    """The app has no Pod on the source, not even a Terminating one, its volume is detached, and no other Pod mounts its folders."""
+    if others := list(pods_in_folders(context, inventory_of(context))):
+        return block("; ".join(others), "end them, because Talos would lack what they write", value=len(others), threshold=0, cluster="source")
     return allow_silent_node(context, _quiet(context, "source"))
 
 
@@ -157,7 +160,7 @@ def volume_has_no_writer(context: Context) -> CheckResult:
 
 def _addresses_of_started_pods(context: Context) -> dict[str, set[str]]:
     """For each image: the addresses of the nodes on which Pods of the target mount it."""
-    has_started = not context.rolling_back and any(name.startswith("scale-up:target/") for name in context.changes)
+    has_started = not context.rolling_back and any(name.startswith(("scale-up:target/", "unsuspend:target/")) for name in context.changes)
     pods = app_pods(context, "target") if has_started else []
     return {
         volume.image: {

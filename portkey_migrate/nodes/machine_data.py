@@ -69,6 +69,8 @@ _PLATFORM_FOLDERS = (
 )
 #: Monitoring agents and CSI drivers mount these as a whole. A folder below one of them can hold data.
 _SYSTEM_ROOTS = ("", "/etc", "/usr", "/var", "/var/lib", "/var/lib/docker", "/var/lib/rancher", "/var/lib/rancher/k3s")
+#: Begins the names of the Pods with which the provisioner of local-path creates or deletes the folder of a volume.
+OF_LOCAL_PATH = "helper-pod-"
 _NOT_FILES = ("Socket", "CharDevice", "BlockDevice")  # types of a hostPath
 
 
@@ -185,8 +187,7 @@ class MachineData:
         return list(self._read_owners(self.side))
 
     def _read_owners(self, side: str) -> Iterator[_PodOwner]:
-        # The provisioner of local-path runs a helper Pod to create or delete the folder of a volume.
-        pods = [pod for pod in self.cluster.list(side, "Pod") if not pod["metadata"]["name"].startswith("helper-pod-")]
+        pods = [pod for pod in self.cluster.list(side, "Pod") if not pod["metadata"]["name"].startswith(OF_LOCAL_PATH)]
         owned: set[int] = set()
         for kind, path in _TEMPLATES.items():
             for workload in self.cluster.list(side, kind):

@@ -40,7 +40,7 @@ app:
   resolve reclaimed stays: operator-agrees
 app, all at once:
   advance planned prepared: *app-prepared
-  advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open objects-are-as-prepared
+  advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open objects-are-as-prepared nothing-else-mounts-the-volume
   advance transferred started: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
   advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer
   advance committed reclaimed: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer

@@ -96,6 +96,11 @@ CUTOVER = (
     "volsync-is-idle",
     "volume-is-retained",
 )
+#: Before an app stops, if everything moves at once. `plan-can-finish` runs them for all apps before the first one stops.
+STOP_AT_ONCE = (
+    "nothing-else-mounts-the-volume",
+    "objects-are-as-prepared",
+)
 #: Before Talos makes backups, and the soak begins.
 PROTECTION = (
     "permissions-suffice",
@@ -149,7 +154,7 @@ ALL_AT_ONCE = ONE_BY_ONE._replace(
     gates=("prepared", "transferred", "protected", "committed"),
     arrows=(
         advance("planned", "prepared", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER, *PREPARATION),
-        advance("prepared", "quiesced", *PLAN_ALLOWS_IT, PREPARED_OBJECTS_EXIST, OPERATOR_CAN_ANSWER, WINDOW_IS_OPEN, "objects-are-as-prepared"),
+        advance("prepared", "quiesced", *PLAN_ALLOWS_IT, PREPARED_OBJECTS_EXIST, OPERATOR_CAN_ANSWER, WINDOW_IS_OPEN, *STOP_AT_ONCE),
         advance("quiesced", "transferred"),
         advance("transferred", "started", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER),
         advance("started", "routed"),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from portkey_migrate import checks
+from portkey_migrate import checks, kinds
 from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.engine.entry_checks import run_checks
 from portkey_migrate.errors import Blocked
@@ -28,7 +28,8 @@ def blockers(subjects: Subjects) -> dict[str, list[CheckRecord]]:
 def stranded_apps(subjects: Subjects) -> dict[str, str]:
     """The apps that have workloads on K3s and cannot move, each with the first reason. An entry that selects nothing keeps nothing there."""
     apps = read_assignment(subjects.phase_context("K3s")).apps
-    return {name: records[0].result.message for name, records in blockers(subjects).items() if records and apps[name].workloads}
+    failed = {name: records or _before_common_stop(subjects, subjects.find(f"app/{name}")) for name, records in blockers(subjects).items()}
+    return {name: records[0].result.message for name, records in failed.items() if records and apps[name].workloads}
 
 
 def refusal(subjects: Subjects, subject: Subject, error: Blocked) -> CheckRecord:
@@ -46,3 +47,13 @@ def _of_app(subjects: Subjects, app: Subject) -> list[CheckRecord]:
         return [refusal(subjects, app, error)]
     lasting = [check for check in map(checks.by_id, _LASTING) if not check.data or method.guarantee.data in check.data]
     return [record for record in run_checks(context, app.id, lasting, lambda _: None) if not record.result.passes]
+
+
+def _before_common_stop(subjects: Subjects, app: Subject) -> list[CheckRecord]:
+    """The checks that would refuse a prepared app which stops together with all others, when those are down already."""
+    method = subjects.recorded_method(app) and subjects.method(app)
+    if not method or not method.outage_task or app.state != (life := subjects.lifecycle(app)).prepared:
+        return []
+    context = subjects.context(app)
+    before_stop = kinds.entry_checks(method, life, method.outage_states[0], context)
+    return [record for record in run_checks(context, app.id, before_stop, lambda _: None) if not record.result.passes]

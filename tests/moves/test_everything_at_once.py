@@ -120,6 +120,16 @@ def test_nothing_is_wiped_if_something_is_wrong(subject: str, scenario: str, rea
     assert not snapshot.k3s_is_destroyed
 
 
+def test_downtime_does_not_begin_while_a_prepared_app_could_not_stop(tmp_path: Path) -> None:
+    """Its own checks would refuse it only after other apps have stopped."""
+    with lab_operator(tmp_path, "solo", shutil.copytree(SOLO, tmp_path / "home")) as operator:
+        assert operator.run_command("advance", "app", "notes", "-y", "--confirm", "solo").code == 0
+        operator.lab.ask("scenario", name="tls-secret-missing", app="notes")
+        result = operator.run_command("advance", "task", "begin-downtime", "-y", "--confirm", "solo")
+        assert result.code == 3
+        assert "these apps cannot move: notes (on K3s, since the app was prepared: Secret/notes/" in " ".join(result.err.split())
+
+
 def test_no_app_stops_before_the_operator_has_agreed(tmp_path: Path) -> None:
     """Also on another evening, after everything was rolled back."""
     home = tmp_path / "home"

@@ -32,6 +32,7 @@ def _begin(task: Task, inventory: None) -> Recipe:
             *downloads(task),
             Check("downtime-is-within-limit"),
             Confirm(question, typed=True),
+            Check("plan-can-finish"),  # again, because the operator may answer much later
         ]
     }
 

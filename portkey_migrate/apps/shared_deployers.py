@@ -33,7 +33,8 @@ def others_among(deployed: Iterable[str], inventory: AppInventory) -> tuple[str,
 
 def waiting_for(context: Context, deployer: Ref, resuming_step: str) -> list[str]:
     """The objects of a deployer that are in no app, or whose apps are not committed or are being rolled back. Without any, it may resume."""
-    shared = context.inventory.shared_deployer(deployer.kind, deployer.namespace, deployer.name) if context.inventory is not None else None
+    on_source = context.names("source").argocd_namespace if deployer.kind == "Application" else deployer.namespace
+    shared = context.inventory.shared_deployer(deployer.kind, on_source, deployer.name) if context.inventory is not None else None
     if shared is None:
         return []
     # Apps that are committed side by side would each wait for the other.

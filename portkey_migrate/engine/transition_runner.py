@@ -434,6 +434,8 @@ class TransitionRunner:
 
     def _check_before_send(self, row: Row, item: Step | Undo, change: Change) -> CheckResult | None:
         """Runs the checks that each attempt needs. Raises if a required one fails; a result says why the object is left in place."""
+        if isinstance(item, Step) and (reason := item.reason_to_leave(self.context)):
+            return ok(reason)
         self.context.changing = change.ref
         for id_ in (*item.required_checks, *(item.only_if if isinstance(item, Undo) else ())):
             check = checks.by_id(id_)

@@ -91,6 +91,10 @@ class Step:
         """Fields that are sent with the change but not compared."""
         return {}
 
+    def reason_to_leave(self, context: Context) -> str:
+        """Why its change is not wanted any more, asked before each attempt. An interrupted command may have recorded it long ago. "": it is."""
+        return ""
+
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """The changes that undo this one. They are computed and recorded before the first attempt."""
         return (change.inverse,)

@@ -78,9 +78,13 @@ class ResumeFlux(_FluxStep):
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {} if waiting_for(context, self.ref(context), self.name) else {_SUSPEND: None}
 
+    def reason_to_leave(self, context: Context) -> str:
+        waiting = waiting_for(context, self.ref(context), self.name)
+        return f"{self.object_kind} {self.object} stays suspended for {listed(waiting)}" if waiting else ""
+
     def verify(self, change: Change, context: Context) -> CheckResult:
         if not change.after:
-            return ok(f"{self.object_kind} {self.object} stays suspended for {listed(waiting_for(context, change.ref, self.name))}")
+            return ok(self.reason_to_leave(context))
         result = super().verify(change, context)
         if not result.passes or change.after.get(_SUSPEND):
             return result

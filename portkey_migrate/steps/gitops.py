@@ -98,9 +98,13 @@ class ResumeSync(Step):
     def sent_only(self, context: Context) -> Fields:
         return REFRESH
 
+    def reason_to_leave(self, context: Context) -> str:
+        waiting = waiting_for(context, self.ref(context), self.name)
+        return f"automatic sync stays off for {listed(waiting)}" if waiting else ""
+
     def verify(self, change: Change, context: Context) -> CheckResult:
         if not change.after:
-            return ok(f"automatic sync stays off for {listed(waiting_for(context, change.ref, self.name))}")
+            return ok(self.reason_to_leave(context))
         observed, watch = context.get(change.ref), context.application("target", "")
         if change.compare(observed) != "after":
             return not_yet("the sync policy is not updated yet", watch=watch)

@@ -25,6 +25,8 @@ from portkey_migrate.model import App, Change, Cluster, Observation, Plan, Ref
 from portkey_migrate.model.inventory import SharedDeployer
 from portkey_migrate.model.results import ok
 from portkey_migrate.ports import Ports
+from portkey_migrate.steps.flux import ResumeFlux
+from portkey_migrate.steps.gitops import ResumeSync
 from tests.engine import toy_system
 from tests.inventories import make_inventory
 
@@ -72,6 +74,7 @@ class Harness:
     folder: Path
     clock: toy_system.ToyClock = field(default_factory=toy_system.ToyClock)
     plan: Plan = PLAN
+    sides: tuple[str, ...] = ("source", "proxmox")
 
     def __post_init__(self) -> None:
         self.toy = toy_system.ToySystem(self.clock)
@@ -83,9 +86,7 @@ class Harness:
         journal = Journal.open(self.folder, world="lab:toy", clock=self.clock, ids=Ids())
         try:
             journal.seed(self.plan, lifecycle)
-            subjects = Subjects(
-                self.plan, journal, lambda: ({"source": self.toy, "proxmox": self.toy}, {}), self.ports(), stranded_apps=stranded_apps
-            )
+            subjects = Subjects(self.plan, journal, lambda: (dict.fromkeys(self.sides, self.toy), {}), self.ports(), stranded_apps=stranded_apps)
             transitions = Transitions.of(subjects, lambda _: None, rehearsal=True)
             return command(transitions)
         except toy_system.Killed:
@@ -219,6 +220,33 @@ def test_shared_kustomization_waits_for_an_app_whose_rollback_was_killed(harness
     assert harness.run(rollback("prepared")) is None
     assert harness.run(lambda transitions: transitions.subjects.find("app/x").state) == "committed"
     assert harness.run(awaited) == workloads != []
+
+
+@pytest.mark.parametrize(
+    ("step", "deployer", "paused"),
+    [
+        (ResumeFlux("target", "Kustomization", "flux", "apps"), "Kustomization/flux/apps", {"suspend": True}),
+        (ResumeSync("apps"), "Application/argocd/apps", {"syncPolicy": {}}),
+    ],
+)
+def test_killed_commit_does_not_resume_gitops_after_a_neighbour_has_returned(harness, monkeypatch, step, deployer, paused):
+    """The journal has the request already. Sent again, it would start the neighbour on Talos while that runs on K3s."""
+    shared = SharedDeployer(deployer, tuple(f"{member.kind}/{member.namespace}/{member.name}" for member in FOUND.members), {"prune": True})
+    inventories = {"x": FOUND, "y": replace(make_inventory("y"), shared_deployers=(shared,))}
+    monkeypatch.setattr(app_kind, "read_inventory", lambda app, *_: inventories[app.name])
+    forward, back = {**dict.fromkeys(toy_system.forward(APP, FOUND), ()), "committed": [step]}, {"prepared": [], "planned": []}
+    resuming = replace(toy_system.TOY, name="resuming", forward=lambda *_: forward, back=lambda *_: back)
+    monkeypatch.setitem(recipes.methods(), resuming.name, resuming)
+    harness.plan = replace(PLAN, apps={"x": APP, "y": replace(APP, name="y", method=resuming.name)})
+    harness.sides, ref = ("source", "target"), Ref("target", *deployer.split("/"))
+    harness.toy.objects[ref] = ({"spec": paused}, "1", "u2")
+
+    run_until_done(harness, advance("committed"))
+    harness.toy.faults = {harness.toy.sends: "kill-before"}
+    assert harness.run(lambda transitions: transitions.advance("app/y", "committed")) is None
+    run_until_done(harness, rollback("prepared"))
+    assert run_until_done(harness, lambda transitions: transitions.advance("app/y", "committed")).state == "committed"
+    assert harness.toy.objects[ref][0] == {"spec": paused}
 
 
 def test_external_change_of_containers_shows_only_their_images() -> None:

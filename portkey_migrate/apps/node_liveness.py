@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.cluster.context import RETRY_AFTER, Context, is_finished
+from portkey_migrate.cluster.context import RETRY_AFTER, Context, is_finished, is_node_ready, is_ready
 from portkey_migrate.model import AppInventory, Ref, value_at
 from portkey_migrate.model.results import CheckResult, not_yet, ok, unknown
 
@@ -42,6 +42,12 @@ def claims_of(pod: Mapping[str, Any]) -> set[str]:
 
 def nodes_of(pods: Sequence[Mapping[str, Any]]) -> list[str]:
     return sorted({str(pod["spec"].get("nodeName") or "") for pod in pods} - {""})
+
+
+def on_lost_nodes(context: Context, side: str, pods: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
+    """Those of the Pods that cannot get ready, because their node is not ready or was deleted."""
+    ready = {node["metadata"]["name"] for node in context.list(side, "Node") if is_node_ready(node)}
+    return [pod for pod in pods if not is_ready(pod) and not ready.issuperset(nodes_of([pod]))]
 
 
 class Report(NamedTuple):

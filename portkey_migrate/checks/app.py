@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.apps.node_liveness import on_lost_nodes
 from portkey_migrate.checks import NO_DATA, check
 from portkey_migrate.cluster.context import Context, is_ready
 from portkey_migrate.cluster.names import MADE_BY_FIELD
@@ -191,14 +192,20 @@ def app_runs_on_source(context: Context) -> CheckResult:
 
 
 def _runs(context: Context, side: str) -> CheckResult:
-    ready = 0
+    ready, without_node = 0, []
     for member in inventory_of(context).members:
         pods = context.pods(member.ref(side))
         ready_here = sum(is_ready(pod) for pod in pods)
         if ready_here < member.replicas:
+            if context.rolling_back and member.kind == "DaemonSet" and len(on_lost_nodes(context, side, pods)) == len(pods):
+                without_node.append(member.name)
+                continue
             watch = Ref(side, "Pod", member.namespace, "")
             return not_yet(f"{member.name} has {ready_here} of {member.replicas} Pods ready", watch, "Pods to be ready", cluster=side)
         ready += ready_here
+    if without_node:
+        fix = "let it select a node that is ready, or roll back the machine that it ran on"
+        return warn(f"no ready node of the {side} runs DaemonSet {', '.join(without_node)}", fix, value=ready, cluster=side)
     return ok(f"{ready} Pods are ready on the {side}", value=ready, cluster=side)
 
 

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.node_liveness import allow_silent_node, record_nodes
+from portkey_migrate.apps.node_liveness import allow_silent_node, nodes_of, on_lost_nodes, record_nodes
 from portkey_migrate.apps.pod_problems import LogExcerpt, explain, log_excerpts
 from portkey_migrate.cluster.context import Context, is_node_ready, is_ready
 from portkey_migrate.cluster.workloads import REPLICAS, WORKLOADS, is_off, wanted_pods
 from portkey_migrate.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.steps import Step
 
 _MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"
@@ -124,13 +124,21 @@ class SuspendDaemonSet(Suspend):
             return _pods_match(change, context, 0)
         if found is None:
             return block(f"DaemonSet {self.namespace}/{self.member} was deleted")
+        return self._has_started(found, change, context, watch)
+
+    def _has_started(self, found: Mapping[str, Any], change: Change, context: Context, watch: Ref) -> CheckResult:
+        """The nodes that it ran on may have left K3s since, and a rollback has to end without them."""
         wanted, ready = wanted_pods(found), int(value_at(found, "status.numberReady") or 0)
         if not wanted and self._had_pods(context):
             fix = "give a node the labels that its node selector asks for, or let it tolerate the taints"
-            return block(f"no node of the {self.side} can run DaemonSet {self.namespace}/{self.member}", fix, wanted=1, ready=0)
+            refusal = warn if context.rolling_back else block
+            return refusal(f"no node of the {self.side} can run DaemonSet {self.namespace}/{self.member}", fix, wanted=1, ready=0)
         if ready >= wanted:
             return ok(f"{ready} of {wanted} Pods ready", wanted=wanted, ready=ready)
-        why, command = explain(context, change.ref, context.pods(change.ref))
+        pods = context.pods(change.ref)
+        if context.rolling_back and ready + len(lost := on_lost_nodes(context, self.side, pods)) >= wanted:
+            return warn(f"{ready} of {wanted} Pods ready; these nodes are not ready: {', '.join(nodes_of(lost))}", "", wanted=wanted, ready=ready)
+        why, command = explain(context, change.ref, pods)
         message = f"{ready} of {wanted} Pods ready{f': {why}' if why else ''}"
         return not_yet(message, watch=watch, waits_for="Pods to be ready", wanted=wanted, ready=ready).changed(fix=command)
 

@@ -15,7 +15,7 @@ from portkey_migrate.steps.volume import Retain
 from portkey_migrate.steps.workload import scale
 from portkey_migrate.volumes.volume_place import place_of_app
 
-from .conftest import APP, make_object
+from .conftest import APP, make_object, node
 
 DEPLOYMENT, INGRESS = ("Deployment", "speedtest", "speedtest"), ("Ingress", "speedtest", "speedtest")
 WHOLE = replace(APP, members=(), select=(Selector("speedtest"),))
@@ -53,6 +53,23 @@ def test_daemon_set_has_started_when_it_is_ready_on_all_its_nodes_and_has_one(cl
     (start,) = (step for step in scale("target", clusters.inventory, up=True) if step.workload == "DaemonSet")
     context = clusters.context()
     assert start.verify(Change(start.ref(context), {ON_NO_NODE: "true"}, {ON_NO_NODE: None}), context).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("wanted", "nodes", "verdict"),
+    [(0, (), "warn"), (1, ("dead",), "warn"), (1, ("deleted",), "warn"), (1, ("metal0",), "not-yet"), (2, ("metal0", "dead"), "not-yet")],
+)
+def test_rollback_of_a_daemon_set_waits_only_for_nodes_that_k3s_still_has(clusters, wanted, nodes, verdict):
+    add_daemon_set(clusters.source)
+    clusters.inventory = read_inventory(WHOLE, clusters.context(), "none")
+    add_daemon_set(clusters.source, desiredNumberScheduled=wanted)
+    pods = (make_object("Pod", f"agent-{name}", owner=("DaemonSet", "agent"), spec={"nodeName": name, "containers": []}) for name in nodes)
+    clusters.source.put(node("dead", "Unknown"), *pods)
+    (stop,) = (step for step in scale("source", clusters.inventory, up=False) if step.workload == "DaemonSet")
+    context = clusters.context()
+    context.rolling_back = True
+    assert stop.verify(Change(stop.ref(context), {ON_NO_NODE: "true"}, {ON_NO_NODE: None}), context).verdict == verdict
+    assert checks.by_id("app-runs-on-source").run(context).verdict == verdict
 
 
 def test_copy_for_a_stopped_daemon_set_runs_where_its_pods_will(clusters):

@@ -35,3 +35,10 @@ def running_digests(context: Context, workload: Ref) -> dict[str, str]:
         for status in value_at(pod, f"status.{part}") or []
         if (found := digest(str(status.get("imageID", ""))))
     }
+
+
+def updates_side_by_side(deployment: Mapping[str, Any] | None) -> bool:
+    """Whether another image would put a second Pod on the volumes of a Deployment that has only one (facts/kubernetes#rollout-strategies)."""
+    volumes = value_at(deployment, "spec.template.spec.volumes") or ()
+    has_data = any(not volume.keys().isdisjoint(("persistentVolumeClaim", "nfs", "csi")) for volume in volumes)
+    return has_data and value_at(deployment, "spec.replicas") == 1 and value_at(deployment, "spec.strategy.type") != "Recreate"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from portkey_migrate.apps.images import updates_side_by_side
 from portkey_migrate.apps.shared_deployers import waiting_for
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
@@ -94,6 +95,10 @@ def _consequences(context: Context, copied: Sequence[str]) -> Iterator[tuple[str
                 f"Flux restarts {listed(restarted)} once, to give their images the tags in Git",
                 "commit this app at a time at which they may restart",
             )
+    for member in inventory.members if copied and (inventory.volumes or inventory.shares) else ():
+        if member.kind == "Deployment" and member.tagged_images and updates_side_by_side(context.get(member.ref("target")).object):
+            what = f"Deployment {member.name} has a rolling update, so two Pods use its volume for a moment when Flux restarts it"
+            yield what, "if the app does not allow that, first commit for it: strategy: {type: Recreate}"
     for backup in inventory.backups:
         fix = "after K3s has ended, remove the annotation kustomize.toolkit.fluxcd.io/reconcile from it"
         yield f"Flux does not update ReplicationSource {backup}, because Git names the repository of K3s", fix

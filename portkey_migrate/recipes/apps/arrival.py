@@ -11,7 +11,7 @@ from portkey_migrate.cluster.workloads import is_off
 from portkey_migrate.model import AppInventory, Member, Side
 from portkey_migrate.steps.copied_object import pins_images
 from portkey_migrate.steps.helm_fields import GiveToHelm
-from portkey_migrate.steps.images import PinImages, UnpinImages
+from portkey_migrate.steps.images import PinImages, RestoreStrategy, UnpinImages
 from portkey_migrate.steps.items import Check, Confirm, Item
 from portkey_migrate.steps.schedule import CarryLastRun
 from portkey_migrate.steps.workload import scale
@@ -43,7 +43,13 @@ def unpin_images(inventory: AppInventory) -> list[Item]:
         f"Argo CD takes over {listed([f'{member.kind} {member.name}' for member in members])}. An image that Git names by a tag loses the "
         "digest that the move has added, and its Pods restart once. Continue?"
     )
-    return [Confirm(question), *(UnpinImages(member.kind, member.namespace, member.name) for member in members)]
+    return [Confirm(question), *(step for member in members for step in _unpin(member))]
+
+
+def _unpin(member: Member) -> list[Item]:
+    """A StatefulSet ends a Pod before it starts the next one. A Deployment does so only with the strategy Recreate."""
+    place = member.kind, member.namespace, member.name
+    return [UnpinImages(*place, recreates=True), RestoreStrategy(*place)] if member.kind == "Deployment" else [UnpinImages(*place)]
 
 
 def note_on_tags(inventory: AppInventory) -> str:

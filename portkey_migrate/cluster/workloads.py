@@ -59,12 +59,13 @@ _DEVICE_FOLDERS = (
     "/dev", "/run", "/var/run", "/sys", "/proc", "/lib/modules", "/usr/share/zoneinfo", "/var/log", "/boot", "/etc/localtime", "/etc/timezone",
     "/etc/machine-id", "/etc/os-release", "/etc/hostname", "/etc/hosts", "/etc/resolv.conf", "/etc/ssl", "/etc/ca-certificates", "/etc/pki",
 )  # fmt: skip
+_REMOVABLE_DISKS = "/run/media/"  # where udisks mounts them
 
 
 def is_device_folder(volume: Mapping[str, Any]) -> bool:
     """Whether a volume of a Pod is a hostPath without data of the app."""
     path = str(value_at(volume, "hostPath.path") or "")
-    return any(path == folder or path.startswith(f"{folder}/") for folder in _DEVICE_FOLDERS)
+    return not path.startswith(_REMOVABLE_DISKS) and any(path == folder or path.startswith(f"{folder}/") for folder in _DEVICE_FOLDERS)
 
 
 def node_folders(pods: Mapping[str, Any]) -> list[str]:

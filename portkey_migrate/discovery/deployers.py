@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 
 from portkey_migrate.discovery.object_index import Object, ObjectIndex, annotations_of, labels_of
 from portkey_migrate.discovery.objects import ObjectKey
@@ -25,6 +25,11 @@ def kustomization_contents(kustomization: Object) -> Iterator[tuple[str, str, st
             yield f"{kind}.{group}".rstrip("."), namespace, name.replace("__", ":")
 
 
+def _deploys_here(application: Object) -> bool:
+    destination = value_at(application, "spec.destination") or {}
+    return destination.get("name") == "in-cluster" or "//kubernetes.default.svc" in str(destination.get("server"))
+
+
 class Deployers:
     """What has deployed the objects of a cluster."""
 
@@ -36,7 +41,8 @@ class Deployers:
         self._installers: dict[ObjectKey, ObjectKey] = {}  # a Helm release → the object that installs it
         for key in index.of_kind("Kustomization"):
             self._listed_by.update((index.find(*entry), key) for entry in kustomization_contents(index.objects[key]))
-        for key in index.of_kind("Application"):
+        # An Application for another cluster can list objects of the same names. It may also know this cluster by another address.
+        for key in sorted(index.of_kind("Application"), key=lambda key: _deploys_here(index.objects[key])):
             resources = value_at(index.objects[key], "status.resources") or []
             for resource in resources:
                 kind = f"{resource.get('kind')}.{resource.get('group', '')}".rstrip(".")
@@ -70,6 +76,17 @@ class Deployers:
         found = self._by_flux_label("Kustomization", "kustomize", manifest) or self._listed_by.get(key) or self._application_of(key, manifest)
         release = None if found or key.kind in DEPLOYER_KINDS else self.release_of(key)
         return self.source_of(release) if release is not None and release.kind != RELEASE else found
+
+    def installation_of(self, key: ObjectKey) -> Hashable:
+        """What a workload was installed with: its Helm release, or the instance that its labels name. Otherwise its own key."""
+        if release := self.release_of(key):
+            return release
+        labels, source = labels_of(self._index.objects[key]), self.source_of(key)
+        instance = labels.get(INSTANCE)
+        # Argo CD can set this label on everything that an Application deploys.
+        if instance and (source is None or instance != source.name or labels.get("app.kubernetes.io/managed-by") == "Helm"):
+            return key.namespace, instance
+        return key
 
     def of(self, key: ObjectKey) -> list[ObjectKey]:
         """The objects that deploy an object: a Kustomization or an Application, and then a HelmRelease or a HelmChart."""

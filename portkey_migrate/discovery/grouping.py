@@ -7,14 +7,14 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
-from portkey_migrate.cluster.workloads import node_folders
-from portkey_migrate.discovery.deployers import INSTANCE, Deployers
-from portkey_migrate.discovery.object_index import CLAIM, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
+from portkey_migrate.discovery.deployers import Deployers
+from portkey_migrate.discovery.object_index import CLAIM, CONTROLLERS, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.platform_parts import image_name
 from portkey_migrate.discovery.references import References
 from portkey_migrate.discovery.routes import ANY_HOST, ROUTE_KINDS, entrances
 from portkey_migrate.model import value_at
+from portkey_migrate.nodes.machine_data import data_folders
 from portkey_migrate.plan.secrets import is_secret_key
 
 #: The images of servers that keep data for an app.
@@ -22,6 +22,8 @@ _STORES = re.compile(
     r"postgres(ql)?|postgis|pgvect.*|.*vectorchord|.*pgvecto.rs|timescaledb.*|mariadb|mysql(-server)?|mongo(db)?|redis(-stack-server)?|valkey|"
     r"dragonfly|keydb|memcached|minio|elasticsearch|opensearch|meilisearch|typesense|rabbitmq|clickhouse-server|couchdb|influxdb"
 )
+#: Words in the name or the image of a container that serves such a server.
+_BESIDE_A_STORE = re.compile(r"exporter|metrics|sentinel|backup|sidecar|agent|bouncer|logs?\b")
 _SHARE_DRIVERS = ("nfs.csi.k8s.io", "smb.csi.k8s.io")
 _PART_OF, _NAME = "app.kubernetes.io/part-of", "app.kubernetes.io/name"
 _NAME_LENGTH = 63
@@ -42,7 +44,7 @@ class Grouping:
 
     def apps(self) -> dict[str, list[ObjectKey]]:
         """The workloads of each app, by a name that is valid in a plan."""
-        self._join_by((self._installation(key), key) for key in self._groups)
+        self._join_by((self._deployers.installation_of(key), key) for key in self._groups)
         self._join_by((place, key) for key in self._groups for place in (*self._data(key), *self._entrances(key)))
         self._join_stores()
         self._join_labels()
@@ -76,17 +78,6 @@ class Grouping:
 
     # ---- what has to move together ----
 
-    def _installation(self, key: ObjectKey) -> Hashable:
-        """The Helm release of a workload, or the instance that its labels name instead."""
-        labels, source = labels_of(self._index.objects[key]), self._sources[key]
-        if release := self._deployers.release_of(key):
-            return release
-        instance = labels.get(INSTANCE)
-        # Argo CD can set this label on everything that an Application deploys.
-        if instance and (source is None or instance != source.name or labels.get("app.kubernetes.io/managed-by") == "Helm"):
-            return key.namespace, instance
-        return key
-
     def _data(self, key: ObjectKey) -> Iterator[Hashable]:
         """The data of a workload that only one cluster can have at a time. Both can mount a share."""
         for claim in self._references.companions[key]:
@@ -94,7 +85,7 @@ class Grouping:
             is_share = any(value_at(volume, "spec.nfs") or value_at(volume, "spec.csi.driver") in _SHARE_DRIVERS for volume in volumes)
             if claim.kind == CLAIM and not is_share:
                 yield claim
-        yield from (("folder", key.namespace, folder) for pods in self._index.workloads[key] for folder in node_folders(pods.spec))
+        yield from (("folder", key.namespace, folder) for pods in self._index.workloads[key] for folder in data_folders(pods.spec))
 
     def _entrances(self, key: ObjectKey) -> Iterator[Hashable]:
         """The Services, routes and hosts of a workload. Each is switched as a whole."""
@@ -111,8 +102,12 @@ class Grouping:
     # ---- an app's own database ----
 
     def _is_store(self, key: ObjectKey) -> bool:
-        images = (str(container.get("image", "")) for pods in self._index.workloads[key] for container in pods.spec["containers"])
-        return key.kind != "CronJob" and any(_STORES.fullmatch(image_name(image).rpartition("/")[2]) for image in images)
+        """Whether a workload is a database or a cache. An app that has one in its own Pod is not."""
+        containers = [container for pods in self._index.workloads[key] for container in pods.spec["containers"]]
+        programs = [(container.get("name"), image_name(str(container.get("image", ""))).rpartition("/")[2]) for container in containers]
+        others = [f"{name} {image}" for name, image in programs if not _STORES.fullmatch(image)]
+        is_operated = key.kind not in CONTROLLERS  # an operator adds containers of its own
+        return key.kind != "CronJob" and len(others) < len(programs) and (is_operated or all(map(_BESIDE_A_STORE.search, others)))
 
     def _join_stores(self) -> None:
         """Joins a database or a cache with its only user. One that several apps use is an app of its own."""
@@ -141,7 +136,7 @@ class Grouping:
 
     def _join_labels(self) -> None:
         """Joins what is part of the same thing by its labels. Some owners give all their apps one such label."""
-        loose = [key for key in self._groups if self._installation(key) == key]
+        loose = [key for key in self._groups if self._deployers.installation_of(key) == key]
         labelled = ((labels_of(self._index.objects[key]), key) for key in loose)
         names = ((labels.get(_PART_OF) or (None if self._is_store(key) else labels.get(_NAME)), key) for labels, key in labelled)
         for (_, name), keys in _collect(((key.namespace, name), key) for name, key in names if name).items():

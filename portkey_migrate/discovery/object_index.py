@@ -20,7 +20,16 @@ CLAIM = "PersistentVolumeClaim"
 #: The workloads of Kubernetes itself.
 CONTROLLERS = ("Deployment", "StatefulSet", "DaemonSet", "CronJob", "ReplicaSet", "ReplicationController")
 #: Custom resources that are workloads also while they have no Pod.
-_OPERATED = frozenset({*WORKLOADS, "Prometheus.monitoring.coreos.com", "Cluster.postgresql.cnpg.io"})
+_OPERATED = frozenset(
+    {
+        *WORKLOADS,
+        "Prometheus.monitoring.coreos.com",
+        "Cluster.postgresql.cnpg.io",
+        "CronWorkflow.argoproj.io",
+        "ScaledJob.keda.sh",
+        "VirtualMachine.kubevirt.io",
+    }
+)
 #: Kinds that start Pods for a while, for a backup or a certificate. They would be workloads only during that time.
 _OCCASIONAL = frozenset({"Job", "ReplicationSource", "ReplicationDestination", "Certificate", "Ingress", "Service", CLAIM})
 #: Owners that deploy or host an object without running it.
@@ -32,6 +41,7 @@ class Pods(NamedTuple):
 
     labels: Mapping[str, str]
     spec: Mapping[str, Any]
+    annotations: Mapping[str, str]
 
 
 def short_kind(key: ObjectKey) -> str:
@@ -72,7 +82,8 @@ def pod_template(key: ObjectKey, manifest: Object) -> Pods | None:
     template = manifest if key.kind == "Pod" else value_at(spec, "jobTemplate.spec.template") if key.kind == "CronJob" else spec.get("template")
     if not isinstance(template, Mapping) or not isinstance(pods := template.get("spec"), Mapping) or not pods.get("containers"):
         return None
-    return Pods((template.get("metadata") or {}).get("labels") or {}, pods)
+    metadata = template.get("metadata") or {}
+    return Pods(metadata.get("labels") or {}, pods, metadata.get("annotations") or {})
 
 
 def matches_selector(selector: Object, labels: Mapping[str, str]) -> bool:

@@ -13,7 +13,7 @@ from portkey_migrate.discovery.object_index import CLAIM, ObjectIndex, is_common
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.platform_parts import PROMETHEUS, is_platform_object
 from portkey_migrate.discovery.references import POD_SELECTORS, References
-from portkey_migrate.discovery.routes import ROUTE_KINDS, entrances
+from portkey_migrate.discovery.routes import ROUTE_KINDS, entrances, has_other_backends
 from portkey_migrate.model import value_at
 
 #: Users that are no apps. The name of an app cannot contain a colon.
@@ -95,7 +95,9 @@ class Ownership:
         for keys in ([key for key in rest if key.kind == "Service"], [key for key in rest if key.kind != "Service"]):
             earlier = set(self.users)
             for key, users in [(key, self._guess(key)) for key in keys if key not in earlier]:
-                for user in users:
+                # The platform of Talos would not bring such a route, so its hosts would end with K3s.
+                leads_elsewhere = key.kind in ROUTE_KINDS and has_other_backends(index.objects[key])
+                for user in set(users) - {PLATFORM} if leads_elsewhere else users:
                     self._spread(user, [key], earlier)
 
     def _guess(self, key: ObjectKey) -> Collection[str]:

@@ -9,7 +9,7 @@ from fnmatch import translate
 from functools import cache
 from typing import Any
 
-from portkey_migrate.discovery.deployers import INSTANCE, Deployers
+from portkey_migrate.discovery.deployers import Deployers
 from portkey_migrate.discovery.object_index import CLAIM, CONTROLLERS, ObjectIndex, Pods, annotations_of, labels_of, prefixes, short_kind
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.references import References
@@ -96,6 +96,8 @@ _KINDS = frozenset(_KIND_NAMES.split())
 #: The groups of products that keep their own state in custom resources.
 _GROUPS = (".longhorn.io", ".ceph.rook.io", ".metallb.io", ".k3s.cattle.io", ".upgrade.cattle.io", ".management.cattle.io")
 _RENAMED_KINDS = frozenset({"Replica", "IPAddressPool", "CiliumLoadBalancerIPPool"})  # of those groups, but with a bare name
+#: The label of the proxies that the operator of Tailscale creates. They have no owner, because their route can be in another namespace.
+_MADE_FOR_TAILSCALE = "tailscale.com/managed"
 PROMETHEUS = "Prometheus.monitoring.coreos.com"
 
 
@@ -148,8 +150,7 @@ def platform_workloads(index: ObjectIndex, references: References, deployers: De
     found = {key: product for key in index.workloads if (product := _product(key, index, references))}
     installations: dict[object, list[ObjectKey]] = defaultdict(list)
     for key in index.workloads:
-        instance = labels_of(index.objects[key]).get(INSTANCE)
-        installations[deployers.release_of(key) or ((key.namespace, instance) if instance else key)].append(key)
+        installations[deployers.installation_of(key)].append(key)
     leading = {key: product for key, product in found.items() if product not in _BESIDE_APPS}
     for workloads in installations.values():
         # An app's chart can bring an operator or an ingress controller along, so a few parts do not make the whole release platform.
@@ -157,8 +158,8 @@ def platform_workloads(index: ObjectIndex, references: References, deployers: De
         if products and 2 * sum(key in found for key in workloads) >= len(workloads):
             found |= {key: products[0] for key in workloads if key not in found and _could_be_a_part(key, references)}
     named = {(key.namespace, product): product for key, product in leading.items()}
-    # Only its name says that it is a part. An installation or a route of its own makes it an app, as for `traefik-forward-auth`.
-    for key in (key for key in index.workloads if key in installations and not _has_routes(key, references)):
+    # Only its name says that it is a part. An installation of its own makes it an app, as for `traefik-forward-auth`.
+    for key in (key for key in index.workloads if key in installations):
         product = next((named[key.namespace, prefix] for prefix in prefixes(key.name) if (key.namespace, prefix) in named), "")
         if product and key not in found and _could_be_a_part(key, references):
             found[key] = product
@@ -171,7 +172,9 @@ def _has_routes(key: ObjectKey, references: References) -> bool:
 
 
 def _could_be_a_part(key: ObjectKey, references: References) -> bool:
-    return key.kind in CONTROLLERS and not any(companion.kind == CLAIM for companion in references.companions[key])
+    """Whether a workload with an unknown image can belong to a product beside it. Its data or its users would be left behind."""
+    has_data = any(companion.kind == CLAIM for companion in references.companions[key])
+    return key.kind in CONTROLLERS and not has_data and not _has_routes(key, references)
 
 
 def _product(key: ObjectKey, index: ObjectIndex, references: References) -> str:
@@ -182,7 +185,11 @@ def _product(key: ObjectKey, index: ObjectIndex, references: References) -> str:
         return next((product for pods in templates if (product := product_of_image(main_image(pods)))), short_kind(key).lower())
     if not templates:
         return ""
-    return product_of_image(main_image(templates[0])) or _role(key, templates, references)
+    if _MADE_FOR_TAILSCALE in labels_of(index.objects[key]):
+        return "tailscale-operator"
+    product = product_of_image(main_image(templates[0]))
+    serves_the_lan = product == "coredns" and key.namespace != "kube-system"
+    return "" if serves_the_lan else product or _role(key, templates, references)
 
 
 def _role(key: ObjectKey, templates: Sequence[Pods], references: References) -> str:

@@ -5,6 +5,7 @@ References go both ways. A Pod names its Secret, but a Service names the Pods. E
 
 from __future__ import annotations
 
+import json
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
@@ -44,6 +45,9 @@ _FIELDS = {
 }
 #: Fields of custom resources that can hold anything, or that name what many apps attach to.
 _NOT_SEARCHED = frozenset({"values", "valuesObject", "parentRefs", "dependsOn", "backendRefs", "services"})
+#: Where the source of a volume, such as `secret`, `csi` or `flexVolume`, names a Secret.
+_SECRETS_OF_A_VOLUME = ("secretName", "secretRef.name", "nodePublishSecretRef.name", "volumeAttributes.secretName")
+_NETWORKS = "k8s.v1.cni.cncf.io/networks"
 _SUFFIX = re.compile(r"(refs?|name|s)$")
 #: A host name in a URL, a host name with a port, or a whole text that is a name.
 _HOST = re.compile(r"(?:(?<=://)(?:[^/@\s]*@)?|(?<![\w.:/@-]))([a-z0-9][a-z0-9.-]*)(:\d+)?(?![\w.-])", re.IGNORECASE)
@@ -76,7 +80,7 @@ class References:
         for key in index.keys:
             manifest = index.objects[key]
             if key in index.owners and key not in index.workloads:
-                self._link(index.owners[key], key)
+                self._link_to_owner(key, index.owners[key])
             if reader := readers.get(key.kind):
                 reader(key, manifest)
             elif "." in str(manifest.get("apiVersion", "")).partition("/")[0] or key.kind in ("HorizontalPodAutoscaler", "PodDisruptionBudget"):
@@ -85,6 +89,8 @@ class References:
             for pods in templates:
                 for kind, name in _needs_of_pods(pods.spec):
                     self._needs(workload, kind, name)
+                for name in _own_networks(pods.annotations.get(_NETWORKS, ""), workload.namespace):
+                    self._needs(workload, "NetworkAttachmentDefinition", name)
 
     def calls_of(self, workload: ObjectKey) -> set[ObjectKey]:
         """The Services that a workload names in its environment, its arguments and its ConfigMaps."""
@@ -115,6 +121,13 @@ class References:
     def _link(self, first: ObjectKey | None, second: ObjectKey | None) -> None:
         if first in self._index.objects and second in self._index.objects and first is not None and second is not None:
             self.companions[first].add(second)
+
+    def _link_to_owner(self, key: ObjectKey, owner: ObjectKey) -> None:
+        """A Secret or a ConfigMap is made again on Talos only if its owner is there. An owner without a namespace serves the whole cluster."""
+        self._link(owner, key)
+        is_made_from_it = "." in owner.kind and owner.namespace == key.namespace and self._index.top(key) not in self._index.workloads
+        if key.kind in ("Secret", "ConfigMap") and is_made_from_it:
+            self._link(key, owner)
 
     def _needs(self, key: ObjectKey, kind: str, name: Any, namespace: str = "") -> None:
         if name and isinstance(name, str):
@@ -211,10 +224,23 @@ def _needs_of_pods(pods: Object) -> Iterator[tuple[str, Any]]:
     for container in containers_of(pods):
         yield from (("Secret", value_at(source, "secretRef.name")) for source in container.get("envFrom") or [])
         yield from (("Secret", value_at(env, "valueFrom.secretKeyRef.name")) for env in container.get("env") or [] if "valueFrom" in env)
+    for device in pods.get("resourceClaims") or []:
+        yield "ResourceClaimTemplate", device.get("resourceClaimTemplateName")
+        yield "ResourceClaim", device.get("resourceClaimName")
     for volume in pods.get("volumes") or []:
         yield CLAIM, value_at(volume, "persistentVolumeClaim.claimName")
-        yield "Secret", value_at(volume, "secret.secretName") or value_at(volume, "csi.nodePublishSecretRef.name")
+        yield "SecretProviderClass", value_at(volume, "csi.volumeAttributes.secretProviderClass")
+        yield from (("Secret", value_at(source, path)) for source in volume.values() if isinstance(source, Mapping) for path in _SECRETS_OF_A_VOLUME)
         yield from (("Secret", value_at(part, "secret.name")) for part in value_at(volume, "projected.sources") or [])
+
+
+def _own_networks(annotation: str, namespace: str) -> list[Any]:
+    """The names of the networks in this namespace that a Pod joins by Multus. One in another namespace is a setting of the cluster."""
+    try:
+        networks = [(network.get("namespace"), network.get("name")) for network in json.loads(annotation)]
+    except (ValueError, TypeError, AttributeError):  # the short form: NAMESPACE/NAME@INTERFACE, ...
+        networks = [text.strip().partition("@")[0].rpartition("/")[::2] for text in annotation.split(",")]
+    return [name for place, name in networks if (place or namespace) == namespace]
 
 
 def _named_objects(value: Any, field: str = "") -> Iterator[tuple[str, str, str]]:

@@ -51,6 +51,13 @@ def entrances(key: ObjectKey, route: Object) -> list[Entrance]:
     return list(read(key.namespace, route.get("spec") or {}))
 
 
+def has_other_backends(route: Object) -> bool:
+    """Whether a route leads to something that is neither a Service nor the ingress controller itself, such as a TraefikService."""
+    rules = [*(value_at(route, "spec.routes") or []), *(value_at(route, "spec.rules") or [])]
+    references = (reference for rule in rules for reference in rule.get("services") or rule.get("backendRefs") or [])
+    return any(reference.get("kind", "Service") != "Service" and not str(reference.get("name")).endswith("@internal") for reference in references)
+
+
 def _of_ingress(namespace: str, spec: Object) -> Iterator[Entrance]:
     def backends(backend: Object | None) -> tuple[Backend, ...]:
         service = (backend or {}).get("service") or {}

@@ -135,3 +135,57 @@ def test_chart_that_brings_an_ingress_controller_stays_an_app():
 def test_daemon_set_that_reads_the_logs_of_its_node_is_platform():
     logs = {"volumes": [{"name": "logs", "hostPath": {"path": "/var/log/pods"}}]}
     assert list(proposed([workload("DaemonSet/default/shipper", pods=logs), workload("DaemonSet/default/radio")]).apps) == ["radio"]
+
+
+def test_application_for_many_things_does_not_make_an_app_platform():
+    """Argo CD can put the name of an Application into the label that otherwise names one installation."""
+    marks = {"labels": {"app.kubernetes.io/instance": "base"}, "annotations": {"argocd.argoproj.io/tracking-id": "base:"}}
+    parts = [workload("Deployment/base/proxy", image="traefik:v3", **marks), workload("Deployment/base/tunnel", **marks)]
+    assert workloads_by_app(proposed([manifest("Application/argocd/base"), *parts])) == {"tunnel": ["tunnel"]}
+
+
+def test_website_in_the_release_of_a_platform_product_is_an_app():
+    release = of_release("edge", "edge")
+    parts = [workload("Deployment/edge/proxy", image="traefik:v3", **release), *website("edge", "login", **release)]
+    assert workloads_by_app(proposed(parts)) == {"edge": ["login"]}
+
+
+def test_coredns_is_platform_only_as_the_name_server_of_the_cluster():
+    servers = [workload(f"Deployment/{namespace}/coredns", image="coredns/coredns:1.12") for namespace in ("kube-system", "lan")]
+    assert list(proposed(servers).apps) == ["lan"]
+
+
+def test_proxy_that_the_operator_of_tailscale_has_created_is_platform():
+    proxy = workload("StatefulSet/vpn/ts-wiki-x7k2p", image="tailscale/tailscale:v1", labels={"tailscale.com/managed": "true"})
+    router = workload("Deployment/vpn/router", image="tailscale/tailscale:v1")
+    assert workloads_by_app(proposed([proxy, router])) == {"router": ["router"]}
+
+
+def test_websites_with_a_cache_in_their_pods_stay_apart():
+    containers = [{"name": "main", "image": "registry.example/web:1"}, {"name": "cache", "image": "redis:8"}]
+    websites = [part for name in ("search", "papers") for part in website("tools", name, pods={"containers": containers})]
+    assert list(proposed(websites).apps) == ["papers", "search"]
+
+
+def test_database_with_an_exporter_joins_its_user():
+    containers = [{"name": "metrics", "image": "prometheuscommunity/postgres-exporter"}, {"name": "main", "image": "postgres:17"}]
+    database = [workload("StatefulSet/default/db", pods={"containers": containers}), service("default", "db")]
+    assert workloads_by_app(proposed([*database, *website("default", "wiki", env=["db:5432"])])) == {"wiki": ["wiki", "db"]}
+
+
+@pytest.mark.parametrize(("folder", "apps"), [("/srv/films", 1), ("/run/media/disk", 1), ("/run/dbus", 2), ("/", 2), ("/var/lib/docker.sock", 2)])
+def test_only_a_folder_with_data_joins_the_workloads_that_mount_it(folder, apps):
+    pods = {"volumes": [{"name": "node", "hostPath": {"path": folder}}]}
+    assert len(proposed([*website("default", "player", pods=pods), *website("default", "sorter", pods=pods)]).apps) == apps
+
+
+@pytest.mark.parametrize("kind", ["ScaledJob.keda.sh", "CronWorkflow.argoproj.io", "VirtualMachine.kubevirt.io"])
+def test_custom_resource_that_has_pods_only_at_times_is_always_a_workload(kind):
+    assert workloads_by_app(proposed([manifest(f"{kind}/default/nightly")])) == {"nightly": ["nightly"]}
+
+
+def test_application_for_another_cluster_does_not_deploy_its_namesake_here():
+    status = {"resources": [{"group": "apps", "kind": "Deployment", "namespace": "wiki", "name": "wiki"}]}
+    servers = {"home": "https://kubernetes.default.svc", "office": "https://office.example:6443"}
+    applications = [manifest(f"Application/argocd/{name}", {"destination": {"server": server}}, status=status) for name, server in servers.items()]
+    assert [key.name for key in proposed([*applications, *website("wiki", "wiki")]).apps["wiki"].deployed_by] == ["home"]

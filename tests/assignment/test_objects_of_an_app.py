@@ -10,6 +10,7 @@ ACCOUNT = [{"kind": "ServiceAccount", "namespace": "default", "name": "robot"}]
 POLICY = {"podSelector": {"matchExpressions": [{"key": "app", "operator": "In", "values": ["wiki", "other"]}]}}
 TRAEFIK_ROUTE = {"match": "Host(`a.example`) && PathPrefix(`/a`)", "services": [{"name": "wiki", "port": 80, "serversTransport": "slow"}]}
 GATEWAY_RULE = {"matches": [{"path": {"value": "/a"}}], "backendRefs": [{"name": "wiki", "namespace": "default", "port": 80}]}
+ENCRYPTED = manifest("Encrypted.example.com/default/sealed")
 #: No name here says whose an object is, and the namespace has a second app. So only references can tell.
 OF_THE_WIKI = [
     manifest("ServiceAccount/default/robot"),
@@ -34,12 +35,25 @@ OF_THE_WIKI = [
     manifest("Issuer.cert-manager.io/default/own"),
     manifest("HTTPRoute.gateway.networking.k8s.io/edge/public", {"hostnames": ["a.example"], "rules": [GATEWAY_RULE]}),
     manifest("Limit.example.com/edge/rate", {"targetRefs": [{"kind": "HTTPRoute", "name": "public"}]}),
+    ENCRYPTED,
+    manifest("NetworkAttachmentDefinition.k8s.cni.cncf.io/default/sensors"),
+    manifest("ResourceClaimTemplate/default/graphics"),
+    manifest("SecretProviderClass.secrets-store.csi.x-k8s.io/default/keys"),
+    manifest("Secret/default/share-password"),
+]
+VOLUMES = [
+    {"name": "pages", "persistentVolumeClaim": {"claimName": "pages"}},
+    {"name": "keys", "csi": {"volumeAttributes": {"secretProviderClass": "keys"}}},
+    {"name": "share", "flexVolume": {"secretRef": {"name": "share-password"}}},
 ]
 
 
-def cluster(*more):
-    pods = {"serviceAccountName": "robot", "priorityClassName": "important"}
-    wiki = website("default", "wiki", claims=["pages"], secrets=["login", "mail"], pods=pods)
+def cluster(*more, networks="sensors@eth1"):
+    devices = [{"name": "gpu", "resourceClaimTemplateName": "graphics"}]
+    pods = {"serviceAccountName": "robot", "priorityClassName": "important", "resourceClaims": devices, "volumes": VOLUMES}
+    wiki = website("default", "wiki", secrets=["login", "mail", "plain"], pods=pods)
+    wiki[0]["spec"]["template"]["metadata"]["annotations"] = {"k8s.v1.cni.cncf.io/networks": networks}
+    wiki.append(manifest("Secret/default/plain", owner=ENCRYPTED))
     blog = website("default", "blog", secrets=["mail"])
     return proposed([*wiki, *claim("default", "pages"), *blog, manifest("Secret/default/mail"), *OF_THE_WIKI, *more])
 
@@ -67,6 +81,42 @@ def test_object_for_a_whole_namespace_is_shared_by_its_apps(shared):
 def test_route_to_another_computer_belongs_to_no_app():
     assignment = cluster(manifest("Service/default/nas", {"type": "ExternalName"}), ingress("default", "wiki-files", "nas"))
     assert [key.name for key in assignment.unaccounted()] == ["wiki-files"]
+
+
+@pytest.mark.parametrize(
+    ("networks", "is_own"),
+    [
+        ("other, default/sensors", True),
+        ('[{"name": "sensors", "ips": ["10.0.0.2/24"]}]', True),
+        ('[{"name": "sensors", "namespace": "kube-system"}]', False),
+        ("[not JSON", False),
+        ("[1]", False),
+    ],
+)
+def test_network_of_multus_goes_with_the_pods_of_its_namespace_that_join_it(networks, is_own):
+    assert any(key.name == "sensors" for key in cluster(networks=networks).apps["wiki"].owned) == is_own
+
+
+def test_object_that_is_copied_to_all_namespaces_does_not_bring_its_siblings():
+    bundle = manifest("Bundle.example.com//roots")
+    copies = [manifest(f"Secret/{namespace}/roots", owner=bundle) for namespace in ("wiki", "blog")]
+    assignment = proposed([bundle, *copies, *website("wiki", "wiki", secrets=["roots"]), *website("blog", "blog")])
+    assert place_of(assignment, "Secret/blog/roots") == ("platform",)
+
+
+@pytest.mark.parametrize(
+    ("route", "place"),
+    [
+        (manifest("HTTPRoute.gateway.networking.k8s.io/edge/nas", {"rules": [{"backendRefs": [{"kind": "Backend", "name": "nas"}]}]}), "unassigned"),
+        (manifest("IngressRoute/edge/mirror", {"routes": [{"services": [{"kind": "TraefikService", "name": "mirror"}]}]}), "unassigned"),
+        (manifest("IngressRoute/edge/nas", {"routes": [{"services": [{"kind": "TraefikService", "name": "nas@file"}]}]}), "unassigned"),
+        (manifest("IngressRoute/edge/board", {"routes": [{"services": [{"kind": "TraefikService", "name": "api@internal"}]}]}), "platform"),
+        (manifest("HTTPRoute.gateway.networking.k8s.io/edge/redirect", {"rules": [{"filters": [{"type": "RequestRedirect"}]}]}), "platform"),
+    ],
+)
+def test_route_beside_the_ingress_controller_is_platform_only_if_it_leads_nowhere_else(route, place):
+    assignment = proposed([workload("Deployment/edge/traefik", image="traefik:v3"), route])
+    assert assignment.places[ObjectKey.of(route)].assignment == place
 
 
 def test_platform_uses_the_certificate_of_its_gateway_but_not_the_volumes_that_it_attaches():

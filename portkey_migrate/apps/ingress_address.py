@@ -38,7 +38,8 @@ def address_of(context: Context, side: Side, product: str) -> str:
 
 def controller_services(context: Context, side: Side, product: str) -> list[Mapping[str, Any]]:
     """The Services of type LoadBalancer of all installations of an ingress controller."""
-    return [service for service in context.list(side, "Service") if is_controller_service(service, product)]
+    services = context.list(side, "Service")
+    return context.remembered(f"{product} on the {side}", lambda: [service for service in services if is_controller_service(service, product)])
 
 
 def is_controller_service(service: Mapping[str, Any], product: str) -> bool:

@@ -163,8 +163,12 @@ class Context:
         """
         labels = () if workload.kind in OWNERS else self._pod_labels(workload)
         is_known = bool(labels) or workload.kind in BUILT_IN
-        pods = [pod for pod in self.list(workload.system, "Pod", workload.namespace) if is_pod_of(workload, labels, pod)] if is_known else []
+        pods = [pod for pod in self._pods_beside(workload) if is_pod_of(workload, labels, pod)] if is_known else []
         return [pod for pod in pods if (ended and workload.kind == "CronJob") or not is_finished(pod)]
+
+    def _pods_beside(self, workload: Ref) -> Sequence[Mapping[str, Any]]:
+        """The Pods among which those of a workload are."""
+        return self.list(workload.system, "Pod", workload.namespace)
 
     def _pod_labels(self, workload: Ref) -> Sequence[Mapping[str, str]]:
         """The labels of a workload's Pods, as read now and earlier."""

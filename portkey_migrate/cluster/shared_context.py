@@ -12,6 +12,7 @@ from functools import partial
 from typing import Any
 
 from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.workloads import OWNERS, by_owner
 from portkey_migrate.errors import NotServed, Unreachable
 from portkey_migrate.model import Observation, Ref
 
@@ -19,6 +20,7 @@ _CLUSTERS = ("source", "target")
 #: The name under which a context remembers all objects of a side (`discovery/objects.py`).
 OBJECTS_OF = "objects of the {}"
 _NOT_LISTED = ("Operation", "Drain")  # parts of other objects
+_TOO_LARGE_TO_LIST = ("CustomResourceDefinition",)  # the schemas of an operator have megabytes
 
 
 @dataclass
@@ -36,6 +38,8 @@ class SharedContext(Context):
     def get(self, ref: Ref) -> Observation:
         if ref.system not in _CLUSTERS or ref.kind in _NOT_LISTED:
             return super().get(ref)
+        if ref.kind in _TOO_LARGE_TO_LIST:
+            return self.remembered(f"{ref.system} {ref.kind} named {ref.name}", partial(super().get, ref))
         try:
             objects = self.list(ref.system, ref.kind, ref.namespace)
         except Unreachable as error:
@@ -80,6 +84,14 @@ class SharedContext(Context):
             self._refused.add((system, kind))
             return super().list(system, kind, namespace)
         return self.remembered(f"{system} {kind} by namespace", lambda: _by_namespace(everywhere)).get(namespace, ())
+
+    def _pods_beside(self, workload: Ref) -> Sequence[Mapping[str, Any]]:
+        """Each app of a large namespace would otherwise look at the Pods of all others."""
+        pods = super()._pods_beside(workload)
+        if workload.kind not in OWNERS:
+            return pods
+        owned = self.remembered(f"{workload.system} Pods in {workload.namespace} by owner", lambda: by_owner(pods))
+        return [*owned.get((workload.kind, workload.name), ()), *owned.get(("", ""), ())]
 
     def ask(self, system: str, question: str, **values: Any) -> Mapping[str, Any]:
         if question == "can-i":

@@ -6,7 +6,7 @@ Some workloads are run by an operator, which would restart them if only their Po
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -27,6 +27,7 @@ class WorkloadKind:
     template: str = ""  # the path of its Pod template; "": an operator creates its Pods
     pod_label: str = ""  # for a kind without a selector: the label of its Pods that has its name as value
     creates: str = ""  # the kind that its operator creates from it and then scales; "": none
+    program: str = ""  # the label `app.kubernetes.io/name` of its Pods, if `pod_label` alone could also select those of another kind
 
     @property
     def has_replicas(self) -> bool:
@@ -38,7 +39,7 @@ WORKLOADS: Mapping[str, WorkloadKind] = {
     "StatefulSet": WorkloadKind({REPLICAS: 0}, "spec.template"),
     "DaemonSet": WorkloadKind({ON_NO_NODE: "true"}, "spec.template"),
     "CronJob": WorkloadKind({"spec.suspend": True}, "spec.jobTemplate.spec.template"),
-    "Alertmanager": WorkloadKind({REPLICAS: 0}, pod_label="app.kubernetes.io/instance", creates="StatefulSet"),
+    "Alertmanager": WorkloadKind({REPLICAS: 0}, pod_label="app.kubernetes.io/instance", creates="StatefulSet", program="alertmanager"),
     "AutoscalingRunnerSet": WorkloadKind({"spec.minRunners": 0, "spec.maxRunners": 0}, "spec.template", "actions.github.com/scale-set-name"),
     # Its StatefulSet is scaled as a member of its own, while the operator is suspended.
     "MariaDB": WorkloadKind({"spec.suspend": True}),
@@ -135,6 +136,14 @@ def owner_of(pod: Mapping[str, Any]) -> tuple[str, str]:
     return kind, str(owner["name"])
 
 
+def by_owner(pods: Iterable[Mapping[str, Any]]) -> Mapping[tuple[str, str], Sequence[Mapping[str, Any]]]:
+    """The Pods of one namespace by `owner_of`."""
+    owned: dict[tuple[str, str], list[Mapping[str, Any]]] = {}
+    for pod in pods:
+        owned.setdefault(owner_of(pod), []).append(pod)
+    return owned
+
+
 def is_pod_of(workload: Ref, selectors: Sequence[Mapping[str, str]], pod: Mapping[str, Any]) -> bool:
     """Whether a Pod belongs to a workload. `selectors`: from `pod_labels`. A chart often gives its hooks the labels of its Deployment."""
     (kind, name), labels = owner_of(pod), pod["metadata"].get("labels") or {}
@@ -153,7 +162,8 @@ def is_pod_of(workload: Ref, selectors: Sequence[Mapping[str, str]], pod: Mappin
 def pod_labels(kind: str, workload: Mapping[str, Any]) -> Mapping[str, str]:
     """Labels that all Pods of a workload have; empty if they are not known. Other Pods can have them too."""
     if label := WORKLOADS[kind].pod_label:
-        return {label: str(workload["metadata"]["name"])}
+        program = WORKLOADS[kind].program
+        return {label: str(workload["metadata"]["name"]), **({"app.kubernetes.io/name": program} if program else {})}
     if kind == "CronJob":
         return pod_template_labels(kind, workload)
     return value_at(workload, "spec.selector.matchLabels") or {}

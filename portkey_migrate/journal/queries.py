@@ -114,6 +114,16 @@ class ReadOnlyJournal(Queries):
         self._path = file.path_of(Path(state))
         meta = file.read_metadata(self._path, None) if self._path.exists() else {}
         self.world, self.lineage = meta.get("world", ""), meta.get("lineage", "")
+        self._answers_without_file: dict[Hashable, Any] = {}
+
+    def _answer(self, question: Hashable, query: Callable[[Connection], T]) -> T:
+        """A file can change at any time, but the answers of an empty journal do not. `migrate preflight` asks them many times for each app."""
+        if self._path.exists():
+            return super()._answer(question, query)
+        if question not in self._answers_without_file:
+            self._answers_without_file[question] = super()._answer(question, query)
+        answer: T = self._answers_without_file[question]
+        return answer
 
     def has_todays_format(self) -> bool:
         with reading_as_stored(self._path) as db:

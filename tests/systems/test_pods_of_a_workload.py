@@ -56,9 +56,18 @@ def test_evicted_pod_does_not_count() -> None:
     assert pod_names(view_of(Cluster({"Pod": [owned("web-1", "Failed"), owned("web-2")]}))) == ["web-2"]
 
 
+def operated(program):
+    return pod(f"{program}-main-0", **{"app.kubernetes.io/instance": "main", "app.kubernetes.io/name": program})
+
+
+def test_pod_of_a_prometheus_does_not_belong_to_the_alertmanager_of_the_same_name() -> None:
+    cluster = Cluster({"Alertmanager": [{"metadata": {"name": "main"}}], "Pod": [operated("alertmanager"), operated("prometheus")]})
+    assert view_of(cluster).pods(Ref("source", "Alertmanager", "a", "main")) == [operated("alertmanager")]
+
+
 def test_pods_of_an_operator_are_found_after_their_object_was_deleted() -> None:
     workload = Ref("source", "Alertmanager", "a", "main")
-    cluster = Cluster({"Alertmanager": [{"metadata": {"name": "main"}}], "Pod": [pod("main-0", **{"app.kubernetes.io/instance": "main"})]})
+    cluster = Cluster({"Alertmanager": [{"metadata": {"name": "main"}}], "Pod": [operated("alertmanager")]})
     view = view_of(cluster)
     assert len(view.pods(workload)) == 1
     cluster.objects["Alertmanager"] = []

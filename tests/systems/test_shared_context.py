@@ -99,3 +99,20 @@ def test_context_of_a_transition_reads_each_object_again() -> None:
     cluster.replicas = 0
     assert seen(context).fields(["spec"]) == {"spec": 0}
     assert cluster.requests == ["get a", "get a"]
+
+
+def test_definition_of_a_kind_is_read_once_and_without_all_others() -> None:
+    cluster = Cluster()
+    for context in contexts(cluster, sharing(all_namespaces=True)):
+        assert context.get(Ref("source", "CustomResourceDefinition", "", "web")).object is not None
+    assert cluster.requests == ["get "]
+
+
+def test_workload_has_its_own_pods_and_its_orphans() -> None:
+    def pod(name: str, owner: str) -> dict[str, Any]:
+        owners = [{"kind": "ReplicaSet", "name": owner}] if owner else []
+        return {"metadata": {"name": name, "namespace": "a", "labels": {"pod-template-hash": "1"}, "ownerReferences": owners}}
+
+    pods, cluster = [pod("web-1-a", "web-1"), pod("web-1-b", ""), pod("api-1-a", "api-1"), pod("api-1-b", "")], Cluster()
+    cluster.list = lambda *_: (pods, "9")
+    assert contexts(cluster, sharing(all_namespaces=True))[0].pods(Ref("source", "Deployment", "a", "web")) == pods[:2]

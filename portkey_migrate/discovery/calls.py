@@ -22,15 +22,6 @@ class _Calls(NamedTuple):
     callers: Mapping[ObjectKey, set[ObjectKey]]  # of each Service
 
 
-class _Listed(NamedTuple):
-    """Gives `find_calls` the objects that were read already."""
-
-    assignment: Assignment
-
-    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Mapping[str, Any]]:
-        return [self.assignment.objects[key] for key in self.assignment.index.of_kind(kind)]
-
-
 def read_calls(
     app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context
 ) -> tuple[tuple[CalledService, ...], tuple[CalledService, ...]]:
@@ -56,7 +47,7 @@ def _find(assignment: Assignment) -> _Calls:
     """A Service that `migrate` has opened for a caller on Talos is no part of any app."""
     named = {
         ObjectKey(caller.kind, caller.namespace, caller.name): {ObjectKey("Service", *service) for service in caller.services}
-        for caller in find_calls(_Listed(assignment)).callers
+        for caller in find_calls(assignment.index).callers
     }
     for workload in assignment.index.workloads:
         by_short_name = (key for key in assignment.calls_of(workload) if key.namespace == workload.namespace)

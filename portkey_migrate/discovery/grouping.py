@@ -13,7 +13,9 @@ from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.platform_parts import image_name
 from portkey_migrate.discovery.references import References
 from portkey_migrate.discovery.routes import ANY_HOST, ROUTE_KINDS, entrances
+from portkey_migrate.discovery.ways import Ways
 from portkey_migrate.model import value_at
+from portkey_migrate.model.ways import REMOUNT
 from portkey_migrate.nodes.machine_data import data_folders
 from portkey_migrate.plan.secrets import is_secret_key
 
@@ -24,7 +26,6 @@ _STORES = re.compile(
 )
 #: Words in the name or the image of a container that serves such a server.
 _BESIDE_A_STORE = re.compile(r"exporter|metrics|sentinel|backup|sidecar|agent|bouncer|logs?\b")
-_SHARE_DRIVERS = ("nfs.csi.k8s.io", "smb.csi.k8s.io")
 _PART_OF, _NAME = "app.kubernetes.io/part-of", "app.kubernetes.io/name"
 _NAME_LENGTH = 63
 _Place = TypeVar("_Place", bound=Hashable)
@@ -35,6 +36,7 @@ class Grouping:
 
     def __init__(self, index: ObjectIndex, references: References, deployers: Deployers, platform: Collection[ObjectKey]) -> None:
         self._index, self._references, self._deployers, self._platform = index, references, deployers, platform
+        self._ways = Ways(index)
         # The members of a group share one list. A Pod without an owner cannot be started again, so it would only refuse its app.
         self._groups = {key: [key] for key in index.workloads if key not in platform and key.kind != "Pod"}
         self._in_namespace = _collect((key.namespace, key) for key in index.workloads if key.kind != "Pod")
@@ -79,10 +81,10 @@ class Grouping:
     # ---- what has to move together ----
 
     def _data(self, key: ObjectKey) -> Iterator[Hashable]:
-        """The data of a workload that only one cluster can have at a time. Both can mount a share."""
+        """The data of a workload that only one cluster can have at a time. Both can mount a share, unless it is copied because K3s serves it."""
         for claim in self._references.companions[key]:
             volumes = [self._index.objects[other] for other in self._references.companions[claim] if other.kind == "PersistentVolume"]
-            is_share = any(value_at(volume, "spec.nfs") or value_at(volume, "spec.csi.driver") in _SHARE_DRIVERS for volume in volumes)
+            is_share = any(self._ways.best(volume) == REMOUNT for volume in volumes)
             if claim.kind == CLAIM and not is_share:
                 yield claim
         yield from (("folder", key.namespace, folder) for pods in self._index.workloads[key] for folder in data_folders(pods.spec))

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
-from portkey_migrate.discovery.mounts import AssignedObjects, pod_specs, volume_of
+from portkey_migrate.discovery.mounts import pod_specs, volume_of
 from portkey_migrate.discovery.object_index import CLAIM, Object
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.ways import Ways, storage_of
@@ -49,7 +49,7 @@ def propose_methods(assignment: Assignment, target_drivers: Collection[str] | No
 
 class _Proposer:
     def __init__(self, assignment: Assignment, target_drivers: Collection[str] | None) -> None:
-        self._assignment, self._target_drivers, self._ways = assignment, target_drivers, Ways(AssignedObjects(assignment))
+        self._assignment, self._target_drivers, self._ways = assignment, target_drivers, Ways(assignment.index)
         self._written = {workload: set(self._written_shares(workload)) for workload in assignment.index.workloads}
         self._writers: dict[str, set[ObjectKey]] = {}
         for workload, shares in self._written.items():

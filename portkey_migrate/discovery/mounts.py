@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from portkey_migrate.cluster.workloads import WORKLOADS
@@ -32,17 +31,6 @@ class Mount(NamedTuple):
         return {self.key: self.name, "apps": list(self.apps), "way": self.way, "storage": self.storage}
 
 
-@dataclass(frozen=True)
-class AssignedObjects:
-    """Lists the objects of an assignment by kind, as `Ways` needs them."""
-
-    assignment: Assignment
-
-    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Object]:
-        keys = self.assignment.index.of_kind(kind) if system == "source" else ()
-        return [self.assignment.objects[key] for key in keys if namespace in ("", key.namespace)]
-
-
 def volume_of(assignment: Assignment, claim: ObjectKey) -> Object:
     """The PersistentVolume of a claim; empty if it has none."""
     name = str(value_at(assignment.objects.get(claim), "spec.volumeName") or "")
@@ -61,7 +49,7 @@ def list_mounts(assignment: Assignment, plan: Plan | None) -> list[Mount]:
 
 
 def _claims(assignment: Assignment, plan: Plan | None) -> Iterator[Mount]:
-    ways = Ways(AssignedObjects(assignment))
+    ways = Ways(assignment.index)
     of_operators = {
         claim
         for app in assignment.apps.values()

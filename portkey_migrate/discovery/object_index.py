@@ -137,8 +137,12 @@ class ObjectIndex:
             self.workloads_in.setdefault(key.namespace, []).append(key)
         self.pod_labels = LabelIndex((key, pods.labels) for key, templates in self.workloads.items() for pods in templates)
 
-    def of_kind(self, *kinds: str) -> list[ObjectKey]:
+    def of_kind(self, *kinds: str) -> Sequence[ObjectKey]:
         return [key for kind in kinds for key in self._by_kind.get(kind, ())]
+
+    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Object]:
+        """The objects of a kind, as a context lists them. It knows only K3s."""
+        return [self.objects[key] for key in (self.of_kind(kind) if system == "source" else ()) if namespace in ("", key.namespace)]
 
     def find(self, kind: str, namespace: str, name: str) -> ObjectKey | None:
         """The object that a reference names. `kind` is in any case, with or without its group. An object without a namespace is found too."""

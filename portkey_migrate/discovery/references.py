@@ -87,10 +87,8 @@ class References:
                 self._any_kind(key, manifest)
         for workload, templates in index.workloads.items():
             for pods in templates:
-                for kind, name in _needs_of_pods(pods.spec):
+                for kind, name in (*_needs_of_pods(pods.spec), *_own_networks(pods.annotations.get(_NETWORKS, ""), workload.namespace)):
                     self._needs(workload, kind, name)
-                for name in _own_networks(pods.annotations.get(_NETWORKS, ""), workload.namespace):
-                    self._needs(workload, "NetworkAttachmentDefinition", name)
 
     def calls_of(self, workload: ObjectKey) -> set[ObjectKey]:
         """The Services that a workload names in its environment, its arguments and its ConfigMaps."""
@@ -234,13 +232,13 @@ def _needs_of_pods(pods: Object) -> Iterator[tuple[str, Any]]:
         yield from (("Secret", value_at(part, "secret.name")) for part in value_at(volume, "projected.sources") or [])
 
 
-def _own_networks(annotation: str, namespace: str) -> list[Any]:
-    """The names of the networks in this namespace that a Pod joins by Multus. One in another namespace is a setting of the cluster."""
+def _own_networks(annotation: str, namespace: str) -> list[tuple[str, Any]]:
+    """The kind and the name of each network in this namespace that a Pod joins by Multus. One in another namespace is a setting of the cluster."""
     try:
         networks = [(network.get("namespace"), network.get("name")) for network in json.loads(annotation)]
     except (ValueError, TypeError, AttributeError):  # the short form: NAMESPACE/NAME@INTERFACE, ...
         networks = [text.strip().partition("@")[0].rpartition("/")[::2] for text in annotation.split(",")]
-    return [name for place, name in networks if (place or namespace) == namespace]
+    return [("NetworkAttachmentDefinition", name) for place, name in networks if (place or namespace) == namespace]
 
 
 def _named_objects(value: Any, field: str = "") -> Iterator[tuple[str, str, str]]:

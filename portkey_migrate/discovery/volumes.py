@@ -9,7 +9,7 @@ from typing import Any
 from portkey_migrate.checks.storage import name_problem
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.assignment import Assignment
-from portkey_migrate.discovery.mounts import AssignedObjects, volume_of
+from portkey_migrate.discovery.mounts import volume_of
 from portkey_migrate.discovery.node_folders import read_node_folders
 from portkey_migrate.discovery.object_index import CLAIM
 from portkey_migrate.discovery.objects import ObjectKey
@@ -26,7 +26,7 @@ from portkey_migrate.volumes.volsync import replication_sources
 
 def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context, data: str) -> dict[str, Any]:
     """The fields of an inventory that describe data. `data`: what the app's method guarantees, which has to be what its weakest volume does."""
-    ways, copies = context.remembered("ways of volumes", lambda: Ways(AssignedObjects(assignment))), data == "copied"
+    ways, copies = context.remembered("ways of volumes", lambda: Ways(assignment.index)), data == "copied"
     folders = read_node_folders(app, workloads, context.plan, ways, copies=copies)
     if data == "none":
         return {}
@@ -156,12 +156,13 @@ def _shares(workload: Workload, volumes: Sequence[Volume]) -> Iterator[tuple[str
     return shares_of_pod(workload.pods, {volume.claim: volume.share for volume in volumes if volume.namespace == workload.namespace})
 
 
-def _backups(app: App, claim: tuple[str, str], names: Sequence[str], sources: Sequence[Mapping[str, Any]]) -> Iterator[str]:
-    """The ReplicationSource of a claim."""
-    namespace, name = claim
-    found = [one["metadata"]["name"] for one in sources if (one["metadata"]["namespace"], value_at(one, "spec.sourcePVC")) == claim]
-    # The check `restic-has-one-writer` reports other ones.
-    found = [one for one in found if one in (app.name, *names)] or found
-    if len(found) > 1:
-        refuse(app, f"a claim can have only one ReplicationSource; {namespace}/{name} has {', '.join(found)}")
-    yield from (f"{namespace}/{one}" for one in found)
+def _backups(app: App, claim: tuple[str, str], names: Sequence[str], sources: Sequence[Mapping[str, Any]]) -> list[str]:
+    """The ReplicationSources of a claim: one for each repository of restic, or else one with another mover.
+
+    The check `restic-has-one-writer` reports a second one for the same repository.
+    """
+    found = (source for source in sources if (source["metadata"]["namespace"], value_at(source, "spec.sourcePVC")) == claim)
+    by_repository: dict[str | None, str] = {}
+    for source in sorted(found, key=lambda source: source["metadata"]["name"] not in (app.name, *names)):
+        by_repository.setdefault(value_at(source, "spec.restic.repository"), f"{claim[0]}/{source['metadata']['name']}")
+    return [backup for repository, backup in by_repository.items() if repository] or list(by_repository.values())

@@ -18,7 +18,7 @@ from portkey_migrate.inspection.home import Home, warnings
 from portkey_migrate.inspection.overview import overview
 from portkey_migrate.model import Observation
 from portkey_migrate.session.plan_files import load_plan
-from tests.assignment.manifests import ingress, manifest, service, workload
+from tests.assignment.manifests import claim, ingress, manifest, service, website, workload
 from tests.inspection.conftest import answer
 from tests.inspection.test_written_plans import write
 from tests.inventories import all_objects
@@ -170,6 +170,26 @@ def test_only_the_server_of_a_database_is_dumped(tmp_path):
 
 def test_backup_moves_with_an_app_that_flux_deploys(tmp_path):
     assert Case("flux-with-volsync", tmp_path).inventory("budget").backups == ("budget/budget",)
+
+
+@pytest.mark.parametrize(
+    ("mover", "backups"),
+    [
+        ({"restic": {"repository": "elsewhere"}}, ("budget/budget", "budget/another")),
+        ({"restic": {"repository": "restic"}}, ("budget/budget",)),
+        ({"rclone": {}}, ("budget/budget",)),
+    ],
+)
+def test_claim_keeps_a_backup_for_each_of_its_repositories(mover, backups, tmp_path):
+    second = manifest("ReplicationSource/budget/another", {"sourcePVC": "data", **mover})
+    assert Case("flux-with-volsync", tmp_path, [second]).inventory("budget").backups == backups
+
+
+def test_apps_on_one_claim_move_together_if_its_file_server_ends_with_k3s(tmp_path):
+    users = [part for name in ("editor", "viewer") for part in website("default", name, claims=["files"])]
+    case = Case("image-by-tag", tmp_path, [*users, *claim("default", "files", nfs={"server": "192.168.1.11", "path": "/files"})])
+    inventory = case.inventory("editor")
+    assert ([member.name for member in inventory.members], [volume.way for volume in inventory.volumes]) == (["editor", "viewer"], ["copy"])
 
 
 def test_custom_resource_of_an_application_belongs_to_its_app(tmp_path):

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Iterator
 
 from portkey_migrate import kinds, recipes
+from portkey_migrate.cli import task_checks
 from portkey_migrate.kinds.lifecycles.state_machines import ADVANCE, Lifecycle
 from portkey_migrate.kinds.lifecycles.triggers import FIRED_BY
 from portkey_migrate.report.mermaid import state_diagram
@@ -18,11 +19,13 @@ A subject changes its state only by a trigger. A trigger runs the guards on its 
 and commits the new state, in this order. `migrate graph app NAME` draws the machine of one subject.
 
 A guard is a [rule](#rules) of the engine or a [check](checks.md) of the clusters. The rules run first, and a refusal names each one that fails.
-If none does, all checks run, and each result is shown and recorded.
+If none does, all checks run, and each result is shown and recorded. Otherwise the command says which guards it has left out.
+`migrate preflight KIND NAME` runs the rules and the checks of the next transition, whichever of them fail.
 
 - A check that is only for a product or a kind of data is left out where it does not apply.
 - If a method skips states, its arrow has the guards of all arrows that it replaces.
 - No check runs on an arrow that leaves a state in which users are down. The checks that are needed then are steps of the recipe.
+- Each task has other checks, so they are steps of its recipe. The diagram has them in a note. A task with `check:` runs the one that it names.
 - An interrupted transition runs its checks again, unless it has begun to change something after its last confirmation. An interrupted rollback
   continues without guards."""
 
@@ -43,7 +46,7 @@ def _machines(kind: str) -> Iterator[str]:
 
 def _machine(kind: str, life: Lifecycle) -> str:
     used = {state for arrow in life.arrows if arrow.trigger == ADVANCE for state in (*arrow.sources, arrow.dest)}
-    diagram = f"```mermaid\n{state_diagram(kind, life.of(used))}\n```"
+    diagram = f"```mermaid\n{state_diagram(kind, life.of(used), among_steps=task_checks.of_kind(kind))}\n```"
     staying = [f"`{arrow.trigger}` ({', '.join(arrow.guards)})" for arrow in life.arrows if not arrow.dest]
     return diagram + (f"\n\nWithout a change of state: {'; '.join(staying)}." if staying else "")
 

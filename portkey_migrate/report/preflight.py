@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from portkey_migrate.errors import MigrateError
 from portkey_migrate.report import API_VERSION, causes, fixes, words
 from portkey_migrate.report.pages import MARK_COLUMN, Block, Column, Command, Line, Table
 
@@ -22,6 +23,7 @@ class Preflight(NamedTuple):
     later: Sequence[str] = ()  # checks that can only run during the move
     down: Sequence[str] = ()  # a sentence for each app that is down now
     without_target: bool = False  # the checks that read Talos were left out
+    rules: Mapping[str, MigrateError | None] = {}  # by name: the refusal. A window can be closed on the day before a move, so they block nothing here
 
     @property
     def blocked_by(self) -> list[str]:
@@ -30,6 +32,10 @@ class Preflight(NamedTuple):
     @property
     def warned_by(self) -> list[str]:
         return [record.check for record in self.results if record.result.verdict == "warn"]
+
+    @property
+    def _refusals(self) -> dict[str, MigrateError]:
+        return {name: refusal for name, refusal in self.rules.items() if refusal is not None}
 
     def names(self) -> list[str]:
         return [record.check for record in self.results]
@@ -43,6 +49,7 @@ class Preflight(NamedTuple):
             "blocked_by": self.blocked_by,
             "warned_by": self.warned_by,
             "asked_while_moving": list(self.later),
+            "rules": [{"rule": name, "passes": refusal is None, "why": refusal.what if refusal else ""} for name, refusal in self.rules.items()],
             "down": list(self.down),
             "causes": [{"cause": cause.why, "fix": cause.fix, "by": cause.by, "checks": list(cause.checks)} for cause in causes.group(self.results)],
             "checks": [
@@ -73,7 +80,10 @@ class Preflight(NamedTuple):
             out.append(Line("Only K3s was checked, because the target does not exist yet."))
         if self.later:
             out.append(Line(f"Checked during the move: {', '.join(self.later)}"))
+        if passed := [name for name in self.rules if name not in self._refusals]:
+            out.append(Line(f"Rules that pass: {', '.join(passed)}"))
         out.append(Line())
+        out += [Line(f"{name} refuses the move at present: {refusal.what}", indent=2, prefix="‖ ") for name, refusal in self._refusals.items()]
         typed = words.arguments(self.subject) if "/" in self.subject else ""
         with_command = [cause for cause in causes.group(self.results) if cause.by == "tool" and "\n" not in cause.fix]
         if self.blocked_by:
@@ -85,10 +95,11 @@ class Preflight(NamedTuple):
                 *(Command(cause.fix, "fixes it", "Next:" if n == 0 else "or:  ") for n, cause in enumerate(with_command)),
                 Command(f"migrate preflight {typed}".strip(), "runs the checks again", "then:" if with_command else "Next:"),
             ]
+        hints = [command for refusal in self._refusals.values() for command in words.commands(refusal.hint)]
         return [
             *out,
             Line("no check blocks the move" + (f", {words.count(len(self.warned_by), 'warning')}" if self.warned_by else ""), prefix="✔ "),
-            Command(f"migrate advance {typed}".strip()),
+            Command(hints[0] if hints else f"migrate advance {typed}".strip()),
         ]
 
     def _table(self, ordered: Sequence[Any], *, wide: bool) -> list[Block]:

@@ -19,6 +19,7 @@ from portkey_migrate.engine import preview, written
 from portkey_migrate.engine.blockers import blockers, refusal
 from portkey_migrate.engine.entry_checks import remaining_checks, run_checks
 from portkey_migrate.engine.subjects import Subjects
+from portkey_migrate.engine.triggers.rules_ahead import rules_ahead
 from portkey_migrate.errors import Blocked, MigrateError, Refused
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.kinds import entry_checks, lifecycle
@@ -141,6 +142,10 @@ class Viewer:
             method.expiry_checks if next_state is None else ()
         )
         return run_checks(context, known.id, [checks.by_id(id_) for id_ in check_ids], lambda _: None)
+
+    def rules(self, subject: str) -> dict[str, MigrateError | None]:
+        """The rules of the subject's next move, such as its needs and its window, each with its refusal or None."""
+        return rules_ahead(self.subjects, self.subjects.find(subject))
 
     def checks_during_move(self, subject: str) -> list[str]:
         """The checks that can only run during the move, in their order. Empty if the subject cannot be moved as it is."""

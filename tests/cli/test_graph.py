@@ -39,5 +39,12 @@ def test_subject_has_only_the_guards_of_its_method(graph):
     assert "class planned current" in with_data
 
 
+def test_task_shows_the_checks_of_its_recipe(graph):
+    assert "free-k3s-disks: everything-has-moved, only-own-snapshots-hold-k3s-disks\n" in graph("task")
+    one_task = graph("task", "bootstrap-etcd")
+    assert "talos-is-not-bootstrapped" in one_task
+    assert "everything-has-moved" not in one_task
+
+
 def test_all_diagrams_fit_a_terminal(graph):
     assert max(map(len, graph().splitlines())) <= 80

@@ -15,8 +15,10 @@ from portkey_migrate import checks, kinds, recipes
 from portkey_migrate.engine.execution import Execution
 from portkey_migrate.engine.phases import Phases
 from portkey_migrate.engine.preconditions import Preconditions
+from portkey_migrate.engine.transitions import Transitions
 from portkey_migrate.engine.triggers import back, forward, phase, without_steps
 from portkey_migrate.engine.triggers.model import Model
+from portkey_migrate.engine.triggers.rules_ahead import rules_ahead
 from portkey_migrate.errors import Blocked, Refused, Usage
 from portkey_migrate.journal import Journal
 from portkey_migrate.journal.rows import Subject
@@ -26,6 +28,9 @@ from portkey_migrate.kinds.lifecycles import phase as phase_lifecycle
 from portkey_migrate.kinds.lifecycles.state_machines import ADVANCE
 from portkey_migrate.model import App, Need, Phase
 from portkey_migrate.model.results import block, ok
+from portkey_migrate.report import formats
+from portkey_migrate.report.preflight import Preflight
+from portkey_migrate.report.terminal import Terminal
 from tests.engine import toy_system
 from tests.engine.test_interrupted_moves import APP, PLAN, ConfirmingOperator, advance, harness, rollback
 
@@ -205,6 +210,38 @@ def test_refusal_names_each_rule_that_fails_and_no_check_runs(harness, ran):
     assert error.what == "app/x needs app/y prepared; it is planned"
     assert error.why.startswith("Also: app/x soaks until ")
     assert ran == []
+
+
+def notes_of(harness, command):
+    events = []
+    assert isinstance(harness.run(lambda engine: command(Transitions.of(engine.subjects, events.append))), Refused)
+    return [event["text"] for event in events if event["event"] == "note"]
+
+
+def test_guards_that_are_left_out_after_a_refusal_are_named(harness, ran):
+    harness.plan = replace(PLAN, apps={"x": APP, "y": replace(APP, name="y", needs=(Need("app/x", "prepared"),))})
+    assert notes_of(harness, lambda engine: engine.advance("app/y")) == [
+        "The checks of the clusters did not run. To run them: migrate preflight app/y"
+    ]
+    harness.failing = {"backup-is-fresh"}
+    assert notes_of(harness, advance("prepared")) == []
+    harness.failing = set()
+    harness.run(advance("prepared"))
+    harness.run(lambda engine: engine.subjects.journal.set_state("app/y", "prepared"))
+    assert notes_of(harness, rollback("planned")) == ["Not checked for the rollback of app/x: rollback-is-safe"]
+
+
+def test_preflight_reports_every_rule_and_keeps_its_exit_status(harness, ran):
+    harness.plan = replace(PLAN, apps={"x": replace(APP, soak=3600.0), "y": replace(APP, name="y")})
+    harness.run(advance("protected"))
+    harness.plan = replace(harness.plan, apps={**harness.plan.apps, "x": replace(APP, soak=3600.0, needs=(Need("app/y", "prepared"),))})
+    page = Preflight("app/x", [], rules=harness.run(lambda engine: rules_ahead(engine.subjects, engine.subjects.find("app/x"))))
+    passes = {rule["rule"]: rule["passes"] for rule in page.document()["rules"]}
+    assert passes == {"is-in-the-plan": True, "rollback-is-complete": True, "needs-are-met": False, "soak-is-over": False}
+    screen = formats.render(page, "table", Terminal())
+    assert "needs-are-met refuses the move at present: app/x needs app/y prepared; it is planned\n" in screen
+    assert screen.endswith("Next: migrate advance app/y\n")
+    assert (page.blocked_by, page.warned_by) == ([], [])
 
 
 def test_phase_names_each_done_when_check_that_fails(harness, monkeypatch):

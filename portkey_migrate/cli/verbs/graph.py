@@ -35,13 +35,15 @@ def command(subject: tuple[str, ...], **values: Any) -> int:
 
 def _diagram_of_kind(kind: str) -> StateDiagram:
     from portkey_migrate import kinds
+    from portkey_migrate.cli import task_checks
 
     life = kinds.lifecycle(kind, "")
-    return StateDiagram(kind, "", life.states, state_diagram(kind, life))
+    return StateDiagram(kind, "", life.states, state_diagram(kind, life, among_steps=task_checks.of_kind(kind)))
 
 
 def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> StateDiagram:
     from portkey_migrate import session
+    from portkey_migrate.cli import task_checks
 
     plan, states = session.load_plan(shared.plan_folder), run_command.states(shared.state_folder)
     kind, name = subject.split("/", 1)
@@ -49,7 +51,7 @@ def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> Stat
     strategy = run_command.recorded_strategies(shared.state_folder).get(subject) or plan.strategy_of(subject)
     life = _lifecycle_of(kind, method, strategy, name)
     current = states.get(subject, life.first)
-    return StateDiagram(subject, current, life.states, state_diagram(kind, life, current))
+    return StateDiagram(subject, current, life.states, state_diagram(kind, life, current, task_checks.of_task(plan.entry(subject))))
 
 
 def _lifecycle_of(kind: str, method_name: str, strategy: str, name: str) -> Lifecycle:

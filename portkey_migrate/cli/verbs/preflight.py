@@ -21,6 +21,7 @@ REFUSED, ONLY_WARNINGS = 3, 4
 def command(subject: tuple[str, ...], strict: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
     """Runs every check of the next move, for one subject or for every app that can move.
 
+    For one subject, it also shows whether its needs, its soak or its window refuse the move at present. That does not change the exit status.
     For an app that runs on Talos, it also measures how much was written since the switchover, and records that for `migrate status`.
     It changes no cluster and never waits for another command. Exit 3 if a check blocks the move.
     """
@@ -32,10 +33,11 @@ def command(subject: tuple[str, ...], strict: bool, **values: Any) -> int:  # no
         results = viewer.preflight(wanted)
         viewer.record_written(results, shared.state_folder)
         later = viewer.checks_during_move(wanted) if wanted else []
+        rules = viewer.rules(wanted) if wanted else {}
         without_target = wanted is None and not viewer.subjects.phase_context("K3s").has_target
     run_command.warn_unverified(shared.state_folder)
     down = journal_status.down_apps(shared.home, shared.state)
-    page = Preflight(wanted or "every app", results, run_command.world_of(shared.state_folder), later, down, without_target)
+    page = Preflight(wanted or "every app", results, run_command.world_of(shared.state_folder), later, down, without_target, rules)
     printing.result(page, shared.output)
     if page.blocked_by:
         return REFUSED

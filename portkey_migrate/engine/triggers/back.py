@@ -50,6 +50,10 @@ class _Back(Model):
     def operator_can_answer(self) -> None:
         self.preconditions.refuse_without_operator(self.subject, self.to_state, [items.from_data(row.item) for row in self.rows()[0]], "rollback")
 
+    def report_left_out(self) -> None:
+        if self.left_out:
+            self.execution.say({"event": "note", "text": f"Not checked for the rollback of {self.subject.id}: {', '.join(self.left_out)}"})
+
     def record(self) -> None:
         (rows, first), inventory = self.rows(), self.subjects.inventory(self.subject)
         self.transition = self.subjects.journal.begin(

@@ -28,6 +28,7 @@ class _Forward(Model):
     fail: Callable[[Transition, Subject, MigrateError], NoReturn]  # ends a transition in which a step has failed
     transition: Transition = field(init=False)
     check_records: list[CheckRecord] = field(init=False, default_factory=list)
+    _leaves_out_checks: bool = field(init=False, default=False)
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -54,6 +55,7 @@ class _Forward(Model):
 
     def run_check(self, id_: str) -> bool:
         if self.refusals:
+            self._leaves_out_checks = True
             return True
         applicable, now = self._checks
         try:
@@ -72,6 +74,11 @@ class _Forward(Model):
         if (failure := failure_of(self.subject.id, self.check_records)) is not None:
             self.refusals.append(failure)
         return not self.refusals
+
+    def report_left_out(self) -> None:
+        if self._leaves_out_checks:
+            which = "The other checks" if self.check_records else "The checks of the clusters"
+            self.execution.say({"event": "note", "text": f"{which} did not run. To run them: migrate preflight {self.subject.id}"})
 
     # ---- the transition ----
 

@@ -1,4 +1,4 @@
-"""What all models share: every guard runs, and the first refusal names the others."""
+"""What all models share: the guards run, the first refusal names the others, and a guard that is left out after it is named, too."""
 
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ class Model:
     dest: str
     state: str = field(init=False)  # the machine sets it, after `act`
     refusals: list[MigrateError] = field(init=False, default_factory=list)
+    left_out: list[str] = field(init=False, default_factory=list)  # the rules that did not run after a refusal
 
     def __post_init__(self) -> None:
         self.state = self.subject.state
@@ -38,10 +39,14 @@ class Model:
         with log.bound(subject=self.subject.id, trigger=self.trigger):
             if state_machines.fire(self.life, self, self.trigger, self.dest):
                 return None
+            self.report_left_out()
         first = self.refusals[0]
         others = dict.fromkeys(refusal.what for refusal in self.refusals if refusal.what != first.what)
         first.why = ". ".join(filter(None, (first.why, *(f"Also: {what}" for what in others))))
         return first
+
+    def report_left_out(self) -> None:
+        """Tells the operator which guards did not run, so that nobody takes the refusal for the only obstacle."""
 
     def is_allowed(self) -> bool:
         """Runs only the guards."""
@@ -60,6 +65,8 @@ class Model:
     def run_rule(self, rule: Rule) -> bool:
         if not (rule.only_if_clear and self.refusals):
             self.keep_refusal(getattr(self, rule.name.replace("-", "_")))
+        elif not rule.asks:
+            self.left_out.append(rule.name)
         return True
 
     def run_check(self, id_: str) -> bool:

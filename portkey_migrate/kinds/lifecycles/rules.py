@@ -15,7 +15,7 @@ WINDOW_IS_OPEN = Rule(
     "window-is-open", "A downtime begins inside its window. If all apps stop together, the operator has agreed to that", on_resume=True
 )
 OPERATOR_CAN_ANSWER = Rule(
-    "operator-can-answer", "A terminal, `-y` or `--confirm` can answer each question that lies ahead", only_if_clear=True, on_resume=True
+    "operator-can-answer", "A terminal, `-y` or `--confirm` can answer each question that lies ahead", only_if_clear=True, on_resume=True, asks=True
 )
 DONE_WHEN_HOLDS = Rule("done-when-holds", "The checks under `done-when:` of the phase pass")
 
@@ -27,7 +27,7 @@ EVERY_STEP_HAS_AN_UNDO = Rule("every-step-has-an-undo", "No step was attempted t
 NOBODY_NEEDS_IT = Rule("nobody-needs-it", "Nothing that names the subject under `needs:` has begun")
 ROLLBACK_IS_SAFE = Rule("rollback-is-safe", "The checks pass that the move has stored with its rollback", only_if_clear=True)
 VM_HOLDS_NO_DATA = Rule("vm-holds-no-data", "The rollback deletes no VM that has the only copy of a volume", only_if_clear=True)
-OPERATOR_AGREES = Rule("operator-agrees", "The operator has confirmed what is given up, if anything is", only_if_clear=True)
+OPERATOR_AGREES = Rule("operator-agrees", "The operator has confirmed what is given up, if anything is", only_if_clear=True, asks=True)
 K3S_HAS_NOT_ENDED = Rule("k3s-has-not-ended", "The conversion of the last K3s server has not begun")
 
 # ---- sets that several kinds use ----

@@ -29,6 +29,7 @@ class Rule(NamedTuple):
     meaning: str
     only_if_clear: bool = False  # it connects to the clusters or asks the operator, so it is left out after another rule has refused
     on_resume: bool = False  # it runs again when an interrupted transition continues
+    asks: bool = False  # it is about a question to the operator, and not about the subject
 
 
 class Arrow(NamedTuple):

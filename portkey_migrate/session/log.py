@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -24,5 +24,9 @@ def log_progress(state: Path, say: EventHandler, clock: Clock) -> Iterator[Event
         if event.get("event") != "wait":
             log.write(clock, **event)
 
-    with file, log.to_file(file):
-        yield report
+    try:
+        with log.to_file(file):
+            yield report
+    finally:
+        with suppress(OSError):  # on a full disk it tries the lost lines again, and its error would replace the result of the command
+            file.close()

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import io
+import json
 from typing import Any
 
 import pytest
 
 from portkey_migrate.errors import UnknownName, Unreachable
+from portkey_migrate.systems.local import log
 
 from .conftest import Api, error_reply, reply
 
@@ -69,6 +72,17 @@ def test_pod_creation_is_tested_with_a_dry_run(api: Api) -> None:
     assert result["status"] == 403
     assert "exceeded quota: pm-fence" in result["message"]
     assert api.requests[0].query == "dryRun=All"
+
+
+def test_log_tells_a_dry_run_from_a_request_that_changes_something(api: Api) -> None:
+    """The log has no queries, so without the key both would look the same."""
+    api.on("POST", PODS, reply(201, {}))
+    api.on("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", reply(201, {"status": {"allowed": True}}))
+    with log.to_file(file := io.StringIO()):
+        api.kube().ask("dry-run-pod", namespace="speedtest")
+        api.kube().ask("can-i", verb="create", kind="Namespace", namespace="")
+    lines = map(json.loads, file.getvalue().splitlines())
+    assert [line.get("dry_run") for line in lines if line["method"] == "POST"] == [True, None]
 
 
 def test_pod_is_queried_through_the_api_server(api: Api) -> None:

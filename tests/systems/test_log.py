@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import io
 import json
+import os
 import threading
 from types import SimpleNamespace
 
 import pytest
 
 from portkey_migrate.engine.execution import Execution
+from portkey_migrate.journal import state_files
 from portkey_migrate.ports import CommandResult, HttpReply
+from portkey_migrate.session.log import log_progress
 from portkey_migrate.systems.local import log
 from portkey_migrate.systems.local.logged_ports import LoggedRun, LoggedTransport
 from portkey_migrate.systems.local.real import RealTasks
@@ -88,6 +91,14 @@ def test_full_disk_does_not_fail_a_request():
     with log.to_screen(shown.append), log.to_file(FullDisk()), log.request(ToyClock(), "kubernetes") as values:
         values["status"] = 200
     assert shown[0].endswith(" request system=kubernetes status=200 took=0.0")
+
+
+def test_full_disk_fails_neither_an_event_nor_the_end_of_the_command(tmp_path, monkeypatch):
+    monkeypatch.setattr(state_files, "opened", lambda *_: os.open("/dev/full", os.O_WRONLY))
+    said, shown = [], []
+    with log_progress(tmp_path, said.append, ToyClock()) as report, log.to_screen(shown.append):
+        report({"event": "down", "subject": "app/a"})
+    assert (len(said), len(shown)) == (1, 1)
 
 
 def test_begin_of_a_transition_is_logged_with_its_number(file):

@@ -67,12 +67,14 @@ def attempt(clock: Clock, number: int, **values: Any) -> None:
     import structlog
 
     structlog.contextvars.bind_contextvars(attempt=number)
-    _write_if_possible(clock, "attempt", values)
+    write(clock, "attempt", **values)
 
 
 def write(clock: Clock, /, event: str, **values: Any) -> None:
+    """A full disk or a closed stderr must not look like a request that has failed, or end a move in its downtime."""
     for logger in tuple(_loggers):
-        logger.msg(event, at=clock.now().isoformat(), **values)
+        with suppress(OSError):
+            logger.msg(event, at=clock.now().isoformat(), **values)
 
 
 @contextmanager
@@ -88,10 +90,4 @@ def request(clock: Clock, system: str, **values: Any) -> Iterator[dict[str, Any]
         values["error"] = type(error).__name__
         raise
     finally:
-        _write_if_possible(clock, "request", {"system": system, **values, "took": round(clock.monotonic() - began, 4)})
-
-
-def _write_if_possible(clock: Clock, event: str, values: dict[str, Any]) -> None:
-    """A full disk or a closed stderr must not look like a request that has failed."""
-    with suppress(OSError):
-        write(clock, event, **values)
+        write(clock, "request", system=system, **values, took=round(clock.monotonic() - began, 4))

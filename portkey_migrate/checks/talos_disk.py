@@ -9,7 +9,6 @@ from portkey_migrate.model.results import CheckResult, ok, unknown, warn
 from portkey_migrate.nodes.talos_local_data import data_on
 from portkey_migrate.text.quoting import listed
 
-TALOS_DISK_HAS_NO_DATA = "talos-disk-has-no-data"
 _SHOWN = 8
 
 

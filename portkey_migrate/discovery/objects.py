@@ -71,10 +71,6 @@ class ClusterObjects:
         """Whether these are all objects of a kind, each with its `spec` and `status`, so that a check needs no list of its own."""
         return kind in self.kinds and kind not in self.unread and kind not in INCOMPLETE
 
-    def is_namespaced(self, kind: str) -> bool:
-        """Whether the objects of a kind are in namespaces. Most are, so this is assumed for a kind that the cluster lacks."""
-        return self.kinds.get(kind, True)
-
     def __contains__(self, key: object) -> bool:
         return key in self._by_key
 

@@ -102,7 +102,7 @@ def test_all_objects_are_read_with_one_paged_list_for_each_kind_and_without_valu
     objects = read_objects(api.kube())
     assert sorted(map(str, objects)) == ["Mouse.example.org/house/jerry", "Secret/house/a", "Secret/house/b"]
     assert "canary" not in str(list(objects.items()))
-    assert (objects.unread, objects.is_namespaced("Node"), len(objects.list("Secret", "house"))) == ({"Node": "forbidden"}, False, 2)
+    assert (objects.unread, objects.kinds["Node"], len(objects.list("Secret", "house"))) == ({"Node": "forbidden"}, False, 2)
     assert paths(api) == ["/api", "/apis", "/api/v1/secrets", "/api/v1/secrets", "/api/v1/nodes", "/apis/example.org/v2/mice"]
 
 

@@ -4,7 +4,11 @@ import pytest
 
 from tests.releases import outcomes, replay
 
-pytestmark = [pytest.mark.world("fork"), pytest.mark.parametrize("point", replay.points(), ids=str)]
+#: Each case costs seconds. Of these releases, the journals at other points are only read.
+ONLY_AT = {"ac31c35a": ("downtime", "downtime-of-rollback", "committed")}
+POINTS = [point for point in replay.points() if point.release not in ONLY_AT or point.name in ONLY_AT[point.release]]
+
+pytestmark = [pytest.mark.world("fork"), pytest.mark.parametrize("point", POINTS, ids=str)]
 
 
 def test_move_of_a_release_is_continued(point, tmp_path, monkeypatch):

@@ -1,4 +1,4 @@
-"""The journals of releases can be read completely, without being changed. `tests/moves` continues and rolls back each of them."""
+"""The journals of releases can be read completely, without being changed. `tests/moves` continues them and rolls them back."""
 
 import json
 from dataclasses import asdict
@@ -11,6 +11,7 @@ from portkey_migrate.journal import formats, read, seal
 from portkey_migrate.steps import items
 from tests.releases import outcomes, replay
 from tests.releases.replay import Point
+from tests.releases.upgrades import stored_format
 
 BEGUN = Point("d6c8758a", "ceph", "downtime")
 
@@ -27,6 +28,12 @@ def is_part_of(stored, decoded):
     if isinstance(stored, list):
         return len(stored) == len(decoded) and all(map(is_part_of, stored, decoded))
     return stored == decoded
+
+
+@pytest.mark.parametrize(("release", "expected"), [("90853d10", 1), ("d6c8758a", 2), ("ac31c35a", 3)])
+def test_fixtures_of_a_release_have_its_format(release, expected, tmp_path, monkeypatch):
+    state = replay.unpack(BEGUN._replace(release=release), tmp_path, monkeypatch, accept=False)
+    assert stored_format(state / "journal.db") == expected
 
 
 @pytest.mark.parametrize("point", replay.points(), ids=str)

@@ -1,4 +1,4 @@
-"""The shipped plan, which describes one real migration, and the same migration in one evening."""
+"""The shipped plan, which describes the migration of the cluster portkey, and the same migration in one evening."""
 
 from __future__ import annotations
 

@@ -89,7 +89,7 @@ def write_example(folder: Path, *, all_at_once: bool = False) -> Result:
     if any((folder / "phases").glob("*")):
         raise Usage(f"{folder} already has a plan", why="--example writes into an empty folder", hint="migrate lint")
     written, kept = _write(folder, example.texts(all_at_once=all_at_once))
-    return Result("This is the plan of one real migration, whose clusters you do not have", (), written, kept, is_example=True)
+    return Result("This is an example plan, for clusters that you do not have", (), written, kept, is_example=True)
 
 
 # ---- reading ----

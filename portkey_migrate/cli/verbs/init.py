@@ -21,7 +21,7 @@ STRATEGIES = ROLLING, ALL_AT_ONCE
     is_flag=False,
     flag_value=ROLLING,
     default=None,
-    help="Write the plan of a real migration as an example, without reading a cluster.",
+    help="Write the plan for another cluster as an example, without reading yours.",
 )
 @click.option(
     "--strategy",

@@ -162,7 +162,7 @@ def _fields(thing: Any, names: Mapping[str, str], kind: str, front: str = "") ->
 
 
 class Allowed(NamedTuple):
-    """One line of the reviewed list."""
+    """One line of the list of allowed differences."""
 
     object: str
     field: str
@@ -172,13 +172,13 @@ class Allowed(NamedTuple):
 
 @cache
 def allowed() -> tuple[Allowed, ...]:
-    """The reviewed list of allowed differences: one object and one field each, with the reason."""
+    """The list of allowed differences: one object and one field each, with the reason."""
     lines = yaml.safe_load((resources.files("portkey_migrate.lab.verdict") / "allowed.yaml").read_text()) or []
     return tuple(Allowed(line["object"], line.get("field", ""), line["reason"], line.get("of", "app")) for line in lines)
 
 
 def differences(before: Simulation | Normal, after: Simulation | Normal) -> list[dict[str, Any]]:
-    """Every field that differs, with the reason if the reviewed list allows it, else None.
+    """Every field that differs, with the reason if allowed.yaml lists it, else None.
 
     An object that was added or removed is one line, field "". Secret values are hashed, so a difference shows no value.
     """

@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from portkey_migrate.cli.closed_pipes import discard, write_to_stderr
+
 if TYPE_CHECKING:
     from portkey_migrate.errors import MigrateError
 
@@ -31,12 +33,11 @@ def report_errors(arguments: Sequence[str]) -> Iterator[ExitStatus]:
         yield exit_status
         sys.stdout.flush()
     except KeyboardInterrupt:
-        sys.stderr.write("\nStopped. Run the same command to continue.\n")
+        write_to_stderr("\nStopped. Run the same command to continue.\n")
         exit_status.value = INTERRUPTED
-    except BrokenPipeError:
-        # `migrate history | head`: without this, Python prints another error while it closes stdout.
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-        exit_status.value = 0
+    except BrokenPipeError:  # `migrate history | head`
+        discard(sys.stdout)
+        exit_status.value = exit_status.value or 0
     except Exception as error:  # noqa: BLE001 - every unexpected exception becomes PKM-0001
         exit_status.value = show(to_migrate_error(error), arguments)
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import signal
-import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from types import FrameType
 
+from portkey_migrate.cli.closed_pipes import write_to_stderr
 from portkey_migrate.errors import Interrupted
 
 
@@ -24,8 +24,7 @@ def finish_current_step(stop: Callable[[], None]) -> Iterator[None]:
         if pressed:
             raise KeyboardInterrupt
         pressed.append(number)
-        sys.stderr.write("\nStopping after the current step. Press Ctrl-C again to stop immediately. You can continue later in both cases.\n")
-        sys.stderr.flush()
+        write_to_stderr("\nStopping after the current step. Press Ctrl-C again to stop immediately. You can continue later in both cases.\n")
         stop()
 
     before = signal.signal(signal.SIGINT, on_signal)

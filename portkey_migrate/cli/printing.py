@@ -7,6 +7,7 @@ import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.cli.closed_pipes import write_to_stderr
 from portkey_migrate.cli.wait_line import WaitLine
 from portkey_migrate.report import formats
 from portkey_migrate.report.escaping import shown
@@ -71,15 +72,13 @@ def qr_code(draw: Callable[[bool], Sequence[str]]) -> None:
 def notice(page: Page) -> None:
     """Prints a message that is not the result, on stderr."""
     _WAIT.clear()
-    sys.stderr.write(formats.render(page, "table", terminal_of(sys.stderr)))
-    sys.stderr.flush()
+    write_to_stderr(formats.render(page, "table", terminal_of(sys.stderr)))
 
 
 def question(text: str) -> None:
     """Prints a question on stderr. The cursor stays on its line."""
     _WAIT.clear()
-    sys.stderr.write(formats.render(Lines((text,)), "table", terminal_of(sys.stderr)).rstrip("\n") + " ")
-    sys.stderr.flush()
+    write_to_stderr(formats.render(Lines((text,)), "table", terminal_of(sys.stderr)).rstrip("\n") + " ")
 
 
 def progress(lines: Iterable[str]) -> None:
@@ -87,15 +86,13 @@ def progress(lines: Iterable[str]) -> None:
     _WAIT.clear()
     terminal = terminal_of(sys.stderr)
     width = terminal.width if sys.stderr.isatty() else 0
-    sys.stderr.write("".join(terminal.print(part.rstrip()) + "\n" for line in lines for part in fold(line, width, _INDENT)))
-    sys.stderr.flush()
+    write_to_stderr("".join(terminal.print(part.rstrip()) + "\n" for line in lines for part in fold(line, width, _INDENT)))
 
 
 def log_line(line: str) -> None:
     """Prints a line of the log on stderr. It is not folded, so that `grep` finds all of it."""
     _WAIT.clear()
-    sys.stderr.write(terminal_of(sys.stderr).print(shown(line)) + "\n")
-    sys.stderr.flush()
+    write_to_stderr(terminal_of(sys.stderr).print(shown(line)) + "\n")
 
 
 def event(data: Mapping[str, Any]) -> None:
@@ -103,5 +100,4 @@ def event(data: Mapping[str, Any]) -> None:
     import json
 
     _WAIT.clear()
-    sys.stderr.write(json.dumps(dict(data), default=str) + "\n")
-    sys.stderr.flush()
+    write_to_stderr(json.dumps(dict(data), default=str) + "\n")

@@ -1,0 +1,21 @@
+"""Output whose reader has ended, such as `head`, or `tee` after Ctrl-C. A move must not stop in its downtime because of that."""
+
+from __future__ import annotations
+
+import os
+import sys
+from typing import TextIO
+
+
+def write_to_stderr(text: str) -> None:
+    """Writes at once. If nobody reads any more, this text and all later ones are dropped."""
+    try:
+        sys.stderr.write(text)
+        sys.stderr.flush()
+    except BrokenPipeError:
+        discard(sys.stderr)
+
+
+def discard(stream: TextIO) -> None:
+    """Without this, Python reports another error while it closes the stream, and exits with 120."""
+    os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())

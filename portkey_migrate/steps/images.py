@@ -13,7 +13,7 @@ from portkey_migrate.cluster.context import Context, is_ready
 from portkey_migrate.cluster.workloads import WORKLOADS, containers_of, pod_spec, wanted_pods
 from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.model.results import CheckResult, not_yet, ok
-from portkey_migrate.steps import Step
+from portkey_migrate.steps.target_workload import TargetWorkloadStep
 
 _STRATEGY = ("spec.strategy.type", "spec.strategy.rollingUpdate")
 #: It holds the values of these fields while they are replaced, so that they also come back in the commit after a rollback.
@@ -21,21 +21,11 @@ _OWN_STRATEGY = f"metadata.annotations.{escape_key('portkey-migrate.io/own-strat
 
 
 @dataclass(frozen=True)
-class PinImages(Step):
+class PinImages(TargetWorkloadStep):
     """Adds the digest that runs on K3s to each image of a stopped workload on Talos that has the same tag as on K3s."""
 
     kind: ClassVar[str] = "pin-images"
     verbs: ClassVar[tuple[str, ...]] = ("get", "annotate")
-    workload: str
-    namespace: str
-    member: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:target/{self.workload}/{self.namespace}/{self.member}"
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", self.workload, self.namespace, self.member)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         original = Ref("source", self.workload, self.namespace, self.member)

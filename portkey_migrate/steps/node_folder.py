@@ -15,6 +15,7 @@ from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, Volume, flatten, value_at
 from portkey_migrate.model.results import CheckResult, not_yet
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.target_workload import TargetWorkloadStep
 from portkey_migrate.volumes.volume_place import with_claims
 
 _DEFAULT_CLASS = r"metadata.annotations.storageclass\.kubernetes\.io/is-default-class"
@@ -97,20 +98,10 @@ class MakeFolderClaim(MakeFolderVolume):
 
 
 @dataclass(frozen=True)
-class MountClaims(Step):
+class MountClaims(TargetWorkloadStep):
     """Lets a stopped workload on Talos mount the claims in place of the folders, if GitOps has created it as it is on K3s."""
 
     kind: ClassVar[str] = "mount-claims"
-    workload: str
-    namespace: str
-    member: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:target/{self.workload}/{self.namespace}/{self.member}"
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", self.workload, self.namespace, self.member)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         path = f"{WORKLOADS[self.workload].template}.spec.volumes"

@@ -20,7 +20,7 @@ from portkey_migrate.cluster.names import FENCE, MADE_BY, MADE_BY_FIELD, WITHOUT
 from portkey_migrate.errors import SendRefused
 from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key, flatten, unflatten, value_at
 from portkey_migrate.ports import Clock, System
-from portkey_migrate.volumes.helper_pods import DEADLINE, PAUSE, HelperPods, part
+from portkey_migrate.volumes.helper_pods import DEADLINE, HelperPods, part
 from portkey_migrate.volumes.volume_copy import ENVIRONMENT, OTHER_VOLUME, SOURCE_IS_EMPTY, program_files
 from portkey_migrate.volumes.volume_copy.tree import KEPT
 
@@ -106,12 +106,6 @@ class Copies(HelperPods):
         status = {"phase": value_at(pod.object, "status.phase"), **self._failure(one, pod.object)}
         fields = {"metadata": {"annotations": value_at(pod.object, "metadata.annotations") or {}}, "status": status}
         return Observation(fields, pod.version, pod.uid, pod.deleting)
-
-    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
-        return (), ""
-
-    def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
-        self.clock.sleep(min(timeout, PAUSE))
 
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
         """`progress`: the last line that the sender of a pass has written. `pods`: the sides on which a Pod of it exists."""

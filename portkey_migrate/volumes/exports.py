@@ -143,12 +143,6 @@ class Exports(HelperPods):
         fields = {"metadata": {"annotations": value_at(pod.object, "metadata.annotations") or {}}, "status": {"phase": phase, "problem": problem}}
         return Observation(fields, pod.version, pod.uid, pod.deleting)
 
-    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
-        return (), ""
-
-    def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
-        self.clock.sleep(min(timeout, PAUSE))
-
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
         """The questions, their arguments and their answers.
 

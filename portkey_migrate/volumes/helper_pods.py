@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from itertools import count
 from typing import Any, TypeVar
@@ -28,6 +28,12 @@ _LAST_LINES = 20  # a result can be followed by warnings
 class HelperPods:
     def __init__(self, systems: Mapping[str, System], clock: Clock) -> None:
         self.systems, self.clock = systems, clock
+
+    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
+        return (), ""
+
+    def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
+        self.clock.sleep(min(timeout, PAUSE))
 
     def output(self, pod: Ref, container: str, *, lines: int = _LAST_LINES, previous: bool = False) -> Mapping[str, Any]:
         """{records, problem, forbidden}: the last JSON objects that a Pod has printed, whole and not masked, or why they cannot be read."""

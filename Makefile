@@ -67,15 +67,16 @@ test-services: $(READY) ## Notifications and exports with the real ntfy, Alertma
 test-volumes: $(READY) ## Copy a volume with 100,000 files and 2 GB between two processes, with kills
 	@$(PYTEST) tests/large_volume $(PYTEST_ARGS)
 
-servers: $(READY) ## Install the API server and etcd that `conformance` needs (once)
+servers: $(READY) ## Install the API server and etcd that `conformance` and `bench` need (once)
 	@$(BIN)/python -m tests.e2e.programs --servers
 
-bench: $(READY) ## Benchmarks: start-up time, journal, large plans, downtime
+bench: servers ## Benchmarks: start-up time, journal, large plans, downtime, 500 apps
 	@$(BIN)/python -m benchmarks.cold_start
 	@$(BIN)/python -m benchmarks.durable_step
 	@$(BIN)/python -m benchmarks.status_at_scale
 	@$(BIN)/python -m benchmarks.plan_load
 	@$(BIN)/python -m benchmarks.outage
+	@$(BIN)/python -m benchmarks.many_apps
 
 picture: $(READY) ## Update the picture in the README from the output of the demo
 	@COLUMNS=100 $(BIN)/python -m portkey_migrate.rehearsal.demo > .venv/demo.txt 2>&1

@@ -189,10 +189,14 @@ class MachineData:
     def _read_owners(self, side: str) -> Iterator[_PodOwner]:
         pods = [pod for pod in self.cluster.list(side, "Pod") if not pod["metadata"]["name"].startswith(OF_LOCAL_PATH)]
         owned: set[int] = set()
+        by_creator: dict[tuple[str, str, str], list[Object]] = {}
+        for pod in pods:
+            for creator in _creators(pod):
+                by_creator.setdefault((pod["metadata"]["namespace"], *creator), []).append(pod)
         for kind, path in _TEMPLATES.items():
             for workload in self.cluster.list(side, kind):
                 namespace, name = workload["metadata"]["namespace"], workload["metadata"]["name"]
-                own = [pod for pod in pods if pod["metadata"]["namespace"] == namespace and _is_pod_of(pod, kind, name)]
+                own = by_creator.get((namespace, kind, name), [])
                 spec, labels = (value_at(workload, f"{path}.{part}") or {} for part in ("spec", "metadata.labels"))
                 owned.update(id(pod) for pod in own if _places(pod["spec"]) == _places(spec))  # a Pod of an earlier template can have others
                 yield _PodOwner(f"{kind} {namespace}/{name}", namespace, labels, spec, self._machines_of(spec, own))
@@ -305,11 +309,11 @@ def _places(spec: Object) -> list[Any]:
     return [place for volume in spec.get("volumes") or () if (place := value_at(volume, "hostPath.path") or share_of(volume))]
 
 
-def _is_pod_of(pod: Object, kind: str, name: str) -> bool:
-    """Whether a workload has created a Pod. The ReplicaSet of a Deployment and the Job of a CronJob have its name and a suffix."""
-    between = {"Deployment": "ReplicaSet", "CronJob": "Job"}.get(kind)
-    owners = [(owner["kind"], str(owner["name"])) for owner in pod["metadata"].get("ownerReferences") or ()]
-    return any((of, named.rpartition("-")[0]) == (between, name) if between else (of, named) == (kind, name) for of, named in owners)
+def _creators(pod: Object) -> set[tuple[str, str]]:
+    """Kind and name of the workloads that have created a Pod. The ReplicaSet of a Deployment and the Job of a CronJob have its name and a suffix."""
+    above = {"ReplicaSet": "Deployment", "Job": "CronJob"}
+    owners = [(str(owner["kind"]), str(owner["name"])) for owner in pod["metadata"].get("ownerReferences") or ()]
+    return {(above[kind], name.rpartition("-")[0]) if kind in above else (kind, name) for kind, name in owners}
 
 
 def _server(share: str) -> str:

@@ -16,8 +16,8 @@ from portkey_migrate.model.results import CheckResult, block, not_yet, ok, skip,
 from portkey_migrate.text.quoting import shell_word
 from portkey_migrate.volumes.nfs import share_of, shares_of_pod
 
-#: Reading the inventory refuses `hostPath`.
-_KEEPS = ("persistentVolumeClaim", "ephemeral", "nfs", "csi", "rbd", "cephfs", "iscsi")
+#: Reading the inventory refuses `hostPath`. The claim of an `ephemeral` volume is deleted with its Pod.
+_KEEPS = ("persistentVolumeClaim", "nfs", "csi", "rbd", "cephfs", "iscsi")
 
 
 def inventory_of(context: Context) -> AppInventory:
@@ -50,13 +50,13 @@ def app_is_as_planned(context: Context) -> CheckResult:
 
 @check(data=NO_DATA, scenario="stateless-with-volume", reads=("source",), sources="facts/kubernetes#reclaim-policy")
 def app_keeps_no_data(context: Context) -> CheckResult:
-    """No member has a volume that outlives its Pod, apart from shares that it only reads: this method does not move data."""
+    """No member has a volume that outlives its Pod, apart from shares and inline CSI volumes that it only reads: this method does not move data."""
     volumes_found = []
     for member in inventory_of(context).members:
         workload = context.get(member.ref("source")).object or {}
         spec = pod_spec(member.kind, workload)
         only_read = {share for share, _ in shares_of_pod(spec, {})} - {share for share, writes in shares_of_pod(spec, {}) if writes}
-        volumes = [volume for volume in spec.get("volumes") or [] if share_of(volume) not in only_read]
+        volumes = [volume for volume in spec.get("volumes") or [] if share_of(volume) not in only_read and not value_at(volume, "csi.readOnly")]
         volumes_found += [f"{member.name}: {volume['name']} ({kind})" for volume in volumes for kind in _KEEPS if volume.get(kind)]
         volumes_found += [
             f"{member.name}: {value_at(claim, 'metadata.name')} (volumeClaimTemplate)"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from portkey_migrate.cluster.workloads import WORKLOADS
@@ -12,7 +12,7 @@ from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.ways import HOST_PATH, NFS, SMB, Ways, storage_of
 from portkey_migrate.model import Plan, value_at
 from portkey_migrate.model.ways import COPY, EXPORT, LEFT_BEHIND, OPERATOR, REMOUNT, VolumeSettings
-from portkey_migrate.nodes.machine_data import data_folders, folders_left_behind, only_node
+from portkey_migrate.nodes.machine_data import HOST_PATHS, data_folders, folders_left_behind, only_node
 from portkey_migrate.volumes.nfs import is_smb, share_of
 
 
@@ -42,7 +42,7 @@ def pod_specs(assignment: Assignment, app: AssignedApp) -> list[Mapping[str, Any
 
 
 def list_mounts(assignment: Assignment, plan: Plan | None) -> list[Mount]:
-    """Every claim of K3s, then the folders of the apps. Without a plan, the ways are those that `migrate init` proposes."""
+    """Every claim of K3s, then the folders that its workloads mount without one. Without a plan, the ways are those that `migrate init` proposes."""
     mounts = [*_claims(assignment, plan), *_folders(assignment, plan)]
     exports = plan is not None and plan.all_at_once is not None
     return [mount._replace(way=EXPORT) if exports and mount.way == COPY else mount for mount in mounts]
@@ -72,16 +72,23 @@ def _claims(assignment: Assignment, plan: Plan | None) -> Iterator[Mount]:
         yield Mount("claim", name, way, place.apps, storage_of(volume) if volume else "", size, only_node(volume))
 
 
-def _folders(assignment: Assignment, plan: Plan | None) -> Iterator[Mount]:
-    users: dict[tuple[str, str, str, str], dict[str, None]] = {}
+def _folders(assignment: Assignment, plan: Plan | None) -> list[Mount]:
+    """A folder that an app mounts has the way of that app, whatever else mounts it."""
+    users: dict[Mount, dict[str, None]] = {}
     for name, app in assignment.apps.items():
         left_behind = folders_left_behind(plan.apps[name], plan) if plan is not None else set()
-        for spec in pod_specs(assignment, app):
-            found = [("hostPath", folder, LEFT_BEHIND if folder in left_behind else COPY, HOST_PATH) for folder in data_folders(spec)]
-            for volume in filter(share_of, spec.get("volumes") or ()):
-                storage = SMB if is_smb(volume) else NFS
-                found.append((storage, share_of(volume), REMOUNT, storage))
-            for place in found:
-                users.setdefault(place, {})[name] = None
-    for (key, folder, way, storage), apps in sorted(users.items()):
-        yield Mount(key, folder, way, tuple(apps), storage)
+        for mount in _mounted_directly(pod_specs(assignment, app), left_behind):
+            users.setdefault(mount, {})[name] = None
+    of_apps = {mount.name for mount in users}
+    others = (pods.spec for key, templates in assignment.index.workloads.items() if not assignment.places[key].apps for pods in templates)
+    given_up = {folder.rstrip("/") for folder in plan.leave_behind.get(HOST_PATHS, ())} if plan is not None else set()
+    users |= {mount: {} for mount in _mounted_directly(others, given_up) if mount.name not in of_apps}
+    return [mount._replace(apps=tuple(apps)) for mount, apps in sorted(users.items())]
+
+
+def _mounted_directly(specs: Iterable[Mapping[str, Any]], left_behind: Collection[str]) -> Iterator[Mount]:
+    for spec in specs:
+        yield from (Mount("hostPath", folder, LEFT_BEHIND if folder in left_behind else COPY, (), HOST_PATH) for folder in data_folders(spec))
+        for volume in filter(share_of, spec.get("volumes") or ()):
+            storage = SMB if is_smb(volume) else NFS
+            yield Mount(storage, share_of(volume), REMOUNT, (), storage)

@@ -12,6 +12,8 @@ from portkey_migrate.report.pages import Block, Column, Command, Line, Table
 
 #: The sections after those of the apps.
 _SECTIONS = {"shared": "Shared", "platform": "Platform", "left-behind": "Left behind", "unassigned": "Unassigned"}
+#: The keys of volumes without a claim, as the screen calls them.
+_FOLDERS = {"hostPath": "hostPath", "nfs": "NFS", "smb": "SMB"}
 _ROLES = ("workload", "claim", "route", "")
 _COLUMNS = (Column(""), Column(""), Column("", folds=True, below=True))
 Row = tuple[str, str, str]
@@ -57,8 +59,11 @@ class InventoryPage(NamedTuple):
                 row = (kind, f"{found['namespace']}/{found['name']}".lstrip("/"), "; ".join(filter(None, note)))
                 rows[assignment, apps[0] if assignment == "app" else ""].append(row)
         for volume in self.content["volumes"]:
-            for app in volume["apps"] if "claim" not in volume else ():
-                rows["app", app].append(("NFS" if "nfs" in volume else "hostPath", volume.get("nfs") or volume["hostPath"], volume["way"]))
+            for key in _FOLDERS.keys() & volume.keys():
+                for app in volume["apps"]:
+                    rows["app", app].append((_FOLDERS[key], volume[key], volume["way"]))
+            if "hostPath" in volume and not volume["apps"]:  # unlike a share, it ends with its machine
+                rows["left-behind" if volume["way"] == "left-behind" else "unassigned", ""].append(("hostPath", volume["hostPath"], ""))
         return rows
 
     def _summary(self, *, wide: bool) -> Iterator[Block]:

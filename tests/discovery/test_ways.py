@@ -118,6 +118,13 @@ def test_folder_of_a_node_is_copied_but_no_socket_device_or_folder_of_the_system
     assert propose_methods(assignment)["game"].method == "copy"
 
 
+def test_folders_of_a_workload_in_no_app_are_listed_too():
+    folders = ({"hostPath": {"path": path}} for path in ("/var/log", "/srv/metrics", "/srv/world"))
+    assignment = assigned(workload("agent", *folders, NFS, kind="DaemonSet"), workload("game", {"hostPath": {"path": "/srv/world"}}))
+    listed = [(mount.name, mount.apps) for mount in list_mounts(assignment, None)]
+    assert listed == [("/srv/metrics", ()), ("/srv/world", ("game",)), ("192.168.1.5:/films", ())]
+
+
 def test_operator_decides_about_folders_that_cannot_be_copied():
     agent = workload("agent", {"hostPath": {"path": "/srv/state"}}, kind="DaemonSet")
     proposals = propose_methods(assigned(agent, workload("tool", {"hostPath": {"path": "/srv/tool.ini", "type": "File"}})))

@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from portkey_migrate import recipes
+from portkey_migrate.checks.app import app_keeps_no_data
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.assignment import assign
 from portkey_migrate.discovery.inventory import read_inventory
@@ -190,6 +191,20 @@ def test_apps_on_one_claim_move_together_if_its_file_server_ends_with_k3s(tmp_pa
     case = Case("image-by-tag", tmp_path, [*users, *claim("default", "files", nfs={"server": "192.168.1.11", "path": "/files"})])
     inventory = case.inventory("editor")
     assert ([member.name for member in inventory.members], [volume.way for volume in inventory.volumes]) == (["editor", "viewer"], ["copy"])
+
+
+@pytest.mark.parametrize(
+    ("source", "passes"),
+    [
+        ({"ephemeral": {"volumeClaimTemplate": {}}}, True),
+        ({"csi": {"driver": "secrets-store.csi.k8s.io", "readOnly": True}}, True),
+        ({"csi": {"driver": "files.example.com"}}, False),
+    ],
+)
+def test_volume_that_ends_with_its_pod_or_is_only_read_needs_no_method_for_data(source, passes, tmp_path):
+    case = Case("image-by-tag", tmp_path, [workload("Deployment/tool/tool", pods={"volumes": [{"name": "extra", **source}]})])
+    context = Context("app/tool", "", None, {"source": K3s(case.objects)}, None, None, inventory=case.inventory("tool"))
+    assert (case.plan.apps["tool"].method, app_keeps_no_data(context).passes) == ("stateless", passes)
 
 
 def test_custom_resource_of_an_application_belongs_to_its_app(tmp_path):

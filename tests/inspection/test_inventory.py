@@ -52,6 +52,16 @@ def test_document_has_the_keys_on_which_scripts_rely_and_no_content_of_an_object
     assert "hunter2" not in json.dumps(document)
 
 
+def test_screen_has_a_share_without_a_claim_and_the_folder_of_an_agent():
+    share = {"name": "films", "csi": {"driver": "smb.csi.k8s.io", "volumeAttributes": {"source": "//nas/films"}}}
+    folders = [{"name": "node", "hostPath": {"path": path}} for path in ("/var/log", "/srv/metrics")]
+    manifests = [workload("Deployment/films/films", pods={"volumes": [share]}), workload("DaemonSet/default/agent", pods={"volumes": folders})]
+    content = overview(assigned(manifests, {"films": {}}), plan({"films": {}}), {})
+    of_apps, _, unassigned = " ".join(render(InventoryPage(content), "table", Terminal(width=80)).split()).partition("Unassigned")
+    assert "SMB nas:/films remount" in of_apps
+    assert "hostPath /srv/metrics" in unassigned
+
+
 @pytest.mark.world("fork", "subprocess", "sleep")
 def test_app_that_the_plan_lacks_is_unassigned_and_one_that_k3s_lacks_is_blocked(tmp_path):
     folder = tmp_path / "home"

@@ -32,7 +32,7 @@ def callers_still_reach_the_app(context: Context) -> CheckResult:
 
     calling = callers_of(named & led)
     # Another workload began to call them after the app was prepared.
-    missed = callers_of(service for service in named - led if callers_of([service]) and _leads_to_the_app(context, *service))
+    missed = callers_of(service for service in named - led if callers_of([service]) and leads_to_the_app(context, *service))
     values = {"value": len(missed), "threshold": 0, "callers": calling, "cluster": "source"}
     if missed:
         fix = f"prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
@@ -67,7 +67,7 @@ def only_nodes_reach_called_services(context: Context) -> CheckResult:
     return ok("no node port is open for calls", value=0, threshold=0, cluster="both")
 
 
-def _leads_to_the_app(context: Context, namespace: str, service: str) -> bool:
+def leads_to_the_app(context: Context, namespace: str, service: str) -> bool:
     """Whether a Service on the source selects Pods of the app."""
     members = [member for member in inventory_of(context).members if member.namespace == namespace]
     found = context.get(Ref("source", "Service", namespace, service)).object if members else None

@@ -1,5 +1,6 @@
 """Before Talos exists, `migrate` finds what would keep the plan from finishing."""
 
+import json
 import re
 
 from tests.e2e.case import CASES, Case
@@ -12,6 +13,20 @@ ANSWERS = {
     "restic": "rest:http://192.168.1.1:8000/a",
 }
 SERVICE = "/api/v1/namespaces/notes/services/notes"
+WEBHOOK = {
+    "apiVersion": "admissionregistration.k8s.io/v1",
+    "kind": "ValidatingWebhookConfiguration",
+    "metadata": {"name": "notes"},
+    "webhooks": [
+        {
+            "name": "pods.notes.example",
+            "clientConfig": {"service": {"namespace": "notes", "name": "notes"}},
+            "rules": [{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}],
+            "admissionReviewVersions": ["v1"],
+            "sideEffects": "None",
+        }
+    ],
+}
 
 
 def test_no_machine_is_converted_for_a_plan_that_cannot_finish(case, tmp_path_factory, installed):
@@ -44,3 +59,9 @@ def test_no_machine_is_converted_for_a_plan_that_cannot_finish(case, tmp_path_fa
 
     plan.write_text(f"{plan.read_text()}\nleave-behind:\n  objects: [Deployment/later/later]\n")
     assert blocked() == set()
+
+    source.kubectl("create", "--filename=-", stdin=json.dumps(WEBHOOK))
+    try:
+        assert ("app/notes", "api-server-works-without-the-app") in blocked()
+    finally:
+        source.kubectl("delete", "validatingwebhookconfiguration", "notes")

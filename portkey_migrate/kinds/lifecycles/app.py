@@ -21,6 +21,7 @@ STATES = ("planned", "prepared", "quiesced", "transferred", "started", "routed",
 
 #: Before anything is created on Talos.
 PREPARATION = (
+    "api-server-works-without-the-app",
     "app-is-as-planned",
     "app-is-not-on-the-target",
     "app-keeps-no-data",
@@ -58,6 +59,7 @@ PREPARATION = (
 )
 #: Before users can notice the move. Days can have passed since the preparation, so many of its checks run again.
 CUTOVER = (
+    "api-server-works-without-the-app",
     "backup-is-fresh",
     "backup-is-real",
     "backup-keeps-three",

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from portkey_migrate import checks
 from portkey_migrate.rehearsal.rehearse import rehearse
 from tests.lab_operator import REPO, canary, encodings, lab_operator
 
@@ -50,7 +51,9 @@ SCENARIOS = ("same-cluster-twice", "target-node-not-ready", "permission-missing"
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_failed_check_shows_no_secret(name: str, tmp_path: Path) -> None:
     """Errors quote the replies of servers, which can contain secrets."""
-    rehearse("app/speedtest", scenario=name, home=REPO, folder=tmp_path)
+    document = rehearse("app/speedtest", scenario=name, home=REPO, folder=tmp_path)
+    assert document["verdict"] == "blocked"
+    assert name in {checks.by_id(id_).scenario for id_ in document["blocked_by"]}
     checked, leaking = leaks(tmp_path)
     assert checked > 3
     assert leaking == []
@@ -58,8 +61,10 @@ def test_failed_check_shows_no_secret(name: str, tmp_path: Path) -> None:
 
 def test_log_of_a_failed_pod_is_not_recorded(tmp_path: Path) -> None:
     """It is only shown on a terminal, because a filter cannot recognize every secret. Here the output of the commands goes to files."""
-    result = rehearse("app/speedtest", scenario="target-never-ready", home=REPO, folder=tmp_path)
-    assert "rolled back" in str(result) or "prepared" in str(result)
+    document = rehearse("app/speedtest", scenario="target-never-ready", home=REPO, folder=tmp_path)
+    assert document["verdict"] == "blocked"
+    assert "was rolled back" in document["refusal"]
+    assert [(app["state"], app["serves"]) for app in document["apps"]] == [("prepared", "source")]
     written = [path for path in tmp_path.rglob("*") if path.is_file() and ("commands" in path.parts or path.name in WRITTEN or "undo" in path.parts)]
     assert any(b"0 of 1 Pods ready" in path.read_bytes() for path in written)
     assert not [path for path in written if b"no connection to the database" in path.read_bytes()]
@@ -75,7 +80,8 @@ def test_move_with_data_and_rollback_write_no_secret(tmp_path: Path) -> None:
 
 def test_killed_command_leaves_no_secret(tmp_path: Path) -> None:
     """Neither does the command that continues."""
-    rehearse("app/speedtest", kill="20", home=REPO, folder=tmp_path)
+    document = rehearse("app/speedtest", kill="20", home=REPO, folder=tmp_path)
+    assert (document["reasons"], document["crashes"]["by_sigkill"]) == ([], 1)
     checked, leaking = leaks(tmp_path)
     assert checked > 10
     assert leaking == []

@@ -13,9 +13,10 @@ import pytest
 
 from portkey_migrate.errors import Usage
 from portkey_migrate.journal import read
-from portkey_migrate.lab import worlds
+from portkey_migrate.lab import copies, worlds
 from portkey_migrate.rehearsal import crash_suite, seed_suite
 from portkey_migrate.rehearsal.rehearse import rehearse
+from tests.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork")
 SUBJECT = "app/speedtest"
@@ -64,7 +65,7 @@ def test_document_has_exactly_these_keys(home: Path, tmp_path: Path) -> None:
 def test_source_serves_the_app_after_a_rollback_from_any_state(home: Path, tmp_path: Path, state: str) -> None:
     """There is no outage, and only allowed differences remain."""
     document = rehearse_speedtest(home, tmp_path, rollback_at=state)
-    assert document["reasons"] == []
+    assert (document["verdict"], document["reasons"]) == ("clean", [])
     assert document["apps"][0]["serves"] == "source"
     assert document["apps"][0]["outage_seconds"] == 0
     assert all(difference["allowed_by"] for difference in document["differences"])
@@ -87,20 +88,36 @@ def test_kill_at_a_crash_point_does_not_change_the_result(home: Path, tmp_path: 
 
 def test_app_moves_with_one_command(home: Path, tmp_path: Path) -> None:
     """Without a stop at the gates."""
-    assert rehearse("app/vaultwarden", home=home, folder=tmp_path, to="routed")["reasons"] == []
+    document = rehearse("app/vaultwarden", home=home, folder=tmp_path, to="routed")
+    assert (document["verdict"], document["reasons"], document["apps"][-1]["state"]) == ("clean", [], "routed")
 
 
 def test_move_continues_while_its_own_backup_runs(home: Path, tmp_path: Path) -> None:
     """The killed command had started the backup."""
-    document = rehearse("app/vaultwarden", home=home, folder=tmp_path, kill="89")
-    assert document["reasons"] == []
+    with lab_operator(tmp_path, home=home) as operator:
+
+        def backup_is_requested() -> bool:
+            return any((line["cluster"], line["kind"]) == ("source", "ReplicationSource") for line in operator.lab.ask("ledger", ours=True))
+
+        options = ("-y", "--confirm", "portkey")
+        assert operator.run_command("advance", "task", "vm-snapshots", *options).code == 0
+        assert operator.run_command("advance", "app", "vaultwarden", *options).code == 0
+        command = ("advance", "app", "vaultwarden", "--to", "routed", *options)
+        operator.kill(*command, when=backup_is_requested)
+        operator.wait(5)
+        operator.lab.ask("save", path=str(tmp_path / "world"), state=False)
+        (backup,) = copies.load(tmp_path / "world").store.list("source", "ReplicationSource", "vaultwarden")
+        assert backup["status"]["lastSyncStartTime"]
+        result = operator.run_command(*command)
+        assert (result.code, operator.states()["app/vaultwarden"]) == (0, "routed"), result.err
 
 
 def test_delayed_duplicate_does_no_harm(home: Path, tmp_path: Path) -> None:
     """The patch that opens the fence arrives a second time, after the next read."""
-    document = rehearse_speedtest(home, tmp_path, fault="delayed-duplicate@11")
-    assert document["reasons"] == []
-    assert document["faults"][0]["hit"]
+    document = rehearse_speedtest(home, tmp_path, fault="delayed-duplicate@13")
+    assert (document["verdict"], document["reasons"]) == ("clean", [])
+    (hit,) = document["faults"][0]["hit"]
+    assert hit["at"] == "PATCH namespaces/speedtest@target 2.1#1", "give the number of the call that opens the fence"
 
 
 _RUN = """

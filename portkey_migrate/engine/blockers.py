@@ -21,14 +21,14 @@ _LASTING = ("app-keeps-no-data", "statefulsets-keep-their-claims")
 
 def blockers(subjects: Subjects) -> dict[str, list[CheckRecord]]:
     """The failed checks of each app of the plan, by its name. An app whose move has begun has none. `subjects`: as from `Subjects.of_source`."""
-    apps = (subjects.find(id_) for id_ in subjects.plan.subjects() if isinstance(subjects.plan.entry(id_), App))
-    return {app.name: [] if subjects.recorded_method(app) else _of_app(subjects, app) for app in apps}
+    return {app.name: [] if subjects.recorded_method(app) else _of_app(subjects, app) for app in _apps(subjects)}
 
 
 def stranded_apps(subjects: Subjects) -> dict[str, str]:
     """The apps that have workloads on K3s and cannot move, each with the first reason. An entry that selects nothing keeps nothing there."""
     apps = read_assignment(subjects.phase_context("K3s")).apps
-    failed = {name: records or _before_common_stop(subjects, subjects.find(f"app/{name}")) for name, records in blockers(subjects).items()}
+    lasting = blockers(subjects)
+    failed = {app.name: lasting[app.name] or _before_common_stop(subjects, app) for app in _apps(subjects)}
     return {name: records[0].result.message for name, records in failed.items() if records and apps[name].workloads}
 
 
@@ -36,6 +36,10 @@ def refusal(subjects: Subjects, subject: Subject, error: Blocked) -> CheckRecord
     """A refusal to read or to plan a subject, as a failed check."""
     result = error.data.get("result") or block(error.what, error.why or error.hint)
     return CheckRecord(subject.id, error.data.get("check") or "app-is-as-planned", result, subjects.ports.clock.now())
+
+
+def _apps(subjects: Subjects) -> list[Subject]:
+    return [subjects.find(id_) for id_ in subjects.plan.subjects() if isinstance(subjects.plan.entry(id_), App)]
 
 
 def _of_app(subjects: Subjects, app: Subject) -> list[CheckRecord]:

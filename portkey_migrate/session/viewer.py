@@ -100,10 +100,12 @@ class Viewer:
     def _checks_of_k3s(self, context: Context) -> list[checks.CheckDefinition]:
         """Data on a machine only warns if machines are converted one by one: there is time to move it until its own machine is next.
 
-        Once Talos exists, what is unassigned keeps no app from moving.
+        What is unassigned keeps no app from moving once Talos exists, or if the operator ends K3s after a task with that check.
         """
-        will_end = "source" in context.sides and ends_k3s(self.plan, context)
-        assigned = [replace(checks.by_id("everything-is-assigned"), blocks=not context.has_target)] if will_end else []
+        check, has_source = checks.by_id("everything-is-assigned"), "source" in context.sides
+        converts_all = has_source and ends_k3s(self.plan, context)
+        is_task = has_source and any((task.method, task.text) == ("check", check.id) for task in self.plan.tasks.values())
+        assigned = [replace(check, blocks=converts_all and not context.has_target)] if converts_all or is_task else []
         if context.has_target:
             return assigned
         data = replace(checks.by_id("data-on-machines-is-in-the-plan"), blocks=self.plan.all_at_once is not None)

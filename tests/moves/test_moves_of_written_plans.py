@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+import yaml
 
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.rehearsal.rehearse import rehearse
@@ -58,3 +59,21 @@ def test_copy_continues_after_a_kill(home_of: HomeOf, tmp_path: Path, point: int
     journal = ReadOnlyJournal(tmp_path / "run" / "recorded" / "points" / f"{point:04d}" / "state")
     rows = journal.rows(journal.transitions("app/notes")[-1].id)
     assert [row.name for row in rows if row.attempt and row.done_at is None] == [step], "give the number of a crash point inside this step"
+
+
+@pytest.mark.world("fork", "subprocess", "sleep")
+def test_operator_is_not_told_to_switch_off_k3s_while_an_app_is_in_no_plan(home_of, tmp_path):
+    """The plan converts no machine, so no conversion runs the check."""
+    home = write(home_of("attic"), tmp_path / "home")
+    (last,) = home.glob("phases/*-end-of-k3s.yaml")
+    for phase in set(home.glob("phases/[0-9]*.yaml")) - {last}:
+        phase.unlink()
+    rows = yaml.safe_load(last.read_text())["do"][-2:]
+    assert rows[-1]["task"] == "k3s-may-end"
+    last.write_text(yaml.safe_dump({"goal": "K3s ends", "do": rows}))
+    (home / "phases" / "apps.yaml").write_text("apps: {}\n")
+    with lab_operator(tmp_path, "attic", home) as operator:
+        preflight = operator.run_command("preflight")
+        assert (preflight.code, "would end with K3s" in preflight.out) == (0, True), preflight
+        refusal = operator.run_command("advance", "-y", "--confirm", "attic")
+        assert (refusal.code, "Deployment/notes/notes" in refusal.err) == (3, True), refusal

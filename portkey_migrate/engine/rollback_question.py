@@ -48,7 +48,7 @@ def rollback_question(
     return (
         f"{data} "
         f"Expected downtime: {about(outages.last_rollback(transitions), method.rollback_seconds)}. "
-        f"{f'Checked now: {possible}. ' if possible else ''}{'' if method.outage_task else 'No other app is rolled back. '}Roll back to K3s?"
+        f"{f'Checked now: {possible}. ' if possible else ''}{'' if method.outage_task else 'No other app goes back with it. '}Roll back to K3s?"
     )
 
 

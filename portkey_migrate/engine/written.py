@@ -97,7 +97,9 @@ def _databases(context: Context, inventory: AppInventory) -> Iterator[Part]:
 def _shares(inventory: AppInventory) -> Iterator[Part]:
     if inventory.shares:
         yield Part("files on NFS")
-    if inventory.copied or (not inventory.shares and len(inventory.images) < len(inventory.volumes)):
+    if inventory.copied:
+        yield Part("files on copied volumes")
+    elif not inventory.shares and len(inventory.images) < len(inventory.volumes):
         yield Part("volumes outside of Ceph")
 
 

@@ -83,6 +83,7 @@ def test_rows_are_compared_with_the_count_before_the_stop() -> None:
         (Systems(5, None), WITH_DATABASE, {"counted": {"a": 1}}, "at most about 5 B; not measured: database rows (rows: timed out)"),
         (Systems(5, None), replace(FOUND, shares=("192.0.2.1:/photos",)), {}, "at most about 5 B; not measured: files on NFS"),
         (Systems(5, None), replace(FOUND, volumes=(), shares=("192.0.2.1:/photos",)), {}, "not measured: files on NFS"),
+        (Systems(5, None), replace(FOUND, volumes=(replace(FOUND.volumes[0], image="", way="copy"),)), {}, "not measured: files on copied volumes"),
     ],
 )
 def test_what_cannot_be_measured_is_named(systems: Systems, inventory: AppInventory, options: Any, message: str) -> None:

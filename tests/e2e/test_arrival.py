@@ -44,6 +44,9 @@ def schedule_a_run(case, after):
     for cluster in case.clusters:
         for app in APPS:
             cluster.patch(cron_job(app), {"spec": {"schedule": f"{minute % 60} * * * *"}})
+            # After a new schedule, the controller sleeps until its next time. Any other change makes it start the run of a minute that has begun.
+            for value in ("now", None):
+                cluster.patch(cron_job(app), {"metadata": {"annotations": {"home.arpa/wake-up": value}}})
     return minute
 
 

@@ -118,6 +118,8 @@ def _users(facts: _RecordedFacts, serves: str) -> str:
     entry = f"the ingress of K3s{f' ({address})' if address else ''}"
     if CLUSTERS.get(effect(row).partition(":")[2]) != serves:
         return f"served by {serves}, not checked since the last change"
+    if row.name.startswith("app-runs-on-"):  # the check of an app without a route
+        return f"served by {serves}, without an ingress; last check {facts.when(row.done_at)}"
     path = f"through {entry}, which forwards to Talos" if serves == "Talos" else f"through {entry}"
     if _values(row).get("direct"):
         path = f"at {address}"
@@ -148,7 +150,8 @@ def _rollback(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None
 
 def _rollback_from_talos(facts: _RecordedFacts, subject: Any, end: RollbackEnd | None) -> str:
     if end is not None and end.needs:
-        return f"{end.sentence(facts.now, facts.tz)}; first `migrate rollback node {end.needs}`"
+        outlook = ", and its disks are destroyed" if end.is_final else f"; first `migrate rollback node {end.needs}`"
+        return f"{end.sentence(facts.now, facts.tz)}{outlook}"
     guarantee, volumes = facts.past.moves[-1].guarantee, facts.past.moves[-1].found.get("volumes")
     # Only RBD has a check of its clients. CephFS and shares have the same files on both clusters.
     has_only_files = guarantee.get("data") == "same-volume" and volumes and not any(volume.get("image") for volume in volumes)

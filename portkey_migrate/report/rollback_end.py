@@ -17,6 +17,7 @@ class RollbackEnd(NamedTuple):
     at: datetime
     why: str
     needs: str = ""  # the machine that must be rolled back first; "": a rollback is possible, but can lose data
+    is_final: bool = False  # that machine cannot return to K3s either
 
     def sentence(self, now: datetime, tz: tzinfo | None) -> str:
         what = "No rollback is possible" if self.needs else "A rollback can lose data"
@@ -32,7 +33,7 @@ def ends(snapshot: Any, guard: GuardRecord | None) -> dict[str, RollbackEnd]:
             continue
         at, why = guard.why_ended(subject.id, past.moves) if guard is not None and not snapshot.untrusted else ("", "")
         if last is not None and (k3s_is_destroyed(snapshot) or subject.strategy != ALL_AT_ONCE):
-            out[subject.id] = RollbackEnd(_left_at(snapshot, last), f"K3s has ended with {last.name}", last.name)
+            out[subject.id] = RollbackEnd(_left_at(snapshot, last), f"K3s has ended with {last.name}", last.name, k3s_is_destroyed(snapshot))
         elif at:
             out[subject.id] = RollbackEnd(datetime.fromisoformat(at), why)
     return out

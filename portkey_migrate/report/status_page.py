@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 _GATES = {"operator": "ready for the next step", "soak": "soaking"}
 #: Effects that a check of an app's data confirms. They are the evidence of the first line.
-_OF_THE_DATA = ("backed-up:", "one-writer:", "scheduled-backup:")
+_OF_THE_DATA = ("backed-up:", "copies:", "one-writer:", "scheduled-backup:")
 _WORDS = {"✔": "done", "◐": "moving", "‖": "waiting", "✖": "needs you", "○": "not begun"}
 
 

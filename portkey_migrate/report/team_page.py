@@ -158,7 +158,7 @@ def build(
         known = report._replace(apps=_with_planned(report.apps, plan, "app"), phases=_with_planned(report.phases, plan, "phase"))
         nodes = _with_planned(nodes, plan, "node")
     last = _last_k3s_node(plan, nodes) if plan is not None else None
-    if last is not None and last.symbol != "○":
+    if last is not None and last.symbol != "○" and not _k3s_is_destroyed(known):
         back = f"after {_name(last)} was rolled back"
         known = known._replace(apps=[app._replace(back=back) if app.serves == "Talos" else app for app in known.apps])
     found = plans.warnings(plan) if plan is not None else []
@@ -228,6 +228,8 @@ def _rollback(report: Report, last: SubjectStatus | None, one_way: Sequence[str]
     """Until when apps can be rolled back. They need a machine that runs K3s, so the last one that leaves it is the limit."""
     if all(app.serves != "Talos" for app in report.apps):
         return ["No app runs on Talos yet."]
+    if _k3s_is_destroyed(report):
+        return ["No app can be rolled back, because the disks of K3s are destroyed."]
     out = [f"The copy on K3s was deleted, so these apps cannot be rolled back: {listed(list(one_way), len(one_way))}."] if one_way else []
     if last is None:
         why = "the plan does not name every machine of K3s" if plan is not None else "the plan cannot be read"
@@ -235,6 +237,10 @@ def _rollback(report: Report, last: SubjectStatus | None, one_way: Sequence[str]
     if last.symbol != "○":
         return [*out, f"No app can be rolled back now, because {_name(last)} was the last node of K3s. Roll back {_name(last)} first."]
     return [*out, f"Apps can be rolled back until {_name(last)}, the last node of K3s, is converted in phase {last.phase}. No date is set."]
+
+
+def _k3s_is_destroyed(report: Report) -> bool:
+    return any(app.rollback_end is not None and app.rollback_end.is_final for app in report.apps)
 
 
 def _data_loss(report: Report, now: datetime, tz: tzinfo | None) -> list[str]:

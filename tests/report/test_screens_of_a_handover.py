@@ -21,7 +21,7 @@ from portkey_migrate.journal.read import Past
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.model import Change, Ref
 from portkey_migrate.model.results import CheckResult
-from portkey_migrate.report import active_writer, app_facts, causes, failures, formats, status_page
+from portkey_migrate.report import active_writer, app_facts, causes, failures, formats, status_page, team_page
 from portkey_migrate.report.failures import Failure
 from portkey_migrate.report.preflight import Preflight
 from portkey_migrate.report.progress import Progress
@@ -326,3 +326,34 @@ def test_rollback_ends_with_the_last_machine_of_k3s(snapshots: Any, now: datetim
     why = "K3s has ended with metal1"
     assert facts["rollback"] == f"No rollback is possible since 14:02:07: {why}; first `migrate rollback node metal1`"
     assert (facts["back"], ended) == ("after metal1 was rolled back", {"at": "2026-11-24T14:02:07.000Z", "why": why})
+
+
+def test_rollback_of_a_machine_is_not_advised_after_its_k3s_disk_was_erased(snapshots, now):
+    snapshot = snapshots["handover-in-the-soak"]()
+    node = Subject("node", "metal0", "installed", 1, "convert", since=now)
+    snapshot = replace(snapshot, subjects=[*snapshot.subjects, node], k3s_is_destroyed=True)
+    facts, _ = _facts(snapshot, now)
+    assert facts["rollback"] == "No rollback is possible since 14:02:07: K3s has ended with metal0, and its disks are destroyed"
+    page = team_page.build(snapshot, None, now=now, state_folder="state/", tz=UTC)
+    assert page.rollback == ("No app can be rolled back, because the disks of K3s are destroyed.",)
+
+
+def _with_rows_changed(snapshot, change):
+    pasts = {subject: replace(past, rows=[change(row) for row in past.rows]) for subject, past in snapshot.past.items()}
+    return replace(snapshot, past=pasts)
+
+
+def test_app_without_a_route_is_not_said_to_pass_an_ingress(snapshots, now):
+    def without_route(row):
+        return replace(row, name="app-runs-on-target") if row.item.get("effect") == "serves:target" else row
+
+    facts, _ = _facts(_with_rows_changed(snapshots["handover-in-the-soak"](), without_route), now)
+    assert facts["users"].startswith("served by Talos, without an ingress; last check")
+
+
+def test_comparison_of_a_copy_counts_as_a_data_check(snapshots, now):
+    def as_copy(row):
+        return replace(row, item={**row.item, "effect": "copies:target"}, done_at=now) if row.item.get("effect") == "one-writer:target" else row
+
+    snapshot = _with_rows_changed(snapshots["handover-in-the-soak"](), as_copy)
+    assert "Last data check: 14:02:07." in str(status_page.build(snapshot, state_folder="state/", now=now, tz=UTC))

@@ -112,12 +112,17 @@ def test_next_app_waits_for_the_soak_and_for_its_window(page_of: Callable[..., T
     ]
 
 
-def test_rollback_is_possible_until_the_last_machine_leaves_k3s(page_of: Callable[..., TeamPage]) -> None:
+def test_rollback_is_possible_until_the_last_machine_leaves_k3s(page_of: Callable[..., TeamPage], journals: Journals, plan: Plan) -> None:
     limit = "Apps can be rolled back until metal0, the last node of K3s, is converted in phase 4-critical-apps-and-metal0. No date is set."
     assert page_of("soak").rollback == (limit,)
     finished = page_of("finished")
-    assert finished.rollback == ("No app can be rolled back now, because metal0 was the last node of K3s. Roll back metal0 first.",)
-    assert {one.back for one in finished.apps} == {"after metal0 was rolled back"}
+    assert finished.rollback == ("No app can be rolled back, because the disks of K3s are destroyed.",)
+    assert {app.back for app in finished.apps} == {"not possible"}
+    snapshot = load(journals.state("finished"), page=None, past=True, moves=True)
+    snapshot = replace(snapshot, subjects=[subject for subject in snapshot.subjects if subject.id != "task/free-k3s-disks"])
+    with_disks = team_page.build(snapshot, plan, now=status_page.newest(snapshot), state_folder="state/", tz=DUBAI)
+    assert with_disks.rollback == ("No app can be rolled back now, because metal0 was the last node of K3s. Roll back metal0 first.",)
+    assert {app.back for app in with_disks.apps} == {"after metal0 was rolled back"}
     assert (finished.users.headline, finished.users.next) == ("All apps have moved, and none is down", ())
 
 

@@ -51,4 +51,4 @@ def rollback_is_possible(context: Context) -> CheckResult:
     if missing:
         fix = "kubectl uncordon NODE" if not schedulable else f"migrate rollback task {moved}" if moved else ""
         return block("; ".join(missing), fix, **values)
-    return ok(f"{len(schedulable)} nodes can run Pods, {len(wanted)} objects exist", **values)
+    return ok(f"{len(schedulable)} node{'' if len(schedulable) == 1 else 's'} can run Pods, {len(wanted)} objects exist", **values)

@@ -123,6 +123,10 @@ class ObjectIndex:
         self.owners = {key: owner for key, manifest in self.objects.items() if (owner := self._owner(key, manifest))}
         self._tops = {key: self._top(key) for key in self.owners}
         self.made_by_migrate = {key for key in self.objects if any(MADE_BY in annotations_of(self.objects[link]) for link in (key, self.top(key)))}
+        claims = [self.objects[key] for key in self.made_by_migrate if key.kind == "PersistentVolumeClaim"]
+        self.made_by_migrate |= self.objects.keys() & {
+            ObjectKey("PersistentVolume", "", value_at(claim, "spec.volumeName") or "") for claim in claims
+        }
         self.keys = [key for key in self.objects if key not in self.made_by_migrate]
         self._by_kind: dict[str, list[ObjectKey]] = defaultdict(list)
         self.children: dict[ObjectKey, list[ObjectKey]] = {}  # the object at the top → everything below it

@@ -142,7 +142,8 @@ class Examination:
         self._versions[side] = seen["version"]
         if side == "source":
             self._nodes = list(seen["nodes"])
-        found.append(Finding(f"{name} API", ok(f"{kube.access.server}, Kubernetes {seen['version']}, {len(seen['nodes'])} nodes")))
+        nodes = "1 node" if len(seen["nodes"]) == 1 else f"{len(seen['nodes'])} nodes"
+        found.append(Finding(f"{name} API", ok(f"{kube.access.server}, Kubernetes {seen['version']}, {nodes}")))
         return [*found, Finding(f"clock of {name}", same_clock(self.connections.ports.clock.now(), seen["date"]))]
 
     def _proxmox(self) -> list[Finding]:

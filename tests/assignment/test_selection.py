@@ -97,3 +97,9 @@ def test_objects_of_an_app_stay_the_same_while_it_and_its_neighbour_move():
     without_a_journal = assigned(moving, apps)
     assert set(before.apps["films"].owned) - set(without_a_journal.apps["films"].owned) == {ObjectKey("Ingress", "media", "front")}
     assert without_a_journal.unaccounted() == before.unaccounted()
+
+
+def test_volume_of_a_claim_that_migrate_has_created_is_not_unassigned():
+    claim = {**manifest("PersistentVolumeClaim/media/pm-trial", annotations={MADE_BY: "pm-0a1b-1"}), "spec": {"volumeName": "of-trial"}}
+    assignment = assigned([claim, manifest("PersistentVolume//of-trial"), manifest("PersistentVolume//released")], {})
+    assert [place_of(assignment, f"PersistentVolume//{name}") for name in ("of-trial", "released")] == [("platform",), ("unassigned",)]

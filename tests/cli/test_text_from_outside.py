@@ -101,15 +101,15 @@ def test_log_messages_of_libraries_are_escaped(capsys: pytest.CaptureFixture[str
 
 
 def test_only_one_module_prints_variable_text(repo: Path) -> None:
-    """It escapes the text. `cli/root.py` prints only the help and the version."""
-    violations = []
+    """It escapes the text. `cli/root.py` prints only the help and the version, and `write_to_stderr` counts as printing."""
+    violations, exempt = [], ("cli/printing.py", "cli/root.py", "cli/closed_pipes.py")
     for file in sorted((repo / "portkey_migrate").rglob("*.py")):
         path = file.relative_to(repo / "portkey_migrate").as_posix()
-        if path in ("cli/printing.py", "cli/root.py") or path.startswith(("lab/", "rehearsal/")) or '__name__ == "__main__"' in file.read_text():
+        if path in exempt or path.startswith(("lab/", "rehearsal/")) or '__name__ == "__main__"' in file.read_text():
             continue
         for node in ast.walk(ast.parse(file.read_text())):
             called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""
-            prints = called in ("print", "click.echo", "click.secho", "sys.stdout.write", "sys.stderr.write", "input")
+            prints = called in ("print", "click.echo", "click.secho", "sys.stdout.write", "sys.stderr.write", "write_to_stderr", "input")
             if isinstance(node, ast.Call) and prints and not (node.args and isinstance(node.args[0], ast.Constant)):
                 violations.append(f"{path}:{node.lineno}: {called}")
     assert violations == []

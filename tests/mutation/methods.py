@@ -105,6 +105,7 @@ MUTATIONS = [
         guards=(
             Removal("source-is-quiet always passes", always_passing("source-is-quiet")),
             Removal("node-is-responsive always passes", always_passing("node-is-responsive")),
+            Removal("no fence on the source", change_recipe(without("fence-on:source"), "singleton")),
         ),
         refused_by="source-is-quiet",
     ),

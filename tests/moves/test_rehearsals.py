@@ -56,7 +56,7 @@ def test_document_has_exactly_these_keys(home: Path, tmp_path: Path) -> None:
     assert set(document["apps"][0]) == {
         "name", "method", "state", "serves", "acknowledged", "lost_writes", "double_writer_seconds", "outage_seconds", "outage_budget_seconds",
         "engine_outage_seconds", "waits", "failed_calls",
-        "both_clusters_seconds",
+        "both_clusters_seconds", "strategy",
     }  # fmt: skip
     assert set(document["crashes"]) == {"points", "recovered", "parked", "double_effects", "by_sigkill", "failed"}
 

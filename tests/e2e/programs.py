@@ -39,6 +39,7 @@ DEBIAN_PACKAGES = (
     "containerd",
     "containernetworking-plugins",
     "crun",
+    "haproxy",
     "iproute2",
     "iptables",
     "openssh-client",

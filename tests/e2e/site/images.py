@@ -109,7 +109,7 @@ def _debian():
 
 
 def _manifest(layers, environment=(), **settings):
-    settings["Env"] = ["PATH=/usr/local/bin:/usr/sbin:/usr/bin", *environment]
+    settings["Env"] = ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", *environment]
     root = {"type": "layers", "diff_ids": [layer["digest"] for layer in layers]}
     config = _store("config.v1+json", json.dumps({"architecture": "amd64", "os": "linux", "config": settings, "rootfs": root}).encode())
     manifest = {"schemaVersion": 2, "mediaType": MEDIA_TYPE + "manifest.v1+json", "config": config, "layers": layers}
@@ -135,9 +135,23 @@ def _postgres_image(_name):
     return _manifest([_debian(), layer.store()], ["PGDATA=/var/lib/postgresql/data"], Cmd=["docker-entrypoint.sh"], StopSignal="SIGINT")
 
 
+def _haproxy_image(_name):
+    """Debian's HAProxy with the paths, the user and the stop signal of the official image, and with BusyBox as in its Alpine variant."""
+    layer = Layer()
+    layer.copy("/usr/sbin/haproxy", to="usr/local/sbin/haproxy")
+    layer.copy(FILES / "haproxy.sh", to="usr/local/bin/docker-entrypoint.sh")
+    layer.add("etc/passwd", b"root:x:0:0::/root:/bin/sh\nhaproxy:x:99:99::/var/lib/haproxy:/sbin/nologin\n", mode=0o644)
+    layer.add("etc/group", b"root:x:0:\nhaproxy:x:99:\n", mode=0o644)
+    for folder in ("usr/local/etc/haproxy", "var/lib/haproxy"):
+        layer.add(folder, kind=tarfile.DIRTYPE)
+    command = {"Entrypoint": ["docker-entrypoint.sh"], "Cmd": ["haproxy", "-f", "/usr/local/etc/haproxy/haproxy.cfg"]}
+    return _manifest([_busybox(), layer.store()], **command, User="haproxy", WorkingDir="/var/lib/haproxy", StopSignal="SIGUSR1")
+
+
 RECIPES = {
     "pause": lambda _name: _manifest([_busybox()], Entrypoint=["sleep", "inf"]),
     "busybox": lambda _name: _manifest([_busybox()], Cmd=["sh"]),
+    "haproxy": _haproxy_image,
     "postgres": _postgres_image,
     **dict.fromkeys(("coredns", "kustomize-controller", "local-path-provisioner", "restic", "traefik"), _program_image),
 }

@@ -15,7 +15,7 @@ from portkey_migrate.model.changes import (
     unflatten,
     value_at,
 )
-from portkey_migrate.model.inventory import AppInventory, CalledService, Database, Host, Inventory, Member, NodeInventory, Volume, products
+from portkey_migrate.model.inventory import AppInventory, CalledService, Database, Host, Inventory, Member, NodeInventory, OpenPort, Volume, products
 from portkey_migrate.model.plan import (
     NEW_NODE,
     AllAtOnce,
@@ -40,6 +40,6 @@ API_VERSION = "portkey.dev/v1"
 __all__ = [
     "API_VERSION", "EXPORTED", "NEW_NODE", "STOPPED_NODE", "AllAtOnce", "App", "AppInventory", "CalledService", "Change", "Cluster",
     "CountedLines", "Database", "Direction", "Entry", "Fields", "Host", "Inventory", "MachineSettings", "Member", "Need", "Node", "NodeInventory",
-    "Observation", "Phase", "PhaseItem", "Plan", "Ref", "Selector", "Side", "Task", "Volume", "Window", "contains", "escape_key", "flatten",
-    "matches", "products", "split_path", "unflatten", "value_at",
+    "Observation", "OpenPort", "Phase", "PhaseItem", "Plan", "Ref", "Selector", "Side", "Task", "Volume", "Window", "contains", "escape_key",
+    "flatten", "matches", "products", "split_path", "unflatten", "value_at",
 ]  # fmt: skip

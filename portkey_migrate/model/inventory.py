@@ -15,6 +15,8 @@ from portkey_migrate.model.ways import COPY, EXPORT, REBIND, REMOUNT
 
 #: The kinds of fences: an admission policy for the app's Pods, a quota for its whole namespace, or none.
 BY_POLICY, BY_QUOTA, NO_FENCE = "policy", "quota", "none"
+#: What a route carries. gRPC, and TLS that the app itself ends, count as TCP.
+HTTP, TCP, UDP = "HTTP", "TCP", "UDP"
 
 
 @dataclass(frozen=True)
@@ -41,26 +43,62 @@ class Member:
 
 @dataclass(frozen=True)
 class Host:
-    """A host name of an app, with the Ingress that serves it, or the IngressRoute of Traefik."""
+    """One way in which users reach an app through a route: a host name, a path and a port."""
 
-    name: str
-    path: str  # answers with 2xx while the app works (`http:` in the plan); "": the app does not speak HTTP here
-    namespace: str
-    ingress: str
-    service: str
-    port: int
-    tls_secret: str  # "": the Ingress has no certificate of its own
-    kind: str = "Ingress"  # of the object that `ingress` names
-    https: bool = False  # it has no certificate of its own, but is served only over HTTPS
+    name: str  # as the route has it: it can be `*.example.org`, or `*` for every name
+    path: str  # shows whether the app works (`http:` in the plan, or `route_path`); "": it cannot be asked by HTTP here
+    namespace: str  # of the route
+    ingress: str  # the name of the route
+    service: str  # "": the route answers by itself, as a redirect does
+    port: int  # of the Service
+    tls_secret: str  # in the route's namespace; "": the route has no certificate of its own
+    kind: str = "Ingress"  # of the route
+    https: bool = False  # users reach it with TLS, also if it has no certificate of its own
+    route_path: str = "/"  # the path that the route serves
+    protocol: str = HTTP  # HTTP, TCP or UDP
+    service_namespace: str = ""  # "": that of the route
+    served_by: str = ""  # "KIND/namespace/name" of its IngressClass or Gateway; "": the ingress controller that the plan names
+    source_address: str = ""  # at which that controller serves on the source; "": unknown, or an earlier release began the move
+    target_address: str = ""  # the same on the target, when the move began
+    listener_port: int = 0  # on which that controller serves it; 0: the usual one of HTTP or HTTPS
+
+    @property
+    def uses_tls(self) -> bool:
+        return bool(self.tls_secret or self.https)
 
     @property
     def public_port(self) -> int:
-        """The port on which users reach it."""
-        return 443 if self.tls_secret or self.https else 80
+        """The port on which users reach it. 0: it does not speak HTTP, and the port of its entry point is unknown."""
+        return self.listener_port or (0 if self.protocol != HTTP else 443 if self.uses_tls else 80)
+
+    @property
+    def asked_name(self) -> str:
+        """A name that the route serves, for a request."""
+        return "portkey-migrate.invalid" if self.name == "*" else self.name.replace("*", "portkey-migrate", 1)
 
     def ref(self, side: str) -> Ref:
-        """The Ingress or IngressRoute."""
+        """The route."""
         return Ref(side, self.kind, self.namespace, self.ingress)
+
+    def service_ref(self, side: str) -> Ref:
+        return Ref(side, "Service", self.service_namespace or self.namespace, self.service)
+
+
+@dataclass(frozen=True)
+class OpenPort:
+    """A port of a Service of type NodePort or LoadBalancer, which clients reach without a route."""
+
+    namespace: str
+    service: str
+    protocol: str  # TCP, UDP or SCTP
+    port: int  # of the Service, and so at `addresses`
+    node_port: int = 0  # the same on both clusters; 0: clients use none
+    addresses: tuple[str, ...] = ()  # of its load balancer on the source
+    moves: bool = False  # these addresses are from a pool and move with the app. Else they are those of nodes, and end with K3s
+    is_local: bool = False  # `externalTrafficPolicy: Local`: only a node that has a Pod of the Service answers
+
+    def service_ref(self, side: str) -> Ref:
+        return Ref(side, "Service", self.namespace, self.service)
 
 
 @dataclass(frozen=True)
@@ -124,7 +162,7 @@ class AppInventory:
 
     applications: tuple[str, ...]  # its names in GitOps, for example those of its Argo CD Applications on each cluster
     members: tuple[Member, ...]  # in start order
-    hosts: tuple[Host, ...]  # (): it has no Ingress
+    hosts: tuple[Host, ...]  # (): it has no route
     secrets: tuple[str, ...]  # "namespace/name" of those that the members use, without TLS Secrets
     source_address: str  # IP of the source's ingress; "": it has none, and the app has no hosts
     target_address: str  # IP of the target's ingress; "": it has none yet
@@ -148,6 +186,13 @@ class AppInventory:
     strategy: str = ROLLING
     versions: tuple[tuple[str, str], ...] = ()  # "KIND/namespace/name" and `version_of` of each object, to notice a later change
     helm_objects: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects that `helm upgrade` changes
+    open_ports: tuple[OpenPort, ...] = ()
+
+    def address_of(self, host: Host, side: str) -> str:
+        """The address at which a cluster served a host when the move began; "" if it is unknown."""
+        if host.served_by:
+            return host.source_address if side == "source" else host.target_address
+        return self.source_address if side == "source" else self.target_address
 
     def shared_deployer(self, kind: str, namespace: str, name: str) -> SharedDeployer | None:
         return next((deployer for deployer in self.shared_deployers if deployer.name == f"{kind}/{namespace}/{name}"), None)
@@ -210,7 +255,7 @@ class AppInventory:
 
     @property
     def routes(self) -> tuple[Ref, ...]:
-        """The Ingresses and IngressRoutes on the source. One can serve several hosts."""
+        """Its routes on the source. One can serve several hosts."""
         return tuple(dict.fromkeys(host.ref("source") for host in self.hosts))
 
     def hosts_in(self, namespace: str) -> tuple[Host, ...]:

@@ -86,11 +86,13 @@ def applicable(back: Iterable[Item], recorded_changes: Mapping[str, Change], *, 
     """
     back = list(back)
     checks_needed = switchover_attempted or not any(isinstance(item, (Undo, steps.Step)) for item in back)  # a rollback can only ask something
+    # Only an undo that is needed takes back the step that it goes over. Without it, a route that was never switched would stay closed.
+    would_stay = {item.over.name for item in back if isinstance(item, Undo) and item.over and item.step.name not in recorded_changes}
     for item in back:
         if isinstance(item, Undo):
             needed = item.step.name in recorded_changes
         elif isinstance(item, steps.Step):
-            needed = switchover_attempted or item.rolls_back(recorded_changes)
+            needed = (switchover_attempted or item.rolls_back(recorded_changes)) and item.name not in would_stay
         elif isinstance(item, (Check, Question)) and item.follows:
             needed = item.follows in recorded_changes
         else:

@@ -5,7 +5,7 @@ import pytest
 from tests.releases import outcomes, replay
 
 #: Each case costs seconds. Of these releases, the journals at other points are only read.
-ONLY_AT = {"ac31c35a": ("downtime", "downtime-of-rollback", "committed")}
+ONLY_AT = {"ac31c35a": ("downtime", "downtime-of-rollback", "committed"), "e57bed37": ("switchover", "caller-moved", "downtime", "protected")}
 POINTS = [point for point in replay.points() if point.release not in ONLY_AT or point.name in ONLY_AT[point.release]]
 
 pytestmark = [pytest.mark.world("fork"), pytest.mark.parametrize("point", POINTS, ids=str)]

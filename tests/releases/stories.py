@@ -58,6 +58,16 @@ STORIES = {
         ),
     ),
     "copy": Story("attic", _app("notes", ("downtime", "scale-to-0:source"))),
+    "calls": Story(
+        "attic",
+        (
+            Command("advance app feeds"),
+            Command("advance app feeds"),
+            Command("advance app feeds", keep="caller-moved", wait=SOAK),
+            Command("advance app notes"),
+            Command("advance app notes", keep="protected", keep_inside=("downtime", "scale-up:target")),
+        ),
+    ),
     "node": Story(
         "portkey-start",
         (

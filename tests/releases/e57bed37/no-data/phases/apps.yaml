@@ -1,0 +1,2 @@
+apps:
+  speedtest: { method: stateless, soak: 10m }

@@ -1,8 +1,7 @@
-"""Moves and rollbacks that are killed at each request, or whose requests get lost or are delayed."""
+"""Moves and rollbacks of a toy system that are interrupted. `tests/moves/test_each_request_disturbed.py` does that at each request."""
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -157,43 +156,6 @@ def test_undisturbed_move_sends_each_change_once(harness: Harness) -> None:
 def test_rollback_restores_the_original_objects(harness: Harness) -> None:
     run_until_done(harness, advance("committed"))
     assert run_until_done(harness, rollback("planned")).state == "planned"
-    assert harness.values() == {"old": 0}
-
-
-@pytest.mark.parametrize("fault", ["lost", "late", "kill-before", "kill-after", "kill-late"])
-@pytest.mark.parametrize("n", range(REQUESTS_OF_A_MOVE))
-@pytest.mark.parametrize("delay_in_reads", [1, 2, 50])
-def test_repeated_command_completes_a_disturbed_move(harness: Harness, fault: str, n: int, delay_in_reads: int) -> None:
-    """The result is that of an undisturbed move, and no step takes effect twice."""
-    harness.toy.faults, harness.toy.delay_in_reads = {n: fault}, delay_in_reads
-    assert run_until_done(harness, advance("committed")).state == "committed"
-    harness.toy.deliver_delayed()
-    assert harness.values() == VALUES_AFTER_MOVE
-    assert len(harness.toy.effects) == len({token.partition("#")[0] for token, _ in harness.toy.effects})
-
-
-@pytest.mark.parametrize("fault", ["lost", "late", "kill-before", "kill-after", "kill-late"])
-@pytest.mark.parametrize("n", range(REQUESTS_OF_A_MOVE))
-@pytest.mark.parametrize("delay_in_reads", [1, 2, 50])
-def test_rollback_of_a_disturbed_move_restores_the_original_objects(harness: Harness, fault: str, n: int, delay_in_reads: int) -> None:
-    """Also if a delayed request arrives after the rollback."""
-    harness.toy.faults, harness.toy.delay_in_reads = {n: fault}, delay_in_reads
-    harness.run(advance("committed"))
-    run_until_done(harness, rollback("planned"))
-    harness.toy.deliver_delayed()
-    assert harness.values() == {"old": 0}
-    assert harness.state() == "planned"
-
-
-@pytest.mark.parametrize(("first", "second"), list(itertools.product(["lost", "late", "kill-before", "kill-after", "kill-late"], repeat=2)))
-@pytest.mark.parametrize("n", range(REQUESTS_OF_A_MOVE))
-def test_repeated_rollback_completes_after_two_faults(harness: Harness, first: str, second: str, n: int) -> None:
-    """They affect two successive requests of the rollback."""
-    run_until_done(harness, advance("committed"))
-    harness.toy.faults = {REQUESTS_OF_A_MOVE + n: first, REQUESTS_OF_A_MOVE + n + 1: second}
-    harness.toy.delay_in_reads = 3
-    run_until_done(harness, rollback("planned"))
-    harness.toy.deliver_delayed()
     assert harness.values() == {"old": 0}
 
 

@@ -74,6 +74,12 @@ class Case(Operator):
                 cluster.start()
             for namespace in self._namespaces(cluster) - before:
                 cluster.request("DELETE", f"/api/v1/namespaces/{namespace}")
+                # Kubernetes looks again only after 16 s if it finds a Pod in the namespace, and after 8 s if it finds a claim.
+                for resource in ("pods", "persistentvolumeclaims"):
+                    cluster.request("DELETE", f"/api/v1/namespaces/{namespace}/{resource}", {"gracePeriodSeconds": 0})
         for cluster, before in self._namespaces_before.items():
             wait_for("the deletion of the case's namespaces", lambda cluster=cluster, before=before: self._namespaces(cluster) <= before)
             cluster.request("DELETE", "/api/v1/persistentvolumes")
+            # The fence of an app outlives its namespace, and would block the next app of that name.
+            for resource in ("validatingadmissionpolicybindings", "validatingadmissionpolicies"):
+                cluster.request("DELETE", f"/apis/admissionregistration.k8s.io/v1/{resource}")

@@ -2,6 +2,7 @@
 
 import shutil
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -9,7 +10,7 @@ import pytest
 from portkey_migrate.rehearsal import sampling
 from tests.e2e.case import Case
 from tests.e2e.operating import install_wheel
-from tests.e2e.site import hardware
+from tests.e2e.site import hardware, policies, traefik
 from tests.e2e.site.cluster import K3S, TALOS, Cluster
 from tests.e2e.site.k3s_host import K3sHost
 from tests.e2e.site.network import Site, is_private_network
@@ -17,6 +18,7 @@ from tests.e2e.site.talos_machine import TalosMachine
 
 #: A sample has the tests of these files, all tests that need no cluster, and one other.
 WHOLE_MIGRATIONS = ("test_all_at_once.py", "test_rolling.py", "test_vaultwarden.py")
+RUN_ENDS = pytest.StashKey()
 
 
 def pytest_collection_modifyitems(items):
@@ -28,6 +30,12 @@ def pytest_collection_modifyitems(items):
     for item in items:
         if Path(__file__).parent in item.path.parents:
             item.add_marker(pytest.mark.world("subprocess", "sleep", "network"))
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_teardown(item, nextitem):
+    """Nobody needs clean clusters after the last test."""
+    item.session.stash[RUN_ENDS] = nextitem is None
 
 
 @pytest.fixture(scope="session")
@@ -60,14 +68,52 @@ def clusters(site):
         cluster.stop()
 
 
+@pytest.fixture(scope="session")
+def open_case(tmp_path_factory, installed, site, clusters, request):
+    """Makes a case on the shared clusters, as a context. A fixture of a whole file uses it where a test would use `case`."""
+
+    @contextmanager
+    def opened():
+        case = Case(tmp_path_factory.mktemp("case"), installed, site, *clusters)
+        try:
+            yield case
+        finally:
+            case.stop_users() if request.session.stash.get(RUN_ENDS, False) else case.clean_up()
+
+    return opened
+
+
 @pytest.fixture
-def case(tmp_path, installed, site, clusters):
-    case = Case(tmp_path, installed, site, *clusters)
-    yield case
-    case.clean_up()
-    for cluster in clusters:  # the fence of an app outlives its namespace, and would block the next app of that name
-        for resource in ("validatingadmissionpolicybindings", "validatingadmissionpolicies"):
-            cluster.request("DELETE", f"/apis/admissionregistration.k8s.io/v1/{resource}")
+def case(open_case):
+    with open_case() as case:
+        yield case
+
+
+@pytest.fixture
+def gateway_api(clusters):
+    """Traefik also serves Gateway API."""
+    with traefik.gateway_api(clusters):
+        yield
+
+
+@pytest.fixture
+def client_addresses(clusters):
+    """Traefik sees the address of each client."""
+    with traefik.client_addresses(clusters):
+        yield
+
+
+@pytest.fixture
+def enforced_policies(clusters):
+    """Both clusters enforce their NetworkPolicies."""
+    with policies.enforced(clusters):
+        yield
+
+
+@pytest.fixture(scope="session")
+def guest(site):
+    """Another machine of the home network, which no allow list names: `guest.call(ask, "GET", url)`."""
+    return site.add_machine("guest", "192.168.1.77")
 
 
 @pytest.fixture

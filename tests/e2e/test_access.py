@@ -20,7 +20,7 @@ except OSError as error:
 @pytest.fixture
 def status_for_guest(site, clusters):
     """Asks from a machine of the home network that no allow list names. 0: no answer. Traefik sees its address, as allow lists need."""
-    guest = site.add_machine("guest", "192.168.1.99")
+    guest = site.add_machine("visitor", "192.168.1.99")
     traefik = "/api/v1/namespaces/kube-system/services/traefik"
     for cluster in clusters:
         cluster.patch(traefik, {"spec": {"externalTrafficPolicy": "Local"}})

@@ -1,14 +1,21 @@
 """Users: they ask each address of an app by its name, five times a second, and remember every answer."""
 
+import json
+import socket
+import ssl
 import threading
 import time
+from contextlib import closing
 from dataclasses import dataclass
-
-import requests
+from http.client import HTTPConnection, HTTPException
+from urllib.parse import urlsplit
 
 from tests.e2e.site.waiting import Repeated
 
 PATIENCE = 30  # seconds; a busy computer must not look like an app that is down
+PORTS = {"http": 80, "https": 443}
+ANY_CERTIFICATE = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # Traefik makes its default certificate itself
+ANY_CERTIFICATE.check_hostname, ANY_CERTIFICATE.verify_mode = False, ssl.CERT_NONE
 
 
 @dataclass(frozen=True)
@@ -23,14 +30,21 @@ class Answer:
         return self.content.get("node")
 
 
-def ask(method, url):
-    """One request on a connection of its own, for which the name is looked up again."""
-    sent = time.time()
+def ask(method, url, *, at=None, headers=None, body=None, patience=PATIENCE):
+    """One request on a connection of its own, for which the name is looked up again. `at`: the address to connect to instead."""
+    sent, parts = time.time(), urlsplit(url)
     try:
-        response = requests.request(method, url, timeout=PATIENCE, allow_redirects=False)
-        is_json = response.content.startswith(b"{")
-        status, content = response.status_code, response.json() if is_json else {"text": response.text.strip()}
-    except requests.RequestException as error:
+        with closing(HTTPConnection(parts.netloc)) as connection:
+            connection.sock = socket.create_connection((at or parts.hostname, parts.port or PORTS[parts.scheme]), patience)
+            if parts.scheme == "https":
+                connection.sock = ANY_CERTIFICATE.wrap_socket(connection.sock, server_hostname=parts.hostname)
+            connection.request(method, parts._replace(scheme="", netloc="").geturl() or "/", body, headers or {})
+            response = connection.getresponse()
+            status, text = response.status, response.read().decode(errors="replace")
+        content = json.loads(text) if text.startswith("{") else {"text": text.strip()}
+        if "Location" in response.headers:
+            content["location"] = response.headers["Location"]
+    except (OSError, HTTPException) as error:
         status, content = 0, {"error": type(error).__name__}
     return Answer(sent, time.time(), status, content)
 

@@ -1,6 +1,7 @@
 """Watches which Pods can write to the volumes, by the mounts of their processes. It asks neither Kubernetes nor `migrate`."""
 
 import contextlib
+import os
 import re
 from itertools import combinations
 from pathlib import Path
@@ -47,11 +48,11 @@ class Witness:
 
     def _look(self):
         known = {}
-        for process in Path("/proc").glob("[0-9]*"):
+        for process in filter(str.isdigit, os.listdir("/proc")):  # noqa: PTH208 - pathlib takes several times as long
             with contextlib.suppress(OSError):  # the process has ended
                 # A process has the mounts of its container once it has started the container's program, which changes its `exe`.
-                key = (process.name, (process / "exe").readlink())
-                known[key] = self._known[key] if key in self._known else _writers_of(process)
+                key = (process, os.readlink(f"/proc/{process}/exe"))  # noqa: PTH115 - as above
+                known[key] = self._known[key] if key in self._known else _writers_of(Path("/proc", process))
         self._known = known
         writers = sorted({writer for writers in known.values() for writer in writers})
         self.conflicts |= {pair for pair in combinations(writers, 2) if pair[0].conflicts_with(pair[1])}

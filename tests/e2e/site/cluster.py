@@ -59,6 +59,8 @@ TALOS = Distribution(
     pod_security="baseline",
 )
 SERVERS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "node")
+#: The servers collect their garbage less often, which saves processor time for a few hundred MiB.
+GO_SETTINGS = {"GOGC": "300"}
 NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "30")
 
 
@@ -74,6 +76,8 @@ class Cluster:
         self.kubeconfig = self.folder / "kubeconfig"
         self._token = secrets.token_hex(16)
         self._load_balancer = None
+        self._session = requests.Session()
+        self._session.trust_env = False
         self._write_credentials(authority, other_addresses)
 
     def _write_credentials(self, given_authority, other_addresses):
@@ -128,7 +132,7 @@ class Cluster:
 
     def _start_server(self, name, *flags, **options):
         arguments = [f"--{option.replace('_', '-')}={value}" for option, value in options.items()]
-        self.machine.start(name, [programs.find(name), *flags, *arguments])
+        self.machine.start(name, [programs.find(name), *flags, *arguments], GO_SETTINGS)
 
     def start_api_server(self):
         """Starts etcd and the API server, and does not wait for them."""
@@ -142,6 +146,7 @@ class Cluster:
             allow_privileged="true",
             authorization_mode="Node,RBAC",
             client_ca_file=folder / "ca.crt",
+            enable_priority_and_fairness="false",
             etcd_servers="http://127.0.0.1:2379",
             kubelet_client_certificate=folder / "server.crt",
             kubelet_client_key=folder / "server.key",
@@ -164,7 +169,7 @@ class Cluster:
         keys = {"service_account_private_key_file": self.folder / "accounts.key", "root_ca_file": self.folder / "ca.crt"}
         self._start_server("kube-controller-manager", **shared, **keys)
         self._start_server("kube-scheduler", **shared)
-        self.machine.start("node", prepare_node(self), {"PATH": f"{programs.find('kubelet').parent}:{SYSTEM_PATH}"})
+        self.machine.start("node", prepare_node(self), {"PATH": f"{programs.find('kubelet').parent}:{SYSTEM_PATH}", **GO_SETTINGS})
         self._load_balancer = Repeated(lambda: platforms.assign_load_balancers(self), 0.5)
         platforms.install(self, ("coredns", "traefik", "local-path") if platform else ("coredns",))
         wait_for(f"the node {self.machine.name}", lambda: self.get("/api/v1/nodes")["items"])
@@ -178,6 +183,7 @@ class Cluster:
             self._load_balancer.stop()
         for name in reversed(SERVERS):
             self.machine.stop(name)
+        self._session.close()
 
     @property
     def runs(self):
@@ -185,7 +191,7 @@ class Cluster:
 
     def request(self, method, path, body=None, content_type="application/json"):
         headers = {"Authorization": f"Bearer {self._token}", "Content-Type": content_type}
-        return requests.request(method, self.url + path, json=body, headers=headers, verify=str(self.folder / "ca.crt"), timeout=60)
+        return self._session.request(method, self.url + path, json=body, headers=headers, verify=str(self.folder / "ca.crt"), timeout=60)
 
     def get(self, path):
         """The object or list at a path of the API, or None if there is none."""

@@ -1,10 +1,12 @@
 """A home network: the operator's computer, which is the test process itself, and machines on the same switch. No route leads out of it."""
 
+import ctypes
 import os
 import signal
 import socket
 import subprocess
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from http.server import ThreadingHTTPServer
 from pathlib import Path
 
@@ -14,6 +16,7 @@ from tests.e2e.site.waiting import wait_for
 
 COMPUTER = "192.168.1.1"
 DOMAIN = "home.arpa"
+CLONE_NEWNET = 0x40000000
 SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 
 COREFILE = """\
@@ -93,13 +96,24 @@ class Machine(Host):
         self.var.mkdir()
         self.mac = f"02:00:00:00:00:{int(address.rpartition('.')[2]):02x}"
         keeper = self.start("network", ["unshare", "--net", "sleep", "infinity"])
-        namespace = Path(f"/proc/{keeper.pid}/ns/net")
+        self._namespace = namespace = Path(f"/proc/{keeper.pid}/ns/net")
         wait_for(f"the network of {name}", lambda: namespace.readlink() != Path("/proc/self/ns/net").readlink())
         self.enter = ["nsenter", f"--net={namespace}"]
         run("ip", "link", "add", name, "type", "veth", "peer", "name", "eth0", "address", self.mac, "netns", keeper.pid)
         run("ip", "link", "set", name, "master", "lan", "up")
         commands = f"link set lo up\naddress add {address}/24 dev eth0\nlink set eth0 up\nroute add default via {COMPUTER}\n"
         run(*self.enter, "ip", "-batch", "-", input=commands)
+
+    def call(self, function, *arguments, **options):
+        """Calls a function in a thread whose new connections come from this machine."""
+
+        def inside():
+            with self._namespace.open() as namespace:
+                assert ctypes.CDLL(None).setns(namespace.fileno(), CLONE_NEWNET) == 0, f"no thread can enter the network of {self.name}"
+            return function(*arguments, **options)
+
+        with ThreadPoolExecutor(1) as thread:
+            return thread.submit(inside).result()
 
     def remove(self):
         run("ip", "link", "delete", self.name)
@@ -130,11 +144,14 @@ class Site:
 
     def set_address(self, host_name, address):
         """Lets a name lead to an address, as a change in the router's DNS would."""
-        self._names[host_name] = address
+        self.set_addresses([host_name], address)
+
+    def set_addresses(self, host_names, address):
+        self._names |= dict.fromkeys(host_names, address)
         new = self.computer.folder / "hosts.new"
         new.write_text("".join(f"{known_address} {name}\n" for name, known_address in self._names.items()))
         new.replace(self.computer.folder / "hosts")
-        wait_for(f"the name {host_name}", lambda: socket.gethostbyname(host_name) == address)
+        wait_for(f"the names {host_names}", lambda: all(socket.gethostbyname(name) == address for name in host_names))
 
     def serve(self, port, handler, tls=None):
         """Serves HTTP on the operator's computer until the site is closed, or until `shutdown` of the returned server."""

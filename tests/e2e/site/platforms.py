@@ -8,12 +8,16 @@ from string import Template
 from tests.e2e.site.waiting import wait_for
 
 MANIFESTS = Path(__file__).parent / "platform"
-#: Custom resources by component: the API version, whether they have a status, and the kinds. Traefik answers 404 for all its own routes if one
-#: of its kinds is missing.
+#: Custom resources by component: the API versions, whether they have a status, and the kinds. Traefik answers 404 for all routes of a provider if
+#: one of its kinds is missing.
 CUSTOM_RESOURCES = {
     "traefik": [
         ("traefik.io/v1alpha1", False, "IngressRoute IngressRouteTCP IngressRouteUDP Middleware MiddlewareTCP"),
         ("traefik.io/v1alpha1", False, "ServersTransport ServersTransportTCP TLSOption TLSStore TraefikService"),
+    ],
+    "gateway": [
+        ("gateway.networking.k8s.io/v1", True, "BackendTLSPolicy Gateway GatewayClass GRPCRoute HTTPRoute TLSRoute"),
+        ("gateway.networking.k8s.io/v1beta1,v1", False, "ReferenceGrant"),
     ],
     "cilium": [("cilium.io/v2alpha1", True, "CiliumL2AnnouncementPolicy CiliumLoadBalancerIPPool")],
     "flux": [("kustomize.toolkit.fluxcd.io/v1", True, "Kustomization"), ("source.toolkit.fluxcd.io/v1", True, "Bucket GitRepository OCIRepository")],
@@ -24,16 +28,19 @@ CUSTOM_RESOURCES = {
 def definitions(component):
     """The definitions of a component's custom resources. They accept any content."""
     for api_version, has_status, kinds in CUSTOM_RESOURCES.get(component, ()):
-        group, version = api_version.split("/")
+        group, _, versions = api_version.partition("/")
+        schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+        shared = {"served": True, "schema": schema, "subresources": {"status": {}} if has_status else {}}
+        served = [{"name": version, "storage": number == 0, **shared} for number, version in enumerate(versions.split(","))]
+        annotations = {"api-approved.kubernetes.io": "unapproved, for tests"} if group.endswith(".k8s.io") else {}
         for kind in kinds.split():
-            plural = re.sub("y$", "ie", kind.lower()) + "s"
-            schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-            served = {"name": version, "served": True, "storage": True, "schema": schema, "subresources": {"status": {}} if has_status else {}}
+            plural = re.sub("(?<=s)$", "e", re.sub("(?<!a)y$", "ie", kind.lower())) + "s"
+            scope = "Cluster" if kind == "GatewayClass" else "Namespaced"
             yield {
                 "apiVersion": "apiextensions.k8s.io/v1",
                 "kind": "CustomResourceDefinition",
-                "metadata": {"name": f"{plural}.{group}"},
-                "spec": {"group": group, "names": {"kind": kind, "plural": plural}, "scope": "Namespaced", "versions": [served]},
+                "metadata": {"name": f"{plural}.{group}", "annotations": annotations},
+                "spec": {"group": group, "names": {"kind": kind, "plural": plural}, "scope": scope, "versions": served},
             }
 
 
@@ -41,13 +48,13 @@ def install(cluster, components):
     """Creates the custom resources and the objects of components in `platform/`."""
     wanted = [definition for component in components for definition in definitions(component)]
     if wanted:
-        cluster.kubectl("apply", "--filename=-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": wanted}))
+        cluster.kubectl("apply", "--validate=false", "--filename=-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": wanted}))
     for spec in (definition["spec"] for definition in wanted):
         path = f"/apis/{spec['group']}/{spec['versions'][0]['name']}/{spec['names']['plural']}"
         wait_for(path, lambda path=path: cluster.get(path))
     values = {**vars(cluster.distribution), "dns_address": cluster.distribution.dns_address}
     manifests = [Template((MANIFESTS / f"{component}.yaml").read_text()).safe_substitute(values) for component in components]
-    cluster.kubectl("apply", "--filename=-", stdin="\n---\n".join(manifests))
+    cluster.kubectl("apply", "--validate=false", "--filename=-", stdin="\n---\n".join(manifests))
 
 
 def assign_load_balancers(cluster):

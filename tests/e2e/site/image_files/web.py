@@ -4,23 +4,33 @@
     POST /...      saves a new id, and answers with it once it is on the disk: in $FILE, in $SQLITE, or in PostgreSQL at $DATABASE_URL
     GET /ids       lists the saved ids
     GET /healthz   answers 200; with READY=db only while the database answers
-    GET /call      asks the address in $CALL
+    GET /call      asks the address in $CALL; /call?to=URL&patience=SECONDS asks another one, or only connects to tcp://HOST:PORT
+    GET /headers   repeats the headers of the request
+    GET /socket    is a WebSocket that answers each short message with itself and the node
+    PUT /...       answers with the size and the checksum of the body
     GET /...       repeats the path and $SAYS
+
+With $PASSWORD, the app answers 401 to each request that does not have it in the header Authorization.
 
 Each answer names the node in $NODE_NAME. After SIGTERM the app serves for $DRAIN seconds more.
 """
 
+import base64
+import hashlib
 import json
 import os
 import signal
+import socket
 import sqlite3
 import threading
 import time
 import urllib.request
 import uuid
+import zlib
 from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from urllib.parse import parse_qsl, urlsplit
 
 setting = os.environ.get
 
@@ -76,6 +86,15 @@ store = next((kind(setting(variable)) for variable, kind in STORES.items() if se
 store_lock = threading.Lock()
 
 
+def call(to=None, patience=20):
+    url = urlsplit(to or setting("CALL"))
+    if url.scheme == "tcp":
+        socket.create_connection((url.hostname, url.port), float(patience)).close()
+        return {"connected": True}
+    with urllib.request.urlopen(url.geturl(), timeout=float(patience)) as reply:  # noqa: S310 - the case sets the address
+        return {"called": json.load(reply)["node"]}
+
+
 class Handler(BaseHTTPRequestHandler):
     def answer(self):
         if store and self.command == "POST":
@@ -86,14 +105,36 @@ class Handler(BaseHTTPRequestHandler):
         if store and (self.path.endswith("/ids") or (self.path == "/healthz" and setting("READY") == "db")):
             with store_lock:
                 return {"ids": store.keys()}
-        if self.path == "/call":
-            with urllib.request.urlopen(setting("CALL"), timeout=20) as reply:  # noqa: S310 - the case sets the address
-                return {"called": json.load(reply)["node"]}
+        if self.command == "PUT":
+            size, checksum = 0, 0
+            while chunk := self.rfile.read(min(1 << 20, int(self.headers["Content-Length"]) - size)):
+                size, checksum = size + len(chunk), zlib.crc32(chunk, checksum)
+            return {"size": size, "crc32": checksum}
+        path, _, query = self.path.partition("?")
+        if path == "/call":
+            return call(**dict(parse_qsl(query)))
+        if path.endswith("/headers"):
+            return {"headers": dict(self.headers)}
         return {"path": self.path, "says": setting("SAYS")}
 
+    def echo_messages(self):
+        """Speaks as much of RFC 6455 as messages of up to 100 bytes need."""
+        key = self.headers["Sec-WebSocket-Key"] + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+        accept = base64.b64encode(hashlib.sha1(key.encode(), usedforsecurity=False).digest())
+        self.wfile.write(
+            b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: %s\r\n\r\n" % accept
+        )
+        while (head := self.rfile.read(6))[:1] == b"\x81":
+            text = bytes(byte ^ head[2 + index % 4] for index, byte in enumerate(self.rfile.read(head[1] & 127)))
+            reply = text + f" on {setting('NODE_NAME')}".encode()
+            self.wfile.write(bytes([0x81, len(reply)]) + reply)
+
     def do_GET(self):
+        if self.path == "/socket" and "Sec-WebSocket-Key" in self.headers:
+            self.echo_messages()
+            return
         try:
-            status, content = 200, self.answer()
+            status, content = (200, self.answer()) if setting("PASSWORD") in (None, self.headers["Authorization"]) else (401, {})
         except Exception as error:  # noqa: BLE001 - the user sees every failure as status 500
             status, content = 500, {"error": f"{type(error).__name__}: {error}"}
         body = json.dumps({"node": setting("NODE_NAME"), **content}).encode()
@@ -102,7 +143,7 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    do_POST = do_GET  # noqa: N815 - http.server calls this name
+    do_POST = do_PUT = do_GET  # noqa: N815 - http.server calls these names
 
     def log_message(self, *_arguments):
         pass

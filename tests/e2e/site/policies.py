@@ -1,0 +1,124 @@
+"""Enforces the NetworkPolicies of a cluster with iptables on its node, in place of a network plugin.
+
+The rules see a connection after kube-proxy has chosen its Pod, and before its origin is replaced by the node's address. The node itself reaches
+all its Pods, as Kubernetes demands. Refused packets are dropped, so a Pod that is newer than the rules only has to send its first packet again.
+"""
+
+import ipaddress
+from contextlib import ExitStack, contextmanager
+
+from tests.e2e.site.network import run
+from tests.e2e.site.waiting import Repeated
+
+ANYWHERE = "0.0.0.0/0"
+OPERATORS = {
+    "In": lambda value, values: value in values,
+    "NotIn": lambda value, values: value not in values,
+    "Exists": lambda value, _values: value is not None,
+    "DoesNotExist": lambda value, _values: value is None,
+}
+
+
+def _selects(selector, item):
+    labels = item["metadata"].get("labels", {})
+    terms = (OPERATORS[term["operator"]](labels.get(term["key"]), term.get("values")) for term in selector.get("matchExpressions", ()))
+    return selector.get("matchLabels", {}).items() <= labels.items() and all(terms)
+
+
+def _networks(block):
+    networks = [ipaddress.ip_network(block["cidr"], strict=False)]
+    for excepted in (ipaddress.ip_network(cidr, strict=False) for cidr in block.get("except", ())):
+        networks = [
+            rest
+            for network in networks
+            if not network.subnet_of(excepted)
+            for rest in (network.address_exclude(excepted) if excepted.subnet_of(network) else [network])
+        ]
+    return [str(network) for network in networks if network.version == 4]
+
+
+class Rules:
+    """The rules of iptables for the objects of one moment."""
+
+    def __init__(self, policies, pods, namespaces):
+        self.policies = policies
+        running = (pod for pod in pods if pod["status"].get("podIP") and pod["status"]["phase"] not in ("Succeeded", "Failed"))
+        self.pods = {pod["status"]["podIP"]: pod for pod in running if not pod["spec"].get("hostNetwork")}
+        self.namespaces = {namespace["metadata"]["name"]: namespace for namespace in namespaces}
+
+    def _peer_addresses(self, peer, own_namespace):
+        if "ipBlock" in peer:
+            return _networks(peer["ipBlock"])
+        namespaces = [own_namespace]
+        if "namespaceSelector" in peer:
+            namespaces = [name for name, namespace in self.namespaces.items() if _selects(peer["namespaceSelector"], namespace)]
+        selector = peer.get("podSelector", {})
+        return [address for address, pod in self.pods.items() if pod["metadata"]["namespace"] in namespaces and _selects(selector, pod)]
+
+    def _port_matches(self, rule, destination):
+        """The name of a port has a meaning only at a Pod."""
+        if not rule.get("ports"):
+            yield ""
+        containers = self.pods[destination]["spec"]["containers"] if destination in self.pods else ()
+        numbers = {port.get("name"): port["containerPort"] for container in containers for port in container.get("ports", ())}
+        for port in rule.get("ports", ()):
+            protocol, number = port["protocol"].lower(), numbers.get(port.get("port", 0), port.get("port"))
+            if number is None:
+                yield f"-p {protocol}"
+            elif isinstance(number, int):
+                yield f"-p {protocol} --dport {number}:{port.get('endPort', number)}"
+
+    def _chain(self, direction, address):
+        """The rules for one direction of one Pod. A connection that one of them returns is admitted."""
+        pod, is_ingress = self.pods[address], direction == "Ingress"
+        namespace = pod["metadata"]["namespace"]
+        specs = [policy["spec"] for policy in self.policies if policy["metadata"]["namespace"] == namespace]
+        specs = [spec for spec in specs if direction in spec["policyTypes"] and _selects(spec["podSelector"], pod)]
+        for rule in (rule for spec in specs for rule in spec.get(direction.lower(), ())):
+            peers = rule.get("from" if is_ingress else "to")
+            for other in [other for peer in peers for other in self._peer_addresses(peer, namespace)] if peers else [ANYWHERE, *self.pods]:
+                source, destination = (other, address) if is_ingress else (address, other)
+                yield from (f"-A {direction} -s {source} -d {destination} {match} -j RETURN" for match in self._port_matches(rule, destination))
+        yield f"-A {direction} -s {address} -d {address} -j RETURN"
+        yield f"-A {direction} {'-d' if is_ingress else '-s'} {address} -j {'DROP' if specs else 'RETURN'}"
+
+    def text(self, pod_network):
+        """The table `mangle`, which comes before the rules with which kube-proxy accepts its own traffic. Unknown Pods admit nobody."""
+        lines = ["*mangle", ":Ingress -", ":Egress -", "-F FORWARD", "-A FORWARD -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT"]
+        for direction in ("Egress", "Ingress"):
+            lines += [f"-A FORWARD -j {direction}", *(line for address in self.pods for line in self._chain(direction, address))]
+        return "\n".join([*lines, f"-A Ingress -d {pod_network} -j DROP", "COMMIT", ""])
+
+
+class Enforcer:
+    """Keeps the rules of a cluster's node current, until `stop`."""
+
+    def __init__(self, cluster):
+        self._cluster, self._text = cluster, None
+        self._watcher = Repeated(self._update, 0.4)
+
+    def _update(self):
+        paths = ("/apis/networking.k8s.io/v1/networkpolicies", "/api/v1/pods", "/api/v1/namespaces")
+        rules = Rules(*(self._cluster.get(f"{path}?resourceVersion=0")["items"] for path in paths))
+        if (text := rules.text(f"{self._cluster.distribution.pod_network}/16")) != self._text:
+            self._replace_chains(text)
+            self._text = text
+
+    def _replace_chains(self, text):
+        """Leaves the other chains of the table alone, since kube-proxy writes all its rules again when it misses its own."""
+        try:
+            run(*self._cluster.machine.enter, "iptables-restore", "--noflush", input=text)
+        except ChildProcessError as error:  # `Repeated` would take it for a server that does not answer
+            raise AssertionError(error) from error
+
+    def stop(self):
+        self._watcher.stop()
+        self._replace_chains("*mangle\n:Ingress -\n:Egress -\n-F FORWARD\nCOMMIT\n")
+
+
+@contextmanager
+def enforced(clusters):
+    with ExitStack() as stack:
+        for cluster in clusters:
+            stack.callback(Enforcer(cluster).stop)
+        yield

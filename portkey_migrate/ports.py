@@ -102,10 +102,10 @@ class RunCommand(Protocol):
 
 
 class RunAttended(Protocol):
-    """A `RunCommand` that can also run a command for minutes, or write its stdout to a file. That output is then not part of the result."""
+    """A `RunCommand` that can also run a command for minutes, and use files as its stdin and stdout. That output is not part of the result."""
 
     def __call__(
-        self, argv: Sequence[str], timeout: float, stdin: str = "", attended: Attended | None = None, stdout: IO[bytes] | None = None
+        self, argv: Sequence[str], timeout: float, stdin: str | IO[bytes] = "", attended: Attended | None = None, stdout: IO[bytes] | None = None
     ) -> CommandResult: ...
 
 

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
+from portkey_migrate.discovery.databases import engine_of
 from portkey_migrate.discovery.mounts import pod_specs, volume_of
 from portkey_migrate.discovery.object_index import CLAIM, Object
 from portkey_migrate.discovery.objects import ObjectKey
@@ -13,7 +14,6 @@ from portkey_migrate.discovery.ways import Ways, storage_of
 from portkey_migrate.model import value_at
 from portkey_migrate.model.ways import COPY, REBIND
 from portkey_migrate.nodes.machine_data import data_folders, only_node, single_files
-from portkey_migrate.volumes.databases import engine_of
 from portkey_migrate.volumes.nfs import overlap, share_of, shares_of_pod
 
 #: Programs of which only one cluster may run one, by a part of their image's name, and what happens otherwise.
@@ -122,8 +122,8 @@ class _Proposer:
         return any(overlap(share, other) and not writers.issubset(app.workloads) for other, writers in self._writers.items())
 
     def _databases(self, app: AssignedApp) -> tuple[str, ...]:
-        containers = (container for spec in pod_specs(self._assignment, app) for container in spec["containers"] if container.get("volumeMounts"))
-        return tuple(dict.fromkeys(filter(None, (engine_of(str(container.get("image", ""))) for container in containers))))
+        engines = (engine_of(container, spec) for spec in pod_specs(self._assignment, app) for container in spec["containers"])
+        return tuple(dict.fromkeys(filter(None, engines)))
 
     def _why_single(self, app: AssignedApp) -> str:
         """Why only one cluster may run an app without data; "" if both may."""

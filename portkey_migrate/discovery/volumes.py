@@ -9,6 +9,7 @@ from typing import Any
 from portkey_migrate.checks.storage import name_problem
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.assignment import Assignment
+from portkey_migrate.discovery.databases import read_databases
 from portkey_migrate.discovery.mounts import volume_of
 from portkey_migrate.discovery.node_folders import read_node_folders
 from portkey_migrate.discovery.object_index import CLAIM
@@ -16,10 +17,9 @@ from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.ways import Ways, rbd_image_of, storage_of, way_without_copy
 from portkey_migrate.discovery.workloads import Workload, claims_of
-from portkey_migrate.model import App, Database, Volume, value_at
+from portkey_migrate.model import App, Volume, value_at
 from portkey_migrate.model.tasks import ALL_AT_ONCE
 from portkey_migrate.model.ways import COPY, EXPORT, REBIND, VolumeSettings
-from portkey_migrate.volumes.databases import engine_of
 from portkey_migrate.volumes.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.volumes.volsync import replication_sources
 
@@ -47,7 +47,7 @@ def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], c
         "volumes": tuple(replace(volume, way=EXPORT) if exports and volume.way == COPY else volume for volume in volumes),
         "shares": shares,
         "concurrent_shares": _concurrent_shares(app, shares, volumes),
-        "databases": tuple(database for workload in workloads for database in _databases(workload)),
+        "databases": read_databases(app, workloads),
         "backups": tuple(backup for claim in claims for backup in _backups(app, claim, names, backups)),
     }
 
@@ -142,14 +142,6 @@ def _concurrent_shares(app: App, shares: Sequence[str], volumes: Sequence[Volume
         if any(volume.way == COPY and volume.share and overlap(stated, volume.share) for volume in volumes):
             refuse(app, f"the share {stated} is copied, so the app would no longer see what others write there", fix)
     return tuple(share for share in shares if any(overlap(stated, share) for stated in app.concurrent_shares))
-
-
-def _databases(workload: Workload) -> Iterator[Database]:
-    """The databases whose data is in a volume of the workload."""
-    for container in workload.pods.get("containers") or []:
-        engine = engine_of(str(container.get("image", "")))
-        if engine and container.get("volumeMounts"):
-            yield Database(workload.namespace, workload.name, str(container["name"]), engine)
 
 
 def _shares(workload: Workload, volumes: Sequence[Volume]) -> Iterator[tuple[str, bool]]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from portkey_migrate.checks.databases import COUNTED, count_rows
+from portkey_migrate.checks.databases import COUNTED, as_counted, count_rows
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.rollback_rows import is_switchover
 from portkey_migrate.errors import MigrateError
@@ -84,7 +84,7 @@ def _databases(context: Context, inventory: AppInventory) -> Iterator[Part]:
         return
     before: dict[str, int] = dict(counted.values["rows"])
     try:
-        now = count_rows(context, "target", timeout=_QUERY_TIMEOUT)
+        now = as_counted(count_rows(context, "target", timeout=_QUERY_TIMEOUT), before)
     except (MigrateError, KeyError) as error:
         yield Part(f"database rows ({error})")
         return

@@ -134,7 +134,8 @@ class Database:
     namespace: str
     member: str  # its `Member.label`
     container: str
-    engine: str  # one of `volumes/databases.py`
+    engine: str  # one of `volumes/database_scripts`
+    has_trial: bool = False  # its dump is restored as a test; False: an earlier release began the move
 
 
 @dataclass(frozen=True)

@@ -65,6 +65,15 @@ class CountedLines:
 
 
 @dataclass(frozen=True)
+class DatabaseSettings:
+    """What the plan says about a database server."""
+
+    engine: str = ""  # postgres | mariadb | none; "": as its image says
+    login: tuple[str, ...] = ()  # the user, the variable or the file with the password, and the port; "" for each that the container names
+    test_restore: bool = True
+
+
+@dataclass(frozen=True)
 class Selector:
     """Selects objects of one namespace for an app. Without labels and names: all workloads that are no part of the platform."""
 
@@ -98,6 +107,12 @@ class App:
     volumes: Mapping[str, VolumeSettings] = field(default_factory=dict)  # by "namespace/claim", or by the folder of a node
     concurrent_shares: tuple[str, ...] = ()  # "server:/path" of each share to which other workloads may write while the app moves
     strategy: str = ROLLING
+    databases: Mapping[str, DatabaseSettings] = field(default_factory=dict)  # by WORKLOAD or WORKLOAD/CONTAINER
+
+    def database(self, member: str, container: str) -> DatabaseSettings:
+        """The settings of a database. `member`: the name of its workload, or its `Member.label`."""
+        workload = member.rpartition("/")[2]
+        return self.databases.get(f"{workload}/{container}") or self.databases.get(workload) or DatabaseSettings()
 
     @property
     def copies(self) -> bool:

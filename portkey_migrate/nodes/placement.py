@@ -6,7 +6,6 @@ preferences are not considered.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -14,18 +13,17 @@ from typing import Any
 from portkey_migrate.cluster.drained_pods import matches_expression
 from portkey_migrate.model import value_at
 
-_QUANTITY = re.compile(r"([+-]?[0-9.]+)([numkMGTPE]?|[KMGTPE]i)")
-_FACTORS = {
-    "n": 1e-9, "u": 1e-6, "m": 1e-3, "": 1.0, "k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "P": 1e15, "E": 1e18,
-    "Ki": 2.0**10, "Mi": 2.0**20, "Gi": 2.0**30, "Ti": 2.0**40, "Pi": 2.0**50, "Ei": 2.0**60,
-}  # fmt: skip
 _TOLERANCE = 1e-9  # of the sums of fractions of a CPU
 
 
 def quantity(text: Any) -> float:
-    """The value of a quantity, such as `250m` or `1Gi`."""
-    found = _QUANTITY.fullmatch(str(text))
-    return float(found[1]) * _FACTORS[found[2]] if found else 0.0
+    """The value of a quantity, such as `250m`, `1Gi` or `12e6`; 0 for a text that is none."""
+    from kubernetes.utils.quantity import parse_quantity
+
+    try:
+        return float(parse_quantity(str(text)))
+    except ValueError:
+        return 0.0
 
 
 def requests_of(pod: Mapping[str, Any]) -> dict[str, float]:

@@ -386,6 +386,30 @@ def _as_volume(value: Any) -> Any:
     return {"way": value} if isinstance(value, str) else value
 
 
+DatabaseName = Annotated[str, AfterValidator(_matches(r"[a-z0-9.-]+(/[a-z0-9-]+)?", "should be WORKLOAD or WORKLOAD/CONTAINER"))]
+DatabaseEngine = Literal["postgres", "mariadb", "none"]
+
+
+class DatabaseEntry(Entry):
+    """A database server that `migrate` does not recognise, or cannot log in to. A single word is its engine."""
+
+    engine: DatabaseEngine | None = Field(None, description="`mariadb` is also MySQL. `none`: it is no database. Default: by its image.")
+    user: Text | None = Field(None, description="A user who may read all databases. Default: as the environment of the container says.")
+    password_variable: Annotated[str, AfterValidator(_matches(r"[A-Za-z_][A-Za-z0-9_]*", "should be the name of a variable"))] | None = Field(
+        None, description="The variable of the container that has the password."
+    )
+    password_file: Path | None = Field(None, description="The file in the container that has the password.")
+    port: Annotated[int, Field(ge=1, le=65535)] | None = None
+    test_restore: bool = Field(default=True, description="Whether its dump is restored once as a test, before the downtime.")
+
+
+def _as_database(value: Any) -> Any:
+    return {"engine": value} if isinstance(value, str) else value
+
+
+DatabaseOrEngine = Annotated[DatabaseEntry, BeforeValidator(_as_database, json_schema_input_type=DatabaseEngine | DatabaseEntry)]
+
+
 class AppEntry(Entry):
     """An app. All of its workloads move together."""
 
@@ -409,6 +433,9 @@ class AppEntry(Entry):
         description="A question about something that you do while the app is stopped, such as plugging in a device.",
     )
     snapshot: SnapshotEntry | None = Field(None, description="How to take a snapshot of the app's NFS folders, while nobody writes to them.")
+    databases: dict[DatabaseName, DatabaseOrEngine] = Field(
+        default_factory=dict, description="Corrections for its database servers, by WORKLOAD or WORKLOAD/CONTAINER."
+    )
     count: dict[Text, CountEntry] = Field(
         default_factory=dict,
         description="What must be complete on Talos, such as the paired devices: its name, and the lines of a file that list it.",

@@ -27,6 +27,7 @@ from portkey_migrate.model import (
     Task,
     aliases,
 )
+from portkey_migrate.model.plan import DatabaseSettings
 from portkey_migrate.model.tasks import ALL_AT_ONCE, MOVE, ROLLING, Commands
 from portkey_migrate.model.ways import VolumeSettings
 from portkey_migrate.plan import commands, document, home, rules, subject_names
@@ -36,6 +37,7 @@ from portkey_migrate.plan.entries import (
     PRODUCTS,
     AppEntry,
     AppsFile,
+    DatabaseEntry,
     Defaults,
     ItemEntry,
     MachineEntry,
@@ -234,6 +236,7 @@ class _Loader:
             silent_node=entry.silent_node,
             snapshot=_snapshot(entry, doc, loc, self.faults),
             count={what: CountedLines(one.member, one.file, one.text) for what, one in entry.count.items()},
+            databases={place: _database(database) for place, database in entry.databases.items()},
             leave_behind=tuple(folder.rstrip("/") for folder in entry.leave_behind if folder.startswith("/")),
             objects_left_behind=tuple(name for name in entry.leave_behind if not name.startswith("/")),
             select=tuple(Selector(selector.namespace, selector.labels, tuple(selector.names)) for selector in entry.select or ()),
@@ -401,6 +404,11 @@ def _node(name: str, entry: NodeEntry, defaults: MachineEntry, doc: Document) ->
         accept_waiting=tuple(entry.accept_waiting),
         restart_any_time=tuple(entry.restart_any_time),
     )
+
+
+def _database(entry: DatabaseEntry) -> DatabaseSettings:
+    login = (entry.user, entry.password_variable, entry.password_file, entry.port)
+    return DatabaseSettings(entry.engine or "", tuple(str(value or "") for value in login), entry.test_restore)
 
 
 def _snapshot(entry: AppEntry, doc: Document, loc: Loc, faults: list[Fault]) -> Commands:

@@ -146,9 +146,10 @@ class Connections:
 
     def _databases(self) -> System:
         from portkey_migrate.volumes.databases import Databases
+        from portkey_migrate.volumes.helper_pods import HelperPods
 
-        folder = self.plan.database_dumps
-        return Databases(self.ports.run, lambda side: self.context(side).kubectl, self.settings.folder(folder) if folder else None)
+        folder = self.settings.folder(self.plan.database_dumps) if self.plan.database_dumps else None
+        return Databases(self.ports.run, lambda side: self.context(side).kubectl, folder, HelperPods(self._systems, self.ports.clock))
 
     def _copies(self) -> System:
         from portkey_migrate.volumes.copies import Copies

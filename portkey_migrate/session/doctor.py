@@ -64,7 +64,7 @@ def examine(folder: Path, state: Path, options: Options) -> tuple[list[Finding],
 
 def _limited(run: RunAttended) -> RunAttended:
     def limited(
-        argv: Sequence[str], timeout: float, stdin: str = "", attended: Attended | None = None, stdout: IO[bytes] | None = None
+        argv: Sequence[str], timeout: float, stdin: str | IO[bytes] = "", attended: Attended | None = None, stdout: IO[bytes] | None = None
     ) -> CommandResult:
         return run(argv, min(timeout, LIMIT), stdin, attended, stdout)
 

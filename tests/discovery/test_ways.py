@@ -14,7 +14,6 @@ from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App
 from portkey_migrate.model.plan import Selector
 from portkey_migrate.model.ways import VolumeSettings
-from portkey_migrate.volumes.databases import engine_of
 from tests.assignment.manifests import plan
 
 NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "attic"}, "status": {"addresses": [{"address": "192.168.1.10"}]}}
@@ -132,21 +131,6 @@ def test_operator_decides_about_folders_that_cannot_be_copied():
         "agent": ("stateless", ("/srv/state",)),
         "tool": ("stateless", ("/srv/tool.ini",)),
     }
-
-
-@pytest.mark.parametrize(
-    ("image", "engine"),
-    [
-        ("postgres:17", "postgres"),
-        ("registry.example:5000/bitnami/postgresql:16@sha256:00", "postgres"),
-        ("lscr.io/linuxserver/mariadb", "mariadb"),
-        ("quay.io/prometheuscommunity/postgres-exporter:v0.17.1", ""),
-        ("prom/mysqld-exporter", ""),
-        ("registry.example/statistics:postgresql-latest", ""),
-    ],
-)
-def test_only_a_server_counts_as_a_database(image, engine):
-    assert engine_of(image) == engine
 
 
 def recorded(objects, method, **settings):

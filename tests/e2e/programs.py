@@ -42,6 +42,7 @@ DEBIAN_PACKAGES = (
     "haproxy",
     "iproute2",
     "iptables",
+    "mariadb-server",
     "openssh-client",
     "openssh-server",
     "openssl",

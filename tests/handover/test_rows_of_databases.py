@@ -53,6 +53,7 @@ def compare(clusters: Clusters, rows: Mapping[str, int], lines: int = 23) -> Che
         ({"audit": None}, 23, "block", f"the data on the target is not complete: {PLACE} audit: none of 0"),
         ({"session": 2}, 22, "block", "the data on the target is not complete: devices: 22 of 23"),
         ({"user": 1, "session": 0, "post": 0}, 23, "block", "the data on the target is not complete: "),
+        ({"post": 0}, 23, "block", f"the data on the target is not complete: {PLACE} post: 0 of 900"),
         ({"post": 899, "session": 39, "user": 2}, 23, "warn", "these have fewer rows than they had on the source: "),
     ],
 )  # fmt: skip
@@ -61,6 +62,11 @@ def test_only_lost_data_ends_the_move(clusters: Clusters, difference: dict[str, 
     rows = {table: number for table, number in {**BEFORE, **difference}.items() if number is not None}
     result = compare(clusters, rows, lines)
     assert (result.verdict, result.message[: len(message)]) == (verdict, message)
+
+
+def test_count_of_an_earlier_release_has_no_names_of_databases(clusters):
+    rows = {f"{database}/{table}": number * factor for database, factor in (("wiki", 1), ("zoo", 0)) for table, number in BEFORE.items()}
+    assert compare(clusters, rows).verdict == "ok"
 
 
 def test_empty_database_is_found_beside_a_larger_one(clusters: Clusters) -> None:

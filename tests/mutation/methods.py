@@ -49,7 +49,7 @@ def ignore_pods_of_jobs(patch: pytest.MonkeyPatch) -> None:
 
 def accept_every_dump(patch: pytest.MonkeyPatch) -> None:
     """A dump is complete if its program has ended with status 0."""
-    patch.setattr(databases, "ENGINES", {name: replace(engine, last_line="") for name, engine in databases.ENGINES.items()})
+    patch.setattr(databases, "END_MARKS", dict.fromkeys(databases.END_MARKS, ("",)))
 
 
 def scale_only_the_statefulset(_: str, items: Sequence[Item]) -> Sequence[Item]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import subprocess
-from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
@@ -12,7 +11,8 @@ import pytest
 from portkey_migrate.errors import SendRefused
 from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.systems.local.real import RealRun
-from portkey_migrate.volumes.databases import DUMP, ENGINES, SYSTEM, Databases
+from portkey_migrate.volumes.database_scripts import command
+from portkey_migrate.volumes.databases import DUMP, SYSTEM, Databases
 
 pytestmark = pytest.mark.world("subprocess")
 PLACE = {"side": "source", "namespace": "photos", "pod": "photos-1", "container": "db", "engine": "postgres"}
@@ -26,37 +26,24 @@ def make_program(folder: Path, name: str, script: str) -> str:
     return str(file)
 
 
-def run(script: str, folder: Path, environment: Mapping[str, str]) -> str:
-    """The output of a script in a container that has only the programs in `folder`."""
-    return subprocess.run(["/bin/sh", "-c", script], env={"PATH": str(folder), **environment}, capture_output=True, text=True, check=True).stdout
-
-
 @pytest.mark.parametrize(("client", "dump"), [("mysql", "mysqldump"), ("mariadb", "mariadb-dump")])
 def test_images_of_mysql_and_mariadb_have_programs_of_other_names(tmp_path: Path, client: str, dump: str) -> None:
     for name in (client, dump):
         make_program(tmp_path, name, f'echo "{name} with $MYSQL_PWD: $*"')
-    environment = {"MYSQL_ROOT_PASSWORD": "secret"}
-    assert run(ENGINES["mariadb"].count, tmp_path, environment).startswith(f"{client} with secret: --user=root")
-    assert run(ENGINES["mariadb"].dump, tmp_path, environment).startswith(f"{dump} with secret: --user=root --all-databases")
-
-
-@pytest.mark.parametrize(
-    ("environment", "database"),
-    [({}, "postgres"), ({"POSTGRES_USER": "photos"}, "photos"), ({"POSTGRES_USER": "photos", "POSTGRES_DB": "files"}, "files")],
-)
-def test_name_of_the_database_is_that_of_its_user_unless_it_is_set(tmp_path: Path, environment: dict[str, str], database: str) -> None:
-    """As in the image of PostgreSQL."""
-    make_program(tmp_path, "psql", 'echo "$2"')
-    assert run(ENGINES["postgres"].count, tmp_path, environment) == f"--dbname={database}\n"
+    environment = {"PATH": str(tmp_path), "MYSQL_ROOT_PASSWORD": "secret"}
+    for action, program in (("count", client), ("dump", dump)):
+        ended = subprocess.run(["/bin/sh", *command("mariadb", action)[1:]], env=environment, capture_output=True, text=True, check=True)
+        assert ended.stdout.startswith(f"{program} with secret: --user=root")
 
 
 def save_dump(folder: Path, monkeypatch: pytest.MonkeyPatch, content: bytes) -> None:
     """`kubectl exec` runs the script on this machine, where `pg_dumpall` prints the content."""
     (folder / "content").write_bytes(content)
+    make_program(folder, "psql", "echo on")
     make_program(folder, "pg_dumpall", f"cat {folder}/content")
     kubectl = make_program(folder, "kubectl", 'while [ "$1" != -- ]; do shift; done; shift; exec "$@"')
     monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
-    databases = Databases(RealRun(), lambda _: [kubectl], folder / "dumps")
+    databases = Databases(RealRun(), lambda _: [kubectl], folder / "dumps", None)
     databases.send(Change(Ref(SYSTEM, DUMP, "", "photos.sql"), None, {"complete": True}, PLACE), Observation(None), "1.1")
 
 

@@ -32,6 +32,7 @@ PREPARATION = (
     "claim-name-is-free",
     "clusters-are-different",
     "csi-secrets-are-there",
+    "databases-can-be-read",
     "dns-has-one-owner",
     "dns-names-are-kept",
     "fence-blocks-only-its-app",

@@ -30,6 +30,16 @@ Object = dict[str, Any]
 Result = dict[str, Any]
 
 
+def act(world: Simulation, cluster: str, pod: Object, container: Object, action: str) -> Result:
+    """The result of an action of `volumes/database_scripts`."""
+    if action == "restore":
+        return {"stdout": "restored\n", "takes": world.latency("dump")}
+    is_postgres = "postgres" in container["image"]
+    dump, count = ("pg_dumpall", "psql count") if is_postgres else ("mariadb-dump", "mariadb count")
+    result = run(world, cluster, pod, container, dump if action == "dump" else count)
+    return {"stdout": "user|root\nscope|all\n"} if action == "describe" and not result.get("code") else result
+
+
 def run(world: Simulation, cluster: str, pod: Object, container: Object, script: str) -> Result:
     """The result of a script in a container that runs."""
     for program, (server, answer) in _PROGRAMS.items():

@@ -294,6 +294,8 @@ class _Command:
             raise KubectlError(f"Error from server (BadRequest): container {name} is not valid for pod {found['metadata']['name']}")
         if found["status"].get("phase") != "Running" or not environment_of(self.world).runs_containers(self.api.cluster, found["spec"]["nodeName"]):
             raise KubectlError(f'error: Internal error occurred: unable to upgrade connection: container not found ("{name}")')
+        if command[:2] == ["sh", "-c"] and command[4:]:
+            return databases.act(self.world, self.api.cluster, found, containers[name], command[4])
         script = command[2] if command[:2] in (["sh", "-c"], ["bash", "-c"]) else shlex.join(command)
         read = container_files.run(self.world, self.api.cluster, found, script)
         return read if read is not None else databases.run(self.world, self.api.cluster, found, containers[name], script)

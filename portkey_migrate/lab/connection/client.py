@@ -85,9 +85,10 @@ class Lab:
         return connection
 
     def run(
-        self, argv: Sequence[str], timeout: float, stdin: str = "", attended: Attended | None = None, stdout: IO[bytes] | None = None
+        self, argv: Sequence[str], timeout: float, stdin: str | IO[bytes] = "", attended: Attended | None = None, stdout: IO[bytes] | None = None
     ) -> CommandResult:
-        answer, _ = self.connection.ask({"do": "run", "argv": list(argv), "timeout": timeout, "stdin": stdin})
+        text = stdin if isinstance(stdin, str) else stdin.read().decode()
+        answer, _ = self.connection.ask({"do": "run", "argv": list(argv), "timeout": timeout, "stdin": text})
         if attended is not None:
             for line in (answer["stdout"] + answer["stderr"]).splitlines():
                 attended.output(line)

@@ -23,6 +23,7 @@ from portkey_migrate.recipes.apps.stop_and_start import (
     keeps_claims,
     snapshot_of_files,
     start_source,
+    try_dumps,
 )
 from portkey_migrate.recipes.tasks.all_at_once_tasks import BEGIN
 from portkey_migrate.steps import Step
@@ -102,6 +103,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *start_source(inventory),
             *([Check("source-answers")] if inventory.hosts else []),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
+            *undo(try_dumps(inventory)),
             *undo(source.gitops.pause(inventory)),
             *volumes.end_exports(inventory, "last"),
         ],

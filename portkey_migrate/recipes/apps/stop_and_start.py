@@ -11,7 +11,7 @@ from portkey_migrate.model import App, AppInventory
 from portkey_migrate.recipes.apps import arrival, volumes
 from portkey_migrate.steps.calls import end_leading_to_source, lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
 from portkey_migrate.steps.command import SnapshotFiles
-from portkey_migrate.steps.database import DumpDatabase
+from portkey_migrate.steps.database import DumpDatabase, TryDump
 from portkey_migrate.steps.fence import close_fence, open_fence, prepare_fence, release_fence
 from portkey_migrate.steps.items import Check, Confirm, Item, Question, Recipe, Undo, undo
 from portkey_migrate.steps.namespace import CloseNamespace, MakeNamespace, ReopenNamespace, copy_secrets
@@ -48,8 +48,13 @@ def count_and_dump(app: App, inventory: AppInventory) -> list[Item]:
     """What has to be complete on the target, and dumps of the databases."""
     return [
         *([Check("rows-are-counted")] if inventory.databases or app.count else []),
-        *(DumpDatabase(one.namespace, one.member, one.container) for one in inventory.databases),
+        *(DumpDatabase(database.namespace, database.member, database.container) for database in inventory.databases),
+        *(trial for trial in try_dumps(inventory) if app.database(trial.member, trial.container).test_restore),
     ]
+
+
+def try_dumps(inventory: AppInventory) -> list[TryDump]:
+    return [TryDump(database.namespace, database.member, database.container) for database in inventory.databases if database.has_trial]
 
 
 def back_up(inventory: AppInventory) -> list[Item]:
@@ -162,6 +167,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *source.ingress.switch_back(inventory, closed=True),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
             *(undo(target.gitops.create_backup(inventory)) if inventory.backups else []),
+            *undo(try_dumps(inventory)),
             *undo(_backups(inventory)),
             # Sync stays paused on the target, where the app remains prepared for the next move.
             *undo(source.gitops.pause(inventory)),

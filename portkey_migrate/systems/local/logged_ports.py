@@ -24,7 +24,7 @@ class LoggedRun:
     clock: Clock
 
     def __call__(
-        self, argv: Sequence[str], timeout: float, stdin: str = "", attended: Attended | None = None, stdout: IO[bytes] | None = None
+        self, argv: Sequence[str], timeout: float, stdin: str | IO[bytes] = "", attended: Attended | None = None, stdout: IO[bytes] | None = None
     ) -> CommandResult:
         with log.request(self.clock, "command", program=PurePath(argv[0]).name) as logged_values:
             result = self.run(argv, timeout, stdin, attended, stdout)

@@ -65,7 +65,7 @@ class RealTransport:
 
 class RealRun:
     def __call__(
-        self, argv: Sequence[str], timeout: float, stdin: str = "", attended: Attended | None = None, stdout: IO[bytes] | None = None
+        self, argv: Sequence[str], timeout: float, stdin: str | IO[bytes] = "", attended: Attended | None = None, stdout: IO[bytes] | None = None
     ) -> CommandResult:
         """Runs a command without a shell. A timeout kills its process group, because an `rbd` that still runs keeps the image open."""
         if attended is not None:
@@ -74,15 +74,15 @@ class RealRun:
             # A new session, so that Ctrl-C does not interrupt an rbd command. Not in the current folder, which can be a cloned repository:
             # Ceph's commands would read a ceph.conf there (docs.ceph.com/en/latest/rados/configuration/ceph-conf).
             process = subprocess.Popen(  # noqa: S603 (the arguments are from a recipe or from the operator's settings, and no shell reads them)
-                list(argv), stdin=subprocess.PIPE, stdout=stdout or subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True,
-                cwd="/",
+                list(argv), stdin=subprocess.PIPE if isinstance(stdin, str) else stdin, stdout=stdout or subprocess.PIPE, stderr=subprocess.PIPE,
+                text=True, errors="replace", start_new_session=True, cwd="/",
             )  # fmt: skip
         except FileNotFoundError:
             return CommandResult(NOT_FOUND, "", f"{argv[0]}: not found")
         except OSError as error:
             return CommandResult(NOT_EXECUTABLE, "", f"{argv[0]}: {error.strerror}")
         try:
-            out, err = process.communicate(stdin, timeout)
+            out, err = process.communicate(stdin if isinstance(stdin, str) else None, timeout)
         except subprocess.TimeoutExpired:
             _kill(process)
             out, err = process.communicate()

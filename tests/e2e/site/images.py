@@ -25,6 +25,7 @@ DEBIAN_TOOLS = (
     "bash sh basename cat chmod chown cp cut date dd df dirname du env false find grep gzip head id ln ls mkdir mktemp mv openssl printf python3 rm "
     "sed sha256sum sleep sort sqlite3 stat sync tail tar tee test timeout touch tr true truncate wc xargs"
 )
+MARIADB_TOOLS = "expr hostname mariadb mariadb-dump mariadb-install-db mariadbd my_print_defaults resolveip setpriv"
 POSTGRES_TOOLS = "initdb pg_ctl pg_dump pg_dumpall pg_isready pg_restore postgres psql"
 
 _blobs: dict[str, bytes] = {}
@@ -82,7 +83,11 @@ def _root_layer():
         layer.add(folder, kind=tarfile.SYMTYPE, link=f"usr/{folder}")
     for folder in ("tmp", "var/tmp"):
         layer.add(folder, kind=tarfile.DIRTYPE, mode=0o1777)
-    layer.add("etc/passwd", b"root:x:0:0::/tmp:/bin/sh\npostgres:x:999:999::/tmp:/bin/sh\napp:x:1000:1000::/tmp:/bin/sh\n", mode=0o644)
+    layer.add(
+        "etc/passwd",
+        b"root:x:0:0::/tmp:/bin/sh\npostgres:x:999:999::/tmp:/bin/sh\napp:x:1000:1000::/tmp:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n",
+        mode=0o644,
+    )
     layer.add("etc/group", b"root:x:0:\npostgres:x:999:\napp:x:1000:\n", mode=0o644)
     layer.add("etc/nsswitch.conf", b"hosts: files dns\n", mode=0o644)
     return layer
@@ -148,11 +153,22 @@ def _haproxy_image(_name):
     return _manifest([_busybox(), layer.store()], **command, User="haproxy", WorkingDir="/var/lib/haproxy", StopSignal="SIGUSR1")
 
 
+def _mariadb_image(_name):
+    layer = Layer()
+    layer.copy(*(shutil.which(tool, path="/usr/sbin:/usr/bin") for tool in MARIADB_TOOLS.split()))
+    layer.copy_tree("/usr/share/mysql", r"/mysql/(?!english|charsets)[a-z]+/")
+    for folder in ("run/mysqld", "usr/lib/mysql/plugin"):
+        layer.add(folder, kind=tarfile.DIRTYPE, mode=0o1777)
+    layer.copy(FILES / "mariadb.sh", to="usr/local/bin/docker-entrypoint.sh")
+    return _manifest([_debian(), layer.store()], Cmd=["docker-entrypoint.sh"])
+
+
 RECIPES = {
     "pause": lambda _name: _manifest([_busybox()], Entrypoint=["sleep", "inf"]),
     "busybox": lambda _name: _manifest([_busybox()], Cmd=["sh"]),
     "haproxy": _haproxy_image,
     "postgres": _postgres_image,
+    "mariadb": _mariadb_image,
     **dict.fromkeys(("coredns", "kustomize-controller", "local-path-provisioner", "restic", "traefik"), _program_image),
 }
 

@@ -1,0 +1,25 @@
+"""The shell scripts that run in the container of a database server. They need only a POSIX shell and the programs of the server.
+
+Each engine has one file with a function for each action. `login` tries the users and passwords that the container's environment names
+(facts/databases#logins), so no password leaves the container.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from importlib.resources import files
+from typing import Literal
+
+Action = Literal["describe", "count", "dump", "restore"]
+
+#: How the last line of a complete dump begins, for each engine.
+END_MARKS = {
+    "postgres": ("-- PostgreSQL database cluster dump complete", "-- The dump of one database is complete"),
+    "mariadb": ("-- Dump completed on ",),
+}
+
+
+def command(engine: str, action: Action, *arguments: str) -> Sequence[str]:
+    """The words that run an action. The arguments reach it as arguments, never as a part of the script."""
+    script = "\n".join(files(__name__).joinpath(name).read_text() for name in ("common.sh", f"{engine}.sh"))
+    return ["sh", "-c", f'{script}\n"$@"', "sh", action, *arguments]

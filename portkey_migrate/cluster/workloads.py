@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from portkey_migrate.cluster.relay_names import is_relay
 from portkey_migrate.model import Fields, Member, Ref, escape_key, value_at
 
 REPLICAS = "spec.replicas"
@@ -146,6 +147,8 @@ def by_owner(pods: Iterable[Mapping[str, Any]]) -> Mapping[tuple[str, str], Sequ
 
 def is_pod_of(workload: Ref, selectors: Sequence[Mapping[str, str]], pod: Mapping[str, Any]) -> bool:
     """Whether a Pod belongs to a workload. `selectors`: from `pod_labels`. A chart often gives its hooks the labels of its Deployment."""
+    if is_relay(pod):
+        return False
     (kind, name), labels = owner_of(pod), pod["metadata"].get("labels") or {}
     if (kind, name) == (workload.kind, workload.name):
         return True

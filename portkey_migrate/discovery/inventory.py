@@ -6,6 +6,7 @@ here, before anything is changed.
 
 from __future__ import annotations
 
+import os
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
@@ -19,11 +20,13 @@ from portkey_migrate.discovery.calls import read_calls
 from portkey_migrate.discovery.hosts import read_hosts
 from portkey_migrate.discovery.reading import read_assignment, require_all_kinds
 from portkey_migrate.discovery.refusal import refuse
+from portkey_migrate.discovery.relays import read_relays
 from portkey_migrate.discovery.secrets import required_secrets
 from portkey_migrate.discovery.volumes import read_data
 from portkey_migrate.discovery.workloads import Workload, claims_of, members_of, read_workloads
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, AppInventory, Database
+from portkey_migrate.model.relays import BY_RELAYS
 from portkey_migrate.model.tasks import ROLLING
 
 
@@ -58,6 +61,8 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         shared=tuple(map(str, assigned.shared)),
         **read_data(app, assignment, workloads, context, data),
     )
+    if os.environ.get("PKM_RELAYS"):
+        inventory = replace(inventory, traffic=BY_RELAYS, relays=read_relays(workloads, assignment) if app.strategy == ROLLING else ())
     if hosts and not inventory.source_address:
         refuse(app, f"{hosts[0].kind} {hosts[0].ingress} cannot be moved: the source's ingress ({source.ingress.name}) has no address")
     if hosts and not target.ingress.kinds:

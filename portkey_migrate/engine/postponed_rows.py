@@ -40,6 +40,8 @@ def needs_talos(row: Row | NewRow, context: Context) -> bool:
     item, ref = items.from_data(row.item), _object(row, context)
     if isinstance(item, Check):
         return "target" in checks.by_id(item.check).reads
+    if isinstance(item, (Step, Undo)) and getattr(items.step_of(item), "needs_target", False):
+        return True
     return (ref is not None and ref.system == "target") or needs_machine(row, context)
 
 

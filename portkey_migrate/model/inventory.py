@@ -10,6 +10,7 @@ from portkey_migrate.model.changes import (
     Ref,
 )
 from portkey_migrate.model.hardware import Hardware
+from portkey_migrate.model.relays import BY_RELAYS, BY_ROUTES, Relay
 from portkey_migrate.model.tasks import ROLLING, CopiedObjects
 from portkey_migrate.model.ways import COPY, EXPORT, REBIND, REMOUNT
 
@@ -194,6 +195,14 @@ class AppInventory:
         if host.served_by:
             return host.source_address if side == "source" else host.target_address
         return self.source_address if side == "source" else self.target_address
+
+    traffic: str = BY_ROUTES  # how users and callers reach it on the other cluster
+    relays: tuple[Relay, ...] = ()  # (): no Service selects it, or the clusters never run together
+
+    @property
+    def has_relays(self) -> bool:
+        """Whether its move leaves routes and Services as they are. False: an earlier release began it."""
+        return self.traffic == BY_RELAYS
 
     def shared_deployer(self, kind: str, namespace: str, name: str) -> SharedDeployer | None:
         return next((deployer for deployer in self.shared_deployers if deployer.name == f"{kind}/{namespace}/{name}"), None)

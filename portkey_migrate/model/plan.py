@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Protocol
 
+from portkey_migrate.model.relays import DEFAULT_IMAGE
 from portkey_migrate.model.tasks import ALL_AT_ONCE, ROLLING, STOPPED_NODE, Commands, Words
 from portkey_migrate.model.ways import VolumeSettings
 
@@ -260,6 +261,7 @@ class Plan:
     all_at_once: AllAtOnce | None = None  # None: apps and machines move one after the other
     leave_behind: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # data that may be lost with K3s: `claims` and so on → names
     copy_kinds: tuple[str, ...] = ()  # unknown custom resources that moves may create and delete, as `Kind.group`
+    relay_image: str = DEFAULT_IMAGE
 
     def subjects(self) -> list[str]:
         """All subjects in the order of the plan: each phase before its items, then those that are in no phase."""

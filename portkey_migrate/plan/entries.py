@@ -16,6 +16,7 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Fie
 
 from portkey_migrate.model import API_VERSION
 from portkey_migrate.model.plan import PlatformNames
+from portkey_migrate.model.relays import DEFAULT_IMAGE
 from portkey_migrate.plan import durations, windows
 from portkey_migrate.plan.document import Undecided
 from portkey_migrate.plan.faults import did_you_mean
@@ -316,6 +317,9 @@ class MigrationFile(Entry):
         description="Custom resources that a move may create on Talos and that a rollback may delete there. An app with any other is refused, "
         "because its controller may act outside the cluster.",
         examples=[["PodMonitor.monitoring.coreos.com"]],
+    )
+    relay_image: Annotated[str, Field(pattern=r"^[A-Za-z0-9][\w.:/@-]*$")] = Field(
+        DEFAULT_IMAGE, description="Image of relays and entrances. It needs `sh`, and `haproxy` 2.6 or newer with TLS."
     )
     notify: dict[Name, Annotated[list[Annotated[Name, Field(json_schema_extra={"enum": list(MESSAGE_KINDS)})]], Field(min_length=1)]] = Field(
         default_factory=dict, description="Channels, each with the messages that it gets. Their addresses are in your own settings, not in the plan."

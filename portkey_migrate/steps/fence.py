@@ -26,6 +26,7 @@ from portkey_migrate.cluster.names import (
     fence_policy_name,
     of_app,
 )
+from portkey_migrate.cluster.relay_names import RELAY_PRIORITY
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.model.inventory import BY_POLICY, NO_FENCE
@@ -69,7 +70,10 @@ class Fence(Step):
         return hard if observed.object is not None else {**hard, MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        return WITHOUT_HELPER_PODS
+        if context.inventory is None or not context.inventory.has_relays:
+            return WITHOUT_HELPER_PODS
+        without_relays = {"scopeName": "PriorityClass", "operator": "NotIn", "values": [RELAY_PRIORITY]}
+        return {path: {"matchExpressions": [*scopes["matchExpressions"], without_relays]} for path, scopes in WITHOUT_HELPER_PODS.items()}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         observed = context.get(change.ref)

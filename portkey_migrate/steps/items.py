@@ -78,7 +78,7 @@ def effect_of(item: Item) -> str:
     """What the item changes, or confirms, for the users or the data of an app (`model/effects.py`); "": nothing."""
     match item:
         case Undo():
-            return effects.undone(item.step.effect)
+            return getattr(item.step, "undo_effect", effects.undone(item.step.effect))
         case Check():
             return checks.by_id(item.check).confirms
         case Confirm() | Question():

@@ -178,7 +178,7 @@ def _any_of(paths: Iterable[str]) -> str:
 def note_on_client_addresses(inventory: AppInventory) -> str:
     """For the question before the switchover. An app that trusts the local network would trust everybody."""
     note = " Until its names lead to Talos, the app and its allow lists there see K3s as the address of every client."
-    return note if inventory.hosts else ""
+    return note if inventory.hosts and not inventory.has_relays else ""
 
 
 @dataclass(frozen=True)

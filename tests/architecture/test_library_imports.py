@@ -18,6 +18,7 @@ PLACES: dict[str, tuple[str, ...]] = {
     "apprise": ("systems/message_sender.py", "session/notifications.py"),
     "click": ("cli/",),
     "cronsim": ("checks/schedules.py",),
+    "cryptography": ("systems/kube/certificates.py",),
     "jinja2": ("web/",),
     "kubernetes": ("systems/kube/",),
     "proxmoxer": ("systems/proxmox/",),

@@ -15,7 +15,7 @@ app:
     backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
     folders-have-no-other-writers hosts-answer-before-the-move image-is-on-the-target image-names-are-plain nothing-else-mounts-the-volume
-    only-nodes-reach-called-services permissions-suffice restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
+    only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app
@@ -23,7 +23,7 @@ app:
     backup-is-fresh backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
     folders-have-no-other-writers hosts-answer-before-the-move image-is-on-the-target image-names-are-plain nothing-else-mounts-the-volume
-    only-nodes-reach-called-services permissions-suffice restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
+    only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app

@@ -83,6 +83,7 @@ CUTOVER = (
     "objects-are-as-prepared",
     "only-nodes-reach-called-services",
     "permissions-suffice",
+    "relays-are-ready",
     "restic-has-one-writer",
     "rollback-is-possible",
     "same-ceph",

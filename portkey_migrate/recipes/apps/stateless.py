@@ -9,8 +9,8 @@ from portkey_migrate import platforms
 from portkey_migrate.model import App, AppInventory
 from portkey_migrate.recipes import APP_NEXT, Guarantee, Method
 from portkey_migrate.recipes.apps import arrival
-from portkey_migrate.recipes.apps.stop_and_start import delete_namespaces, prepare_namespaces, undo_called_services
-from portkey_migrate.steps.calls import lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
+from portkey_migrate.recipes.apps.stop_and_start import delete_namespaces, prepare_namespaces
+from portkey_migrate.recipes.apps.traffic import traffic_of
 from portkey_migrate.steps.fence import always_fenced, open_fence, release_fence
 from portkey_migrate.steps.items import Check, Confirm, Recipe, undo
 from portkey_migrate.steps.namespace import copy_secrets
@@ -20,7 +20,7 @@ from portkey_migrate.steps.workload import scale
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
     source, target = platforms.clusters_of(inventory.platforms)
-    serving, cron_jobs = arrival.split_off_cron_jobs(inventory)
+    (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), traffic_of(inventory)
     return {
         "prepared": [
             *prepare_namespaces(inventory),
@@ -29,15 +29,13 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *scale("target", inventory, up=False),
             Check("node-selectors-match"),
             Check("target-admits-the-pods"),
-            *prepare_called_services(inventory),
-            *source.ingress.prepare_forwarding(inventory),
-            *target.ingress.probe(inventory),
-            *source.ingress.probe(inventory),
+            *traffic.prepare(stops=False),
             *([Check("target-ingress-answers")] if inventory.hosts else []),
         ],
         "started": [
             *open_fence("target", always_fenced(inventory)),
             *scale("target", serving, up=True),
+            *traffic.beside_target(),
             *([Check("app-answers-on-target")] if inventory.hosts else []),
         ],
         "routed": [
@@ -48,13 +46,13 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
                 f"{arrival.note_on_tags(inventory)}"
             ),
             Check("objects-are-as-prepared"),
-            *source.ingress.switch(inventory),
-            *stop_leading_to_source(inventory),
-            *lead_to_target(inventory),
+            *traffic.hand_over(),
             Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
         ],
         "protected": [
             *scale("source", inventory, up=False),
+            # Until now, the Pods on K3s may have given the answers.
+            *([Check("app-answers-publicly")] if inventory.relays and inventory.hosts else []),
             *arrival.carry_last_runs("target", inventory),
             *scale("target", cron_jobs, up=True),
             *arrival.give_to_helm(inventory),
@@ -65,7 +63,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
 
 def back(app: App, inventory: AppInventory) -> Recipe:
     source, target = platforms.clusters_of(inventory.platforms)
-    serving, cron_jobs = arrival.split_off_cron_jobs(inventory)
+    (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), traffic_of(inventory)
     return {
         "prepared": [
             *undo(target.gitops.resume(inventory)),
@@ -74,10 +72,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(release_fence(inventory)),
             *undo(scale("source", serving, up=False)),
             *([Check("source-answers")] if inventory.hosts else []),
-            *source.ingress.switch_back(inventory, closed=False),
-            *undo(lead_to_target(inventory)),
-            *undo(stop_leading_to_source(inventory)),
-            *lead_back_to_source(inventory),
+            *traffic.hand_back(),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
             *undo(open_fence("target", always_fenced(inventory))),
             *undo(scale("target", inventory, up=True)),
@@ -86,10 +81,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(source.gitops.pause(inventory)),
         ],
         "planned": [
-            *undo(source.ingress.probe(inventory)),
-            *undo(target.ingress.probe(inventory)),
-            *undo(source.ingress.prepare_forwarding(inventory)),
-            *undo_called_services(inventory),
+            *traffic.remove(stops=False),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
             *undo(target.gitops.create_app(inventory)),
             *undo(copy_secrets(inventory)),

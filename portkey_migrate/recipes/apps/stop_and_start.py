@@ -9,7 +9,7 @@ from __future__ import annotations
 from portkey_migrate import platforms
 from portkey_migrate.model import App, AppInventory
 from portkey_migrate.recipes.apps import arrival, volumes
-from portkey_migrate.steps.calls import end_leading_to_source, lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
+from portkey_migrate.recipes.apps.traffic import traffic_of
 from portkey_migrate.steps.command import SnapshotFiles
 from portkey_migrate.steps.database import DumpDatabase, TryDump
 from portkey_migrate.steps.fence import close_fence, open_fence, prepare_fence, release_fence
@@ -68,7 +68,7 @@ def _backups(inventory: AppInventory) -> list[Item]:
 
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
-    source, target = platforms.clusters_of(inventory.platforms)
+    (source, target), traffic = platforms.clusters_of(inventory.platforms), traffic_of(inventory)
     is_counted = bool(inventory.databases or app.count)
     return {
         "prepared": [
@@ -79,11 +79,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("node-selectors-match"),
             Check("target-admits-the-pods"),
             *(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
-            *prepare_called_services(inventory),
-            *source.ingress.prepare_forwarding(inventory),
-            *source.ingress.prepare_closing(inventory),
-            *target.ingress.probe(inventory),
-            *source.ingress.probe(inventory),
+            *traffic.prepare(stops=True),
             *([Check("target-ingress-answers")] if inventory.hosts else []),
             *volumes.copy(inventory, "source", "first"),
         ],
@@ -110,13 +106,14 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *close_fence("source", inventory),
             *scale("source", inventory, up=False),
             Check("source-is-quiet"),
+            *traffic.after_stop(),
             Check("node-is-responsive"),
             *volumes.block_writer(inventory),
         ],
         "transferred": [*volumes.hand_over(inventory, "source"), *snapshot_of_files(app, inventory), *by_hand(app, "talos")],
         "started": [
             *(Check(check) for check in volumes.no_writer(inventory, "source")),
-            *stop_leading_to_source(inventory),
+            *traffic.before_start(),
             *arrival.carry_last_runs("target", inventory),
             *open_fence("target", inventory),
             *_start_target(inventory),
@@ -125,8 +122,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *([Check("app-answers-on-target")] if inventory.hosts else []),
         ],
         "routed": [
-            *source.ingress.switch(inventory),
-            *lead_to_target(inventory),
+            *traffic.switch_over(),
             Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
         ],
         "protected": [
@@ -142,14 +138,13 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
 
 
 def back(app: App, inventory: AppInventory) -> Recipe:
-    source, target = platforms.clusters_of(inventory.platforms)
+    (source, target), traffic = platforms.clusters_of(inventory.platforms), traffic_of(inventory)
     return {
         "prepared": [
             *([] if inventory.installed else _pause_target_again(inventory)),
             *undo(release_fence(inventory)),
             *volumes.copy(inventory, "target", "again"),
-            *source.ingress.close(inventory),
-            *undo(lead_to_target(inventory)),
+            *traffic.close(),
             *undo(open_fence("target", inventory)),
             *undo(_start_target(inventory), required_checks=keeps_claims(inventory)),
             *(Check(check) for check in volumes.no_writer(inventory, "target")),
@@ -159,13 +154,12 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(close_fence("source", inventory), required_checks=SOURCE_HAS_ENDED),
             *by_hand(app, "k3s"),
             *arrival.carry_last_runs("source", inventory),
+            *traffic.before_start_on_source(),
             *start_source(inventory),
             *volumes.check_one_writer(inventory, "source"),
-            *undo(stop_leading_to_source(inventory)),
-            *lead_back_to_source(inventory),
-            *([Check("source-answers")] if inventory.hosts else []),
-            *source.ingress.switch_back(inventory, closed=True),
+            *traffic.switch_back(),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
+            *traffic.after_switch_back(),
             *(undo(target.gitops.create_backup(inventory)) if inventory.backups else []),
             *undo(try_dumps(inventory)),
             *undo(_backups(inventory)),
@@ -175,11 +169,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
         ],
         "planned": [
             *volumes.end_copies(inventory, "first"),
-            *undo(source.ingress.probe(inventory)),
-            *undo(target.ingress.probe(inventory)),
-            *undo(source.ingress.prepare_closing(inventory)),
-            *undo(source.ingress.prepare_forwarding(inventory)),
-            *undo_called_services(inventory),
+            *traffic.remove(stops=True),
             *undo(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
             *([] if inventory.installed else _delete(inventory)),
@@ -228,12 +218,6 @@ def snapshot_of_files(app: App, inventory: AppInventory) -> list[Item]:
 def by_hand(app: App, where: str) -> list[Item]:
     """What a person has to do before the app starts there, such as carrying a USB device."""
     return [Question(app.while_stopped[where])] if where in app.while_stopped else []
-
-
-def undo_called_services(inventory: AppInventory) -> list[Item]:
-    """The namespaces are deleted last, with those of the app."""
-    steps = (step for step in prepare_called_services(inventory) if not isinstance(step, MakeNamespace))
-    return [*end_leading_to_source(inventory), *undo(steps)]
 
 
 def prepare_namespaces(inventory: AppInventory) -> list[Item]:

@@ -15,7 +15,7 @@ from portkey_migrate.cluster.workloads import LAST_RUN
 from portkey_migrate.errors import Conflict, NoReply, NotServed, SendRefused, Unreachable
 from portkey_migrate.model import Change, Observation, Ref, unflatten, value_at
 from portkey_migrate.ports import Clock, Transport
-from portkey_migrate.systems.kube import drain, kubectl_commands, operation, questions, secret, unrecorded
+from portkey_migrate.systems.kube import drain, kubectl_commands, operation, questions, relay, secret, unrecorded
 from portkey_migrate.systems.kube.catalog import Catalog, ServedKinds, discover, not_served_text
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, HttpClient, RequestFailed
 from portkey_migrate.systems.kube.kinds import NOT_LISTED, Kind, kind_of
@@ -67,6 +67,8 @@ class Kube:
     def read(self, ref: Ref) -> Observation:
         if ref.kind == "Drain":
             return drain.read(self, ref.name)
+        if ref.kind == relay.KIND:
+            return relay.read(self, ref)
         kind = "Application" if ref.kind == "Operation" else ref.kind
         thing = self.raw(kind, ref.namespace, ref.name)
         self._remember_version(kind, ref.namespace, ref.name, thing)
@@ -96,7 +98,7 @@ class Kube:
                 return items, version
 
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
-        kind = {"Operation": "Application", "Drain": "Pod"}.get(kind, kind)
+        kind = {"Operation": "Application", "Drain": "Pod", relay.KIND: "Pod"}.get(kind, kind)
         if not since:
             try:
                 since = self._version_for_watch(kind, namespace)
@@ -180,6 +182,10 @@ class Kube:
             self._refused[pod] = self._refused.get(pod, 0) + 1  # also if it is accepted: then the Pod is not in the next observation
             self._write(ref, method, path, body, headers)
             return ""
+        if ref.kind == relay.KIND:
+            patched, name, body = relay.request(change, seen, token)
+            self._write(ref, "PATCH", self.kind(patched).path(ref.namespace, name), body, headers, MERGE_PATCH)
+            return ""
         kind = self.kind("Application" if ref.kind == "Operation" else ref.kind)
         path = kind.path(ref.namespace, ref.name)
         match change.call:
@@ -201,6 +207,8 @@ class Kube:
     def manual_commands(self, change: Change) -> kubectl_commands.Commands:
         if change.ref.kind == "Drain":
             return drain.commands(change, self.context.kubectl)
+        if change.ref.kind == relay.KIND:
+            return relay.commands(change, self.context.kubectl)
         kubectl = {side: kube.context.kubectl for side, kube in {**self._peers, self.side: self}.items()}
         return kubectl_commands.commands_for(change, kubectl, self.catalog.remembered(change.ref.kind))
 
@@ -246,6 +254,8 @@ class Kube:
             return {**unrecorded.filled(self._key, recorded, original, f"{change.ref.kind} {copy_of}"), **fields}
         if change.ref.kind != "Secret":
             return fields
+        if "new-authority" in fields or "certificate" in fields:
+            return self._with_new_key(fields)
         wanted = {path: value for path, value in fields.items() if path == "data" or path.startswith("data.")}
         plain = {path: value for path, value in fields.items() if path not in wanted}
         data = {key: value for key, value in unflatten(wanted).get("data", {}).items() if value is not None}
@@ -254,6 +264,17 @@ class Kube:
             original = {**self._peers, self.side: self}[side].raw("Secret", namespace, name)
             plain["data"] = secret.filled(self._key, data, original, copy_of) | secret.with_suffixes(suffixes, original, copy_of)
         return plain
+
+    def _with_new_key(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """The fields of a Secret of `relays/objects.py`."""
+        from portkey_migrate.systems.kube import certificates
+
+        if fields.pop("new-authority", False):
+            return {**fields, "data": certificates.new_authority()}
+        wanted, plain = fields.pop("certificate"), fields.pop("plain-data")
+        side, namespace, name = wanted["authority"].split("/")
+        authority = {**self._peers, self.side: self}[side].raw("Secret", namespace, name)
+        return {**fields, "data": plain | certificates.issued(authority, wanted["subject"], f"{namespace}/{name} on the {side}")}
 
     def _not_served(self, name: str) -> NotServed | Unreachable:
         """`NotServed`, or `Unreachable` for a kind that every cluster has: then the server is broken, or is not Kubernetes."""

@@ -1,0 +1,65 @@
+"""Checks that the relays of an app can carry its users and callers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from portkey_migrate.apps.pod_problems import explain
+from portkey_migrate.checks import check
+from portkey_migrate.checks.app import inventory_of
+from portkey_migrate.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.cluster.relay_names import ENTRANCE, RELAY_STATE_LABEL, relay_name, to_name
+from portkey_migrate.model import Ref, value_at
+from portkey_migrate.model.relays import OTHER_SIDE, STANDBY, Relay
+from portkey_migrate.model.results import CheckResult, block, not_yet, ok, skip
+from portkey_migrate.relays.observed import CLOSED_FIELD, entrance_pods, relay_pods
+from portkey_migrate.text.quoting import listed
+
+
+@check(scenario="relay-deleted", when="between", timeout=300.0, sources="facts/haproxy#health-checks")
+def relays_are_ready(context: Context) -> CheckResult:
+    """Both entrances run, each relay of the app reaches the other cluster, and no connection leads from K3s to Talos yet."""
+    relays = inventory_of(context).relays
+    if not relays:
+        return skip("the app needs no relay")
+    if problems := [*_missing_entrances(context), *(problem for relay in relays for problem in _changes(context, relay))]:
+        again = f"prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
+        return block(f"somebody has {listed(problems)}", again, value=len(problems), threshold=0, cluster="both")
+    workloads = {Ref(side, "Deployment", ENTRANCE, ENTRANCE): entrance_pods(context, side) for side in OTHER_SIDE}
+    workloads |= {_replica_set(side, relay): relay_pods(context, side, relay) for relay in relays for side in OTHER_SIDE}
+    for workload, pods in workloads.items():
+        if not any(map(is_ready, pods)):
+            why, commands = explain(context, workload, pods)
+            message = f"no Pod of {workload} is ready{f': {why}' if why else ''}{_what_it_needs(context, workload) if commands else ''}"
+            watch = Ref(workload.system, "Pod", workload.namespace, "")
+            return not_yet(message, watch, "relays to be ready", cluster=workload.system, **{RETRY_AFTER: 10.0}).changed(fix=commands)
+    return ok(f"{2 * len(relays)} relays reach the entrance of the other cluster", value=0, threshold=0, cluster="both")
+
+
+def _replica_set(side: str, relay: Relay) -> Ref:
+    return Ref(side, "ReplicaSet", relay.namespace, relay_name(relay.name))
+
+
+def _missing_entrances(context: Context) -> Iterator[str]:
+    parts = (Ref(side, kind, ENTRANCE, ENTRANCE) for side in OTHER_SIDE for kind in ("Deployment", "Service"))
+    return (f"deleted {ref}" for ref in parts if not context.exists(ref))
+
+
+def _changes(context: Context, relay: Relay) -> Iterator[str]:
+    for side in OTHER_SIDE:
+        replica_set, service = _replica_set(side, relay), Ref(side, "Service", relay.namespace, to_name(relay.name))
+        found = {ref: context.get(ref).object for ref in (replica_set, service)}
+        yield from (f"deleted {ref}" for ref, manifest in found.items() if manifest is None)
+        if found[service] is not None and bool(value_at(found[service], CLOSED_FIELD)) != (side == "target"):
+            yield f"{'opened' if side == 'target' else 'closed'} {service}"
+        labels = value_at(found[replica_set], "spec.template.metadata.labels")
+        if side == "source" and labels and labels.get(RELAY_STATE_LABEL) != STANDBY:
+            yield f"activated {replica_set}"
+
+
+def _what_it_needs(context: Context, workload: Ref) -> str:
+    if workload.kind == "Deployment":
+        return ". It needs its image (`relay-image` in phases/migration.yaml) and the DNS of its cluster"
+    far_side = OTHER_SIDE[workload.system]
+    ports = value_at(context.get(Ref(far_side, "Service", ENTRANCE, ENTRANCE)).object, "spec.ports") or [{}]
+    return f". It has to reach TCP port {ports[0].get('nodePort')} of the nodes of the {far_side}"

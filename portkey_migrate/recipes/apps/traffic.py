@@ -1,0 +1,110 @@
+"""How the users and callers of an app follow it to the other cluster, and back (docs/traffic.md).
+
+Each method of `Traffic` returns the items for one place of a recipe. After each step, at most one side has its `pm-to` open, and no side has an open
+`pm-to` beside an active relay.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from portkey_migrate.model import AppInventory, Side
+from portkey_migrate.model.inventory import BY_QUOTA
+from portkey_migrate.recipes.apps.rerouting import Rerouting
+from portkey_migrate.steps import Step
+from portkey_migrate.steps.entrance import SIDES, prepare_entrances
+from portkey_migrate.steps.items import Check, Item, undo
+from portkey_migrate.steps.relay import ActivateRelay, CloseTo, MakeRelayPriority, OpenTo, StandByRelay, lead_to_source, prepare_way_to_target
+
+#: Seconds after which kube-proxy and an ingress controller have followed a change. Traefik reloads at most every 2 s (facts/traefik).
+_SETTLE = 3.0
+
+
+@dataclass(frozen=True)
+class Traffic:
+    """The traffic of an app that has relays."""
+
+    inventory: AppInventory
+
+    def prepare(self, *, stops: bool) -> list[Item]:
+        """After the objects of the app exist on Talos. Its routes and Services there lead to K3s from then on."""
+        steps = self._objects()
+        return [*steps, Check("relays-are-ready")] if steps else []
+
+    def remove(self, *, stops: bool) -> list[Item]:
+        """Undoes `prepare`."""
+        return undo(self._objects())
+
+    def _objects(self) -> list[Step]:
+        relays = self.inventory.relays
+        if not relays:
+            return []
+        return [
+            *prepare_entrances(),
+            *(MakeRelayPriority(side) for side in SIDES if self.inventory.fence(side) == BY_QUOTA),
+            *(step for relay in relays for step in (*prepare_way_to_target(relay), *lead_to_source(relay))),
+        ]
+
+    # ---- an app that stops ----
+
+    def after_stop(self) -> list[Item]:
+        """As early as possible, so that the ingress controller of K3s knows the relays long before the switchover."""
+        return [*self._close_source(), *self._activate_source(undo_effect="routes:source")]
+
+    def before_start(self) -> list[Item]:
+        return [*self._stand_by_target()]
+
+    def switch_over(self) -> list[Item]:
+        return [*self._open_target(effect="routes:target", undo_effect="routes:nobody")]
+
+    def close(self) -> list[Item]:
+        """In a rollback, before the app stops on Talos."""
+        return undo(self.switch_over())
+
+    def before_start_on_source(self) -> list[Item]:
+        return undo(self._activate_source(undo_effect="routes:source"))
+
+    def switch_back(self) -> list[Item]:
+        """After the app has started on K3s, whose users reach it already."""
+        return [*undo(self._close_source()), *([Check("source-answers")] if self.inventory.hosts else [])]
+
+    def after_switch_back(self) -> list[Item]:
+        """For users and callers on Talos. It comes late, so that K3s serves even if Talos does not answer."""
+        return undo(self.before_start())
+
+    # ---- an app that runs on both clusters meanwhile ----
+
+    def beside_target(self) -> list[Item]:
+        """After the app has started on Talos, which then serves its own users and callers."""
+        return [*self._stand_by_target(settle=_SETTLE)]
+
+    def hand_over(self) -> list[Item]:
+        """Each cluster serves itself while no relay is active, so both can be closed for a moment."""
+        activate = self._activate_source(settle=_SETTLE, effect="routes:target", undo_effect="routes:source")
+        return [*self._close_source(settle=_SETTLE), *self._open_target(settle=_SETTLE), *activate]
+
+    def hand_back(self) -> list[Item]:
+        return undo([*self.beside_target(), *self.hand_over()])
+
+    # ---- one step for each relay ----
+
+    def _close_source(self, settle: float = 0.0) -> list[Step]:
+        return self._each(CloseTo, "source", settle, "", "")
+
+    def _activate_source(self, settle: float = 0.0, effect: str = "", undo_effect: str = "") -> list[Step]:
+        return self._each(ActivateRelay, "source", settle, effect, undo_effect)
+
+    def _stand_by_target(self, settle: float = 0.0) -> list[Step]:
+        return self._each(StandByRelay, "target", settle, "", "")
+
+    def _open_target(self, settle: float = 0.0, effect: str = "", undo_effect: str = "") -> list[Step]:
+        return self._each(OpenTo, "target", settle, effect, undo_effect)
+
+    def _each(self, step: type[OpenTo | ActivateRelay], side: Side, settle: float, effect: str, undo_effect: str) -> list[Step]:
+        """Only the last step waits, and the first one, whose undo is the last."""
+        relays = self.inventory.relays
+        return [step(side, relay, settle if relay in (relays[0], relays[-1]) else 0.0, effect, undo_effect) for relay in relays]
+
+
+def traffic_of(inventory: AppInventory) -> Traffic | Rerouting:
+    return Traffic(inventory) if inventory.has_relays else Rerouting(inventory)

@@ -1,0 +1,168 @@
+"""The configurations of relay and entrance, with the real HAProxy on loopback addresses."""
+
+from __future__ import annotations
+
+import base64
+import shutil
+import socket
+import socketserver
+import subprocess
+import threading
+import time
+from contextlib import ExitStack, suppress
+
+import pytest
+
+from portkey_migrate.relays import haproxy
+from portkey_migrate.systems.kube import certificates
+
+pytestmark = [pytest.mark.world("subprocess", "network", "sleep"), pytest.mark.skipif(not shutil.which("haproxy"), reason="needs haproxy")]
+
+RELAY, ENTRANCE, NOBODY, WEB, DATABASE = (f"127.0.7.{n}" for n in range(1, 6))
+NAMESPACE = "n" * 63
+RECORDS = {
+    f"pm-to-web.{NAMESPACE}.svc.home.example": WEB,
+    f"pm-to-database.{NAMESPACE}.svc.home.example": DATABASE,
+    "pm-entrance.pm-entrance.svc.home.example": ENTRANCE,
+}
+
+
+class Names(socketserver.BaseRequestHandler):
+    def handle(self):
+        query, server = self.request
+        labels, at = [], 12
+        while query[at]:
+            labels.append(query[at + 1 : at + 1 + query[at]].decode())
+            at += query[at] + 1
+        address = RECORDS.get(".".join(labels)) if query[at + 1 : at + 3] == b"\0\1" else None
+        answer = b"\xc0\x0c\0\1\0\1\0\0\0\5\0\4" + socket.inet_aton(address) if address else b""
+        header = query[:2] + (b"\x81\x80\0\1\0\1" if address else b"\x81\x83\0\1\0\0") + bytes(4)
+        server.sendto(header + query[12 : at + 5] + answer, self.client_address)
+
+
+class Service(socketserver.StreamRequestHandler):
+    """Speaks first, as MySQL does, and answers after the caller has closed its direction."""
+
+    def handle(self):
+        self.wfile.write("{}:{}\n".format(*self.server.server_address).encode())
+        self.wfile.write(self.rfile.read())
+
+
+def free_port():
+    with socket.create_server((RELAY, 0)) as listening:
+        return listening.getsockname()[1]
+
+
+class Site:
+    def __init__(self, folder, stack):
+        self.folder, self.stack, self.authority = folder, stack, {"data": certificates.new_authority()}
+        self.dns = self.serve(socketserver.UDPServer((ENTRANCE, 0), Names))
+        self.ports = [self.serve(socketserver.ThreadingTCPServer((WEB, 0), Service)) for _ in range(2)]
+        self.serve(socketserver.ThreadingTCPServer((DATABASE, self.ports[0]), Service))
+        self.node_port, self.status = free_port(), free_port()
+
+    def serve(self, server):
+        server.daemon_threads = True
+        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+        self.stack.callback(server.server_close)
+        self.stack.callback(server.shutdown)
+        return server.server_address[1]
+
+    def start(self, address, command, configuration, data):
+        folder = self.folder / address
+        folder.mkdir()
+        (folder / "resolv.conf").write_text("nameserver 10.0.0.10\nsearch pm-entrance.svc.home.example svc.home.example home.example\n")
+        changes = {
+            haproxy.FOLDER: str(folder),
+            "parse-resolv-conf": f"nameserver test {ENTRANCE}:{self.dns}",
+            "/etc/resolv.conf": str(folder / "resolv.conf"),
+            f"bind :{haproxy.ENTRANCE_PORT}": f"bind :{self.node_port}",
+            f"bind :{haproxy.STATUS_PORT}": f"bind :{self.status}",
+            "bind :": f"bind {address}:",
+        }
+        texts = [configuration, *command]
+        for old, new in changes.items():
+            texts = [text.replace(old, new) for text in texts]
+        (folder / haproxy.CONFIGURATION).write_text(texts[0])
+        for name, value in data.items():
+            (folder / name).write_bytes(base64.b64decode(value))
+        process = subprocess.Popen(texts[1:])
+        self.stack.callback(process.wait)
+        self.stack.callback(process.kill)
+        self.wait_for_status(address, b"200", b"503")
+
+    def entrance(self, side="target"):
+        data = certificates.issued(self.authority, {"server-name": haproxy.server_name(side, "*")}, "")
+        self.start(ENTRANCE, haproxy.ENTRANCE_COMMAND, haproxy.entrance_configuration(side), data)
+        self.wait_for_status(ENTRANCE, b"200")
+
+    def relay(self, service="pm-to-web", side="target", authority=None, addresses=(ENTRANCE,)):
+        data = certificates.issued(authority or self.authority, {"side": side, "namespace": NAMESPACE, "service": service}, "")
+        configuration = haproxy.relay_configuration(self.ports, "target", addresses, self.node_port)
+        self.start(RELAY, haproxy.RELAY_COMMAND, configuration, {**data, "ca.crt": self.authority["data"]["ca.crt"]})
+
+    def wait_for_status(self, address, *statuses):
+        until = time.monotonic() + 120
+        while True:
+            with suppress(OSError), socket.create_connection((address, self.status), 60) as connection:
+                connection.sendall(b"GET /ready HTTP/1.0\r\n\r\n")
+                if connection.recv(100)[9:12] in statuses:
+                    return
+            assert time.monotonic() < until, f"{address} does not answer {statuses}"
+            time.sleep(0.02)
+
+    def call(self, port, text=b""):
+        received = b""
+        with suppress(ConnectionResetError), socket.create_connection((RELAY, port), 60) as connection, connection.makefile("rb") as reader:
+            if received := reader.readline():
+                connection.sendall(text)
+                connection.shutdown(socket.SHUT_WR)
+                received += reader.read()
+        return received
+
+
+@pytest.fixture
+def site(tmp_path):
+    with ExitStack() as stack:
+        yield Site(tmp_path, stack)
+
+
+def test_each_port_reaches_the_same_port_of_the_service_also_if_one_node_is_gone(site):
+    site.entrance()
+    site.relay(addresses=(NOBODY, ENTRANCE))
+    text = bytes(range(256)) * 4096
+    for port in site.ports * 3:
+        assert site.call(port, text) == f"{WEB}:{port}\n".encode() + text
+
+
+def test_the_certificate_of_a_relay_decides_which_service_it_reaches(site):
+    site.entrance()
+    site.relay("pm-to-database")
+    assert site.call(site.ports[0]) == f"{DATABASE}:{site.ports[0]}\n".encode()
+
+
+@pytest.mark.parametrize(
+    "wrong",
+    [{"service": "pm-to-deleted"}, {"side": "source"}, {"authority": {"data": certificates.new_authority()}}],
+    ids=["service", "side", "authority"],
+)
+def test_an_entrance_refuses_a_relay_with_another_certificate(site, wrong):
+    site.entrance()
+    site.relay(**wrong)
+    assert site.call(site.ports[0]) == b""
+
+
+def test_a_relay_does_not_use_the_entrance_of_its_own_cluster(site):
+    """A machine keeps its address when it moves from K3s to Talos."""
+    site.entrance("source")
+    site.relay(side="source")
+    site.wait_for_status(RELAY, b"503")
+    assert site.call(site.ports[0]) == b""
+
+
+def test_a_relay_is_ready_only_while_it_reaches_an_entrance(site):
+    site.relay()
+    site.wait_for_status(RELAY, b"503")
+    site.entrance()
+    site.wait_for_status(RELAY, b"200")
+    assert site.call(site.ports[0], b"text").endswith(b"text")

@@ -70,12 +70,13 @@ test-volumes: $(READY) ## Copy a volume with 100,000 files and 2 GB between two 
 servers: $(READY) ## Install the API server and etcd that `conformance` and `bench` need (once)
 	@$(BIN)/python -m tests.e2e.programs --servers
 
-bench: servers ## Benchmarks: start-up time, journal, large plans, downtime, 500 apps
+bench: servers ## Benchmarks: start-up time, journal, large plans, downtime, relays, 500 apps
 	@$(BIN)/python -m benchmarks.cold_start
 	@$(BIN)/python -m benchmarks.durable_step
 	@$(BIN)/python -m benchmarks.status_at_scale
 	@$(BIN)/python -m benchmarks.plan_load
 	@$(BIN)/python -m benchmarks.outage
+	@$(BIN)/python -m benchmarks.relay
 	@$(BIN)/python -m benchmarks.many_apps
 
 picture: $(READY) ## Update the picture in the README from the output of the demo

@@ -19,28 +19,37 @@ class Case(Operator):
         self.clusters = [cluster for cluster in (source, target) if cluster]
         super().__init__(folder, installed, self.clusters)
         self.judge = None
+        self.excused_outages = []  # the start and end of each outage that the test itself has caused
         self._namespaces_before = {cluster: self._namespaces(cluster) for cluster in self.clusters}
 
     @staticmethod
     def _namespaces(cluster):
         return {namespace["metadata"]["name"] for namespace in cluster.get("/api/v1/namespaces")["items"]}
 
-    def deploy(self, *manifests):
+    def deploy(self, *manifests, users=None):
         """Applies files of `cases/` to K3s, and starts the users."""
         self.source.kubectl("apply", *(f"--filename={CASES / manifest}" for manifest in manifests))
-        self.start_users()
+        self.start_users(users)
 
-    def start_users(self):
-        """Waits for the apps of this case, and starts a user for each path of each Ingress. Its label, or else its namespace, names the app."""
-        namespaces = sorted(self._namespaces(self.source) - self._namespaces_before[self.source])
-        self.source.wait_for_workloads(*namespaces)
-        addresses = {}
+    def _addresses_of_ingresses(self, namespaces):
+        addresses, names = {}, set()
         for namespace in namespaces:
             for ingress in self.source.get(f"/apis/networking.k8s.io/v1/namespaces/{namespace}/ingresses")["items"]:
                 app = ingress["metadata"].get("labels", {}).get("app.kubernetes.io/name", namespace)
                 for rule in ingress["spec"]["rules"]:
-                    self.site.set_address(rule["host"], self.source.machine.address)
+                    names.add(rule["host"])
                     addresses |= {f"http://{rule['host']}{path['path']}": app for path in rule["http"]["paths"]}
+        self.site.set_addresses(names, self.source.machine.address)
+        return addresses
+
+    def start_users(self, addresses=None):
+        """Waits for the apps of this case, and starts a user for each URL of `addresses`, which names the app in whose downtime it may fail.
+
+        Without it, each path of each Ingress gets a user. The label of the Ingress, or else its namespace, names the app.
+        """
+        namespaces = sorted(self._namespaces(self.source) - self._namespaces_before[self.source])
+        self.source.wait_for_workloads(*namespaces)
+        addresses = addresses or self._addresses_of_ingresses(namespaces)
         self.judge = Judge(addresses)
         self.judge.wait_for_requests()
 
@@ -60,7 +69,8 @@ class Case(Operator):
         """What the judge has seen go wrong since the users began. A right run has none."""
         has_journal = (self.folder / "state" / "journal.db").exists()
         self.judge.wait_for_requests()
-        return self.judge.faults(announced_downtimes(self.json("history")) if has_journal else {}, self.clusters)
+        announced = announced_downtimes(self.json("history")) if has_journal else {}
+        return self.judge.faults({app: [*announced.get(app, ()), *self.excused_outages] for app in self.judge.apps}, self.clusters)
 
     def stop_users(self):
         if self.judge is not None:

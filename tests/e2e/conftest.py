@@ -21,12 +21,27 @@ WHOLE_MIGRATIONS = ("test_all_at_once.py", "test_rolling.py", "test_vaultwarden.
 RUN_ENDS = pytest.StashKey()
 
 
+def pytest_configure(config):
+    config.addinivalue_line("markers", "stages(*names): the test runs only at these stages of its file's journey")
+
+
+def _is_at_its_stage(item):
+    marker = item.get_closest_marker("stages")
+    return marker is None or item.callspec.params["stage"].name in marker.args
+
+
+def _migration_of(item):
+    """The tests of a journey share one migration, so a sample takes all of them or none."""
+    return item.path.name if "journey" in item.fixturenames else item.nodeid
+
+
 def pytest_collection_modifyitems(items):
+    items[:] = filter(_is_at_its_stage, items)
     sample = sampling.sample_from_environment()
     if not sample.is_complete:
         slow = [item for item in items if "clusters" in item.fixturenames and item.path.name not in WHOLE_MIGRATIONS]
-        chosen = sample.choose([item for item in slow if "flux" not in item.fixturenames], 1, "e2e")
-        items[:] = [item for item in items if item not in slow or item in chosen]
+        chosen = sample.choose(list(dict.fromkeys(_migration_of(item) for item in slow if "flux" not in item.fixturenames)), 1, "e2e")
+        items[:] = [item for item in items if item not in slow or _migration_of(item) in chosen]
     for item in items:
         if Path(__file__).parent in item.path.parents:
             item.add_marker(pytest.mark.world("subprocess", "sleep", "network"))

@@ -41,6 +41,10 @@ class Judge:
         self.users = {url: User(url) for url in addresses}
         self._witness = Witness()
 
+    @property
+    def apps(self):
+        return set(self._apps.values())
+
     def wait_for_requests(self, count=5):
         """Lets each user get some more answers, so that the current state is seen and gets writes of its own."""
         since = time.time()

@@ -1,5 +1,6 @@
 """Users: they ask each address of an app by its name, five times a second, and remember every answer."""
 
+import base64
 import json
 import socket
 import ssl
@@ -33,12 +34,14 @@ class Answer:
 def ask(method, url, *, at=None, headers=None, body=None, patience=PATIENCE):
     """One request on a connection of its own, for which the name is looked up again. `at`: the address to connect to instead."""
     sent, parts = time.time(), urlsplit(url)
+    login, _, host = parts.netloc.rpartition("@")
+    headers = {**({"Authorization": f"Basic {base64.b64encode(login.encode()).decode()}"} if login else {}), **(headers or {})}
     try:
-        with closing(HTTPConnection(parts.netloc)) as connection:
+        with closing(HTTPConnection(host)) as connection:
             connection.sock = socket.create_connection((at or parts.hostname, parts.port or PORTS[parts.scheme]), patience)
             if parts.scheme == "https":
                 connection.sock = ANY_CERTIFICATE.wrap_socket(connection.sock, server_hostname=parts.hostname)
-            connection.request(method, parts._replace(scheme="", netloc="").geturl() or "/", body, headers or {})
+            connection.request(method, parts._replace(scheme="", netloc="").geturl() or "/", body, headers)
             response = connection.getresponse()
             status, text = response.status, response.read().decode(errors="replace")
         content = json.loads(text) if text.startswith("{") else {"text": text.strip()}

@@ -1,4 +1,5 @@
-# Traefik with the arguments that K3s' chart gives it. Its probe is more patient, so that a busy computer does not take it out of service.
+# Traefik with the arguments that K3s' chart gives it. Its probe is more patient and an upload may take any time, because the
+# computer can be busy.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: traefik, namespace: kube-system}
@@ -46,6 +47,7 @@ spec:
         - --entryPoints.metrics.address=:9100/tcp
         - --entryPoints.traefik.address=:8080/tcp
         - --entryPoints.web.address=:8000/tcp
+        - --entryPoints.web.transport.respondingTimeouts.readTimeout=0
         - --entryPoints.websecure.address=:8443/tcp
         - --api.dashboard=true
         - --ping=true

@@ -1,12 +1,13 @@
-"""Estimates how long everything is down if all machines are converted at once."""
+"""Estimates how long one app is down, or everything if all machines are converted at once."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping
+from datetime import datetime
 from typing import Any, NamedTuple
 
-from portkey_migrate.model import EXPORTED, Plan
+from portkey_migrate.model import EXPORTED, Plan, value_at
 
 # Seconds, as measured in the lab. Only the time for the files is measured on the clusters of the operator.
 _STOP = 25.0  # until apps that stop side by side have ended
@@ -17,6 +18,42 @@ _CLUSTER = 50.0  # until the new API server answers
 _COMMANDS = 18.0  # for the commands of one task
 _LONG_TASKS = {"storage-carries-a-write": 90.0, "storage-keeps-a-write": 30.0}
 _RESTORE = 2.0  # times the duration of a backup: a restore writes the files, and reads them again to compare them. So does the last export
+#: Seconds of the downtime of one app that cannot be measured before: its Pods end, new ones are created, and users are routed to them.
+STOP_AND_ROUTE = 4.0
+#: A Pod that became ready later than this after its start may have been ready before: Kubernetes only keeps the time of the latest change.
+_LONGEST_START = 900.0
+
+
+def seconds_until_rollback(limit: float, rollback_seconds: float) -> float:
+    """How much of the limit a move may use. The rest is kept for its automatic rollback."""
+    return max(limit - rollback_seconds, limit / 2)
+
+
+def smallest_limit(seconds: float, rollback_seconds: float) -> float:
+    """The limit that leaves a move this much time."""
+    return min(seconds + rollback_seconds, 2 * seconds)
+
+
+def seconds_to_start(pods: Iterable[Mapping[str, Any]]) -> float | None:
+    """How long the slowest of these Pods took from the start of its programs until it was ready. None: no Pod shows it."""
+    return max((seconds for pod in pods if (seconds := _seconds_to_start(pod)) is not None), default=None)
+
+
+def _seconds_to_start(pod: Mapping[str, Any]) -> float | None:
+    """Without the pulls of its images, which a move does ahead."""
+    conditions = value_at(pod, "status.conditions") or ()
+    ready = next((found.get("lastTransitionTime") for found in conditions if (found["type"], found["status"]) == ("Ready", "True")), None)
+    started = max(
+        filter(None, (value_at(status, "state.running.startedAt") for status in value_at(pod, "status.containerStatuses") or ())), default=""
+    )
+    if not ready or not started or _between(started, ready) > _LONGEST_START:
+        return None
+    runs = (value_at(status, "state.terminated") or {} for status in value_at(pod, "status.initContainerStatuses") or ())
+    return _between(started, ready) + sum(_between(run["startedAt"], run["finishedAt"]) for run in runs if run.get("startedAt"))
+
+
+def _between(start: str, end: str) -> float:
+    return max((datetime.fromisoformat(end) - datetime.fromisoformat(start)).total_seconds(), 0.0)
 
 
 class Part(NamedTuple):

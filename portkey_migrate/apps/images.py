@@ -37,6 +37,18 @@ def running_digests(context: Context, workload: Ref) -> dict[str, str]:
     }
 
 
+def images_of_app(context: Context, side: str, namespace: str) -> dict[str, Any]:
+    """The `images` of the app's workloads in a namespace, and as `login` the fields with which a Pod may pull them. Empty if there is none."""
+    members = [member for member in (context.inventory.members if context.inventory is not None else ()) if member.namespace == namespace]
+    specs = [pod_spec(member.kind, context.get(member.ref(side)).object) for member in members if member.replicas]
+    containers = (container for spec in specs for container in containers_of(spec) if container.get("imagePullPolicy") != "Never")
+    images = [*dict.fromkeys(container["image"] for container in containers)]
+    secrets = [{"name": name} for name in dict.fromkeys(secret["name"] for spec in specs for secret in spec.get("imagePullSecrets") or ())]
+    account = next(filter(None, (spec.get("serviceAccountName") for spec in specs)), "")  # it can have logins too
+    login = {"imagePullSecrets": secrets} if secrets else {"serviceAccountName": account} if account else {}
+    return {"images": images, "login": login} if images else {}
+
+
 def updates_side_by_side(deployment: Mapping[str, Any] | None) -> bool:
     """Whether another image would put a second Pod on the volumes of a Deployment that has only one (facts/kubernetes#rollout-strategies)."""
     volumes = value_at(deployment, "spec.template.spec.volumes") or ()

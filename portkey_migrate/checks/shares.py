@@ -8,6 +8,7 @@ from typing import Any
 from portkey_migrate.checks import WITH_DATA, check
 from portkey_migrate.checks.app import inventory_of, pods_of
 from portkey_migrate.cluster.context import Context, is_finished
+from portkey_migrate.cluster.names import is_copy_pod
 from portkey_migrate.cluster.workloads import BUILT_IN, is_on, owner_of, pod_spec
 from portkey_migrate.model import value_at
 from portkey_migrate.model.results import CheckResult, block, ok, skip, warn
@@ -75,7 +76,7 @@ def _running(context: Context, side: str) -> Iterator[tuple[str, str, str, Mappi
         place = pod["metadata"]["namespace"], pod["metadata"]["name"]
         # The others were started by a person, a script or an operator, or by a workload that was switched off since.
         owner_kind, owner = owner_of(pod)
-        if not is_finished(pod) and place not in own and (owner_kind, place[0], owner) not in known:
+        if not is_finished(pod) and not is_copy_pod(pod) and place not in own and (owner_kind, place[0], owner) not in known:
             yield "Pod", *place, pod["spec"]
 
 

@@ -65,6 +65,7 @@ class Context:
     target_has_writes: Callable[[], bool] = lambda: False  # whether a rollback has left writes on the volumes of Talos that K3s lacks
     #: The other apps whose moves need an object, or with a second argument the step of that name on it (`engine/shared_steps.py`).
     other_users: Callable[..., Sequence[str]] = lambda *_: ()
+    rollback_seconds: float = 0.0  # the part of the limit for the downtime that the method keeps for a rollback
     copies: CopiedObjects | None = None  # of a task that copies objects
     changing: Ref | None = None  # the object that is changed next, for a check that runs immediately before
     _lists: dict[tuple[str, str, str], tuple[Sequence[Mapping[str, Any]], str]] = field(default_factory=dict)

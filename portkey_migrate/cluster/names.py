@@ -23,6 +23,7 @@ PROBE_PATH = "/.portkey-migrate"  # how the paths of the source's probe Ingress 
 
 MADE_BY = "portkey-migrate.io/made-by"  # annotation on every object that a move creates; the value is the key of the transition
 MARK = "portkey-migrate.io/mark"  # annotation that changes an object's version, so that a delayed duplicate of a request fails
+COPY_LABEL = "portkey-migrate.io/copy"  # of the Pods that copy a volume
 
 ARGOCD = "argocd"  # its name in the plan
 FLUX = "flux"  # its name in the plan
@@ -64,6 +65,12 @@ def of_app(name: str, own_name: str) -> str:
 def is_of_migrate(found: str, name: str) -> bool:
     """Whether `of_app` can have made this name."""
     return found == name or found.startswith(f"{name}-")
+
+
+def is_copy_pod(pod: Mapping[str, Any]) -> bool:
+    """Whether a Pod belongs to the copy of a volume. It waits between the passes, and only writes to a volume that no app uses."""
+    metadata = pod["metadata"]
+    return COPY_LABEL in (metadata.get("labels") or {}) and MADE_BY in (metadata.get("annotations") or {})
 
 
 def fence_label(own_name: str) -> str:

@@ -1,4 +1,4 @@
-"""Writes the expected downtime into a question: the one measured in earlier moves of the app, or else the estimate of its method.
+"""Writes the expected downtime into a question: what a check has just measured, else that of an earlier move, else the estimate of its method.
 
 A question may contain `{down}` (the move), `{automatic_rollback}`, `{requested_rollback}` and `{rollback_keeps}`. They are filled when the
 operator is asked, so that the recorded question is the same in every run.
@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Transition
+from portkey_migrate.model.results import EXPECTED_DOWNTIME, CheckResult
 from portkey_migrate.recipes import Method
 from portkey_migrate.text import durations
 
@@ -23,13 +24,14 @@ _ROLLBACK_KEEPS = {
 }
 
 
-def fill_in(question: str, transitions: Sequence[Transition], method: Method) -> str:
-    """The question as the operator reads it."""
+def fill_in(question: str, transitions: Sequence[Transition], method: Method, results: Sequence[CheckResult | None] = ()) -> str:
+    """The question as the operator reads it. `results`: of the rows before it."""
     if "{" not in question:
         return question
-
+    measured = [result.values for result in results if result is not None and EXPECTED_DOWNTIME in result.values]
+    down = f"about {rounded(measured[-1]['value'])} ({measured[-1][EXPECTED_DOWNTIME]})" if measured else ""
     return question.format(
-        down=about(outages.last_move(transitions), method.rollback_seconds),
+        down=down or about(outages.last_move(transitions), method.rollback_seconds),
         automatic_rollback=about(outages.last_automatic_rollback(transitions), method.rollback_seconds),
         requested_rollback=about(outages.last_rollback(transitions), method.rollback_seconds),
         rollback_keeps=_ROLLBACK_KEEPS[method.guarantee.writes],

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import TYPE_CHECKING
 
+from portkey_migrate.apps.downtime import seconds_until_rollback
 from portkey_migrate.engine.estimates import fill_in
 from portkey_migrate.engine.hooks import Hooks
 from portkey_migrate.engine.rollback_rows import is_switchover
@@ -28,7 +29,7 @@ class OutageLimit:
     def __init__(self, subjects: Subjects, subject: Subject, method: Method, transition: Transition) -> None:
         self._journal, self._clock, self._subject, self._transition = subjects.journal, subjects.ports.clock, subject, transition
         limit = subjects.entry(subject).outage
-        self._until_rollback = max(limit - method.rollback_seconds, limit / 2)
+        self._until_rollback = seconds_until_rollback(limit, method.rollback_seconds)
         self._switchovers = [row.n for row in self._journal.rows(transition.id) if is_switchover(row)]
         self._down_since: datetime | None = None
 
@@ -72,7 +73,8 @@ class MoveHooks(Hooks):
         self.preconditions.refuse_outage(self.subject, self.method, next(iter(self.method.outage_states), ""))
 
     def question(self, text: str) -> str:
-        question = fill_in(text, self.preconditions.subjects.journal.transitions(self.subject.id), self.method)
+        journal = self.preconditions.subjects.journal
+        question = fill_in(text, journal.transitions(self.subject.id), self.method, [row.result for row in journal.rows(self.transition.id)])
         return " ".join([*(f"Warning: {warning}." for warning in dict.fromkeys(self.warnings)), question, *self._statements_of_checks()])
 
     def _statements_of_checks(self) -> list[str]:

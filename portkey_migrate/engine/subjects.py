@@ -226,6 +226,7 @@ class Subjects:
         )  # fmt: skip
         context.discover = cache(partial(kind.discover, entry, context, self.method(subject).guarantee.data))
         context.target_has_writes = partial(target_has_writes, self.journal, subject.id, self.full_lifecycle(subject).first)
+        context.rollback_seconds = method.rollback_seconds if method is not None else 0.0
         context.changed_objects = partial(changes_since_prepared, context)
         context.other_users = partial(self.shared_steps.other_users, subject.id)
         context.run_check = lambda id_: checks.by_id(id_).run(context.refresh())

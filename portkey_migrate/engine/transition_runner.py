@@ -6,15 +6,15 @@ command therefore knows what may have happened. `make crash` kills the tool at e
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
-from itertools import takewhile
 from typing import TYPE_CHECKING, NamedTuple
 
-from portkey_migrate import checks
+from portkey_migrate import checks, steps
 from portkey_migrate.cluster.names import MADE_BY_FIELD, MARK_FIELD, has_annotations
 from portkey_migrate.engine import own_commands, ownership
 from portkey_migrate.engine.deleted_objects import result_if_deleted
@@ -36,7 +36,7 @@ from portkey_migrate.errors import (
     Usage,
 )
 from portkey_migrate.model import Change, Fields, Observation, Ref
-from portkey_migrate.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.model.tasks import OwnCommand
 from portkey_migrate.steps import Step, items
 from portkey_migrate.steps.items import Check, Confirm, Item, Question, Undo, step_of
@@ -55,6 +55,8 @@ if TYPE_CHECKING:
 SERVER_TIMEOUT = 60.0
 #: Seconds between two progress events of the same wait, which may poll twenty times a second.
 REPORT_INTERVAL = 0.5
+#: How often one command sends a change again whose work was lost.
+REPEATS = 2
 
 
 class AppliedChange(NamedTuple):
@@ -83,6 +85,7 @@ class TransitionRunner:
         self._silent_target = SilentTarget(self.context, self.operator)
         self._failure = ""  # why the latest command of the plan has to run again
         self._sent_ahead: dict[int, AppliedChange] = {}  # by the number of their row: changes that are in place, and not verified yet
+        self._repeats = Counter[int]()  # by the number of a row
 
     def run(self) -> None:
         """Returns when every row is done. Raises a `MigrateError` if a row cannot be completed."""
@@ -168,10 +171,12 @@ class TransitionRunner:
             result = warn("left out, because the new cluster does not answer")
         elif isinstance(item, (Step, Undo)):
             applied = self._sent_ahead.pop(row.n, None) or self._left_to_others(row, item) or self._apply_together(row, item)
-            row, change = applied.row, applied.change
             step = step_of(item)
             timeout = step.timeout if isinstance(item, Step) else step.send_timeout or step.timeout
-            result = applied.kept or self._wait_for(row, lambda: step.verify(applied.change, self.context), timeout)
+            self._sent_ahead[row.n] = applied
+            result = applied.kept or self._wait_for(row, partial(self._verify_batch, row.n, item), timeout)
+            applied = self._sent_ahead.pop(row.n)
+            row, change = applied.row, applied.change
             self.context.results = {**self.context.results, row.name: result}
             self._remember(item, applied)
             if isinstance(item, Step) and result.passes:
@@ -210,6 +215,28 @@ class TransitionRunner:
         self.journal.done(row, change, result)
         if items.effect_of(item).startswith("serves:"):
             self._record_outage_end()
+
+    def _verify_batch(self, n: int, item: Step | Undo) -> CheckResult:
+        """The result of a row. While it waits, a failure of a later row of its batch ends it too: that one must not stay unreported for hours."""
+        result = self._verify(n, item)
+        if result.verdict != "not-yet" or not (isinstance(item, Step) and item.batch):
+            return result
+        for later in [applied.row for applied in self._sent_ahead.values() if applied.row.n != n]:
+            other = self._verify(later.n, steps.from_data(later.item["step"]))
+            if other.verdict == "block":
+                return other.changed(message=f"{later.name}: {other.message}")
+        return result
+
+    def _verify(self, n: int, item: Step | Undo) -> CheckResult:
+        """Checks a change once. If its work was lost, that is reported, and the change is sent again."""
+        applied = self._sent_ahead[n]
+        result = step_of(item).verify(applied.change, self.context)
+        if not result.values.get(SEND_AGAIN) or self._repeats[n] >= REPEATS:
+            return result
+        self._repeats[n] += 1
+        self.say({"event": "note", "text": f"{self.transition.subject}: {applied.row.name}: {result.message.rstrip('.')}. Starting it again"})
+        self._sent_ahead[n] = self._apply(applied.row, item)
+        return not_yet(result.message)
 
     def _is_on_missing_cluster(self, step: Step) -> bool:
         """A machine can be rolled back after it was installed and before the new cluster was created."""
@@ -277,17 +304,19 @@ class TransitionRunner:
     # ---- one change ----
 
     def _apply_together(self, row: Row, item: Step | Undo) -> AppliedChange:
-        """Applies a change. If it starts a workload, the workloads of the next rows start too: one may only get ready when another one runs."""
-        applied, effect = self._apply(row, item), items.effect_of(item)
-        if not effect.startswith("starts:"):
+        """Applies a change, and those of the next rows of its batch. Workloads start as a batch: one may only get ready when another one runs."""
+        applied, batch = self._apply(row, item), _batch_of(item)
+        if not batch:
             return applied
         self._remember(item, applied)
-        for later in takewhile(lambda other: other.item.get("effect") == effect, self.journal.rows(row.transition)[row.n :]):
-            start = items.from_data(later.item)
-            if later.done_at is None and later.n not in self._sent_ahead and isinstance(start, (Step, Undo)) and step_of(start).starts_together:
+        for later in self.journal.rows(row.transition)[row.n :]:
+            other = items.from_data(later.item)
+            if is_postponed(later) or not isinstance(other, (Step, Undo)) or _batch_of(other) != batch:
+                break
+            if later.done_at is None and later.n not in self._sent_ahead and (step_of(other).batch or step_of(other).starts_together):
                 with log.bound(step=later.name, attempt=later.attempt):
-                    self._sent_ahead[later.n] = self._apply(later, start)
-                self._remember(start, self._sent_ahead[later.n])
+                    self._sent_ahead[later.n] = self._apply(later, other)
+                self._remember(other, self._sent_ahead[later.n])
         return applied
 
     def _remember(self, item: Step | Undo, applied: AppliedChange) -> None:
@@ -376,6 +405,8 @@ class TransitionRunner:
     def _change_to_send(self, row: Row, item: Step | Undo, seen: Observation) -> Change:
         """The recorded change. Without one it is made from this first observation."""
         if isinstance(item, Step):
+            if row.change is not None and item.renews_sent_only:
+                return replace(row.change, sent_only=item.sent_only(self.context))
             if row.change is not None and row.change.after is not None and item.repeats:
                 return replace(row.change, before=seen.fields(list(row.change.after)))  # a part is done, or others have changed the object
             return row.change or self._make_change(item, seen)
@@ -473,6 +504,11 @@ class TransitionRunner:
         self._report_wait(unanswered.name, "a request without a reply may still land", 0.0, "the server's time-out")
         self.context.clock.sleep(left)
         return True
+
+
+def _batch_of(item: Step | Undo) -> str:
+    effect = items.effect_of(item)
+    return effect if effect.startswith("starts:") else item.batch if isinstance(item, Step) else ""
 
 
 def _must_repeat(row: Row, item: Step | Undo) -> bool:

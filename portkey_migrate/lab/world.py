@@ -344,6 +344,10 @@ class Simulation:
         answer: tuple[int, dict[str, str], bytes] | None = pods.answers(self, cluster, namespace, name, port, path)
         return answer
 
+    def kubelet_answers(self, cluster: str, node: str) -> bool:
+        """Whether the API server reaches the kubelet of a node."""
+        return (cluster, node) not in getattr(self.parts.get("environment"), "silent_nodes", ())
+
     def container_log(self, cluster: str, namespace: str, pod: str, container: str, *, previous: bool) -> str:
         """The log of a container, from the part named `pods`; "" without one."""
         pods = self.parts.get("pods")

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, Protocol
 
 from portkey_migrate.cluster.computed_once import computed_once
 from portkey_migrate.cluster.drained_pods import matches_expression
+from portkey_migrate.cluster.names import is_copy_pod
 from portkey_migrate.cluster.workloads import node_folders
 from portkey_migrate.model import App, Plan, value_at
 from portkey_migrate.volumes.nfs import share_of
@@ -187,7 +188,7 @@ class MachineData:
         return list(self._read_owners(self.side))
 
     def _read_owners(self, side: str) -> Iterator[_PodOwner]:
-        pods = [pod for pod in self.cluster.list(side, "Pod") if not pod["metadata"]["name"].startswith(OF_LOCAL_PATH)]
+        pods = [pod for pod in self.cluster.list(side, "Pod") if not pod["metadata"]["name"].startswith(OF_LOCAL_PATH) and not is_copy_pod(pod)]
         owned: set[int] = set()
         by_creator: dict[tuple[str, str, str], list[Object]] = {}
         for pod in pods:

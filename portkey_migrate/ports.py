@@ -11,6 +11,7 @@ from datetime import datetime
 from typing import IO, Any, Protocol
 
 from portkey_migrate.model import Change, Observation, Ref
+from portkey_migrate.model.answers import Certificate
 
 
 class Clock(Protocol):
@@ -40,6 +41,7 @@ class HttpReply:
     body: bytes  # the first 64 KiB
     certificate: str = ""  # SHA-256 of the DER certificate that was served for the name; "" without TLS
     error: str = ""
+    certificate_details: Certificate | None = None  # None: there was none, or it cannot be parsed
 
     @property
     def succeeded(self) -> bool:
@@ -49,6 +51,15 @@ class HttpReply:
     def result(self) -> str:
         """For a message that begins with what was asked."""
         return f"answers {self.status}" if self.status else f"does not answer ({self.error})"
+
+
+@dataclass(frozen=True)
+class PortReply:
+    """What a TCP port has done with a new connection."""
+
+    connection: str  # `CLOSED`, `GREETS` or `WAITS` of `model/answers.py`
+    error: str = ""
+    certificate_details: Certificate | None = None
 
 
 class Transport(Protocol):
@@ -67,6 +78,13 @@ class Transport(Protocol):
         """Sends one GET to an address, with `host` as SNI and Host header. On port 80 it uses HTTP, on any other HTTPS.
 
         It does not follow redirects and does not verify the certificate, which is part of the reply.
+        """
+        ...
+
+    def try_port(self, address: str, port: int, tls_name: str, timeout: float, listen: float) -> PortReply:
+        """Opens a connection, with a TLS handshake if there is a name for it, and sends nothing.
+
+        It returns when the server sends something or closes the connection, or after `listen` seconds.
         """
         ...
 

@@ -17,6 +17,7 @@ from portkey_migrate.journal.read import reading, reading_as_stored
 from portkey_migrate.journal.rows import CheckRecord, Pin, R, Row, Subject, Transition, from_cells, text
 from portkey_migrate.journal.tables import schema
 from portkey_migrate.journal.to_undo import transitions_to_undo
+from portkey_migrate.model.results import CheckResult
 
 T = TypeVar("T")
 
@@ -78,6 +79,11 @@ class Queries:
     def entry_checks(self, subject_id: str) -> list[CheckRecord]:
         """The newest result of each entry check of a subject."""
         return list({record.check: record for record in self._select(CheckRecord, statements.CHECK_RECORDS, its_subject=subject_id)}.values())
+
+    def passed_entry_check(self, subject_id: str, check: str) -> CheckResult | None:
+        """The newest result with which an entry check of a subject has passed."""
+        records = self._select(CheckRecord, statements.RECORDS_OF_A_CHECK, its_subject=subject_id, its_check=check)
+        return next((record.result for record in reversed(records) if record.result.passes), None)
 
     def row(self, transition_id: int, n: int) -> Row:
         """Raises KeyError if it does not exist."""

@@ -123,4 +123,5 @@ RESOLVE: Final = update(Rows).where(_ROW, col(Rows.attempt) > 0, col(Rows.done_a
 CREATED_UIDS: Final = select(Made.n, Made.ref, Made.uid).where(_its(Made.transition)).order_by(col(Made.n), Made.ref, Made.uid)
 ADD_CREATED_UID: Final = insert(Made)
 CHECK_RECORDS: Final = _select(CheckResults, CheckRecord).where(_its(CheckResults.subject)).order_by(col(CheckResults.id))
+RECORDS_OF_A_CHECK: Final = CHECK_RECORDS.where(_its(CheckResults.check))
 ADD_CHECK_RECORD: Final = insert(CheckResults)

@@ -17,7 +17,8 @@ from datetime import UTC, datetime
 from typing import IO, Any
 
 from portkey_migrate.lab.connection.frames import Frame, Header, Unpacker, pack
-from portkey_migrate.ports import Attended, CommandResult, HttpReply
+from portkey_migrate.model.answers import CLOSED, WAITS
+from portkey_migrate.ports import Attended, CommandResult, HttpReply, PortReply
 
 _CHUNK = 1 << 18
 
@@ -184,12 +185,18 @@ class LabTransport:
 
     def resolve(self, host: str) -> tuple[str, ...]:
         """The API servers of the lab have names, and no addresses."""
-        return ()
+        answer, _ = self._lab.connection.ask({"do": "resolve", "host": host})
+        return (answer["address"],) if answer["address"] else ()
 
     def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443) -> HttpReply:
         header = {"do": "fetch", "address": address, "host": host, "path": path, "timeout": timeout, "port": port}
         answer, body = self._lab.connection.ask(header)
         return HttpReply(answer["status"], answer["headers"], body, answer["certificate"], answer["error"])
+
+    def try_port(self, address: str, port: int, tls_name: str, timeout: float, listen: float) -> PortReply:
+        """In the lab, the operator's computer reaches only the ports of ingress controllers."""
+        reply = self.fetch(address, tls_name or address, "/", timeout, port) if port in (80, 443) else HttpReply(0, {}, b"", error="refused")
+        return PortReply(WAITS if reply.status else CLOSED, reply.error)
 
     def get(self, url: str, headers: Mapping[str, str], timeout: float) -> HttpReply:
         """Only registries are asked by URL, and those of the lab need no token."""

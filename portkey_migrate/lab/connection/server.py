@@ -227,7 +227,7 @@ class Server:
         if actor in self._ready:
             self._ready.remove(actor)
         actor.waiting_for, actor.until, actor.ready = header, None, None
-        if header["do"] not in ("want", "open", "fetch", "committed", "hello"):
+        if header["do"] not in ("want", "open", "fetch", "resolve", "committed", "hello"):
             wait_accounting.finish_sleep(self.world, actor)
 
     def _set_answer(self, actor: Actor, header: Header, body: bytes = b"") -> None:
@@ -374,6 +374,9 @@ class Server:
         actor.until = self.world.now + header["timeout"]
         actor.call = self._new_call(actor, "fetch", header)
         self.world.send(actor.call)
+
+    def _do_resolve(self, actor: Actor, header: Header, _: bytes) -> None:
+        self._set_answer(actor, {"address": environment_of(self.world).dns.resolve(header["host"])})
 
     def _do_run(self, actor: Actor, header: Header, _: bytes) -> None:
         actor.until = self.world.now + header["timeout"]

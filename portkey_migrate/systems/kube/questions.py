@@ -123,11 +123,12 @@ def addresses(kube: Reader) -> Mapping[str, Any]:
     return {**connection(kube), "host": host, "addresses": kube.transport.resolve(host)}
 
 
-def proxy(kube: Reader, *, namespace: str, pod: str, port: int | str, path: str) -> Mapping[str, Any]:
-    """Sends a GET to a Pod through the API server, without ingress, Service and DNS: {status, body}."""
+def proxy(kube: Reader, *, namespace: str, pod: str, port: int | str, path: str, timeout: float = 15.0) -> Mapping[str, Any]:
+    """Sends a GET to a Pod through the API server, without ingress, Service and DNS: {status, body}, and `error` if it is not the Pod's reply."""
     where = f"{url('Pod', namespace, pod)}:{port}/proxy/{path.lstrip('/')}"
-    reply = kube.get_once(where, f"Pod {pod}")
-    return {"status": reply.status, "body": reply.body[:_MAX_BODY].decode("utf-8", "replace")}
+    reply = kube.get_once(where, f"Pod {pod}", timeout=timeout)
+    error = reply.message if reply.status else f"no reply within {timeout:.0f} s"
+    return {"status": reply.status, "body": reply.body[:_MAX_BODY].decode("utf-8", "replace"), **({"error": error} if error else {})}
 
 
 def digest(kube: Reader, *, kind: str, namespace: str, name: str, annotations: Sequence[str]) -> Mapping[str, Any]:

@@ -1,6 +1,6 @@
 """Sends a GET: `get` to a URL, and `fetch` to an IP address, with a given host name and without DNS, as a user's browser would.
 
-`fetch` returns the certificate and does not verify it. Checks compare it with the one of the source, and need the reply also if it is wrong.
+`fetch` and `try_port` return the certificate and do not verify it. Checks compare it with that of the source, and need the reply also if it is wrong.
 """
 
 from __future__ import annotations
@@ -11,47 +11,92 @@ import socket
 import ssl
 import time
 from collections.abc import Mapping
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
+from urllib.parse import quote, urlsplit
 
 from portkey_migrate import __version__
-from portkey_migrate.ports import HttpReply
+from portkey_migrate.model.answers import CLOSED, GREETS, WAITS
+from portkey_migrate.ports import HttpReply, PortReply
+from portkey_migrate.systems.local.certificate_details import details_of
 
 _MAX_BODY = 65536
 _HTTP, _HTTPS = 80, 443
+_IN_A_URL = "/?&=%:@+,;$!*'()[]"
+#: Bodies of these types do not end.
+_STREAMS = ("text/event-stream", "multipart/x-mixed-replace")
 
 
 def fetch(address: str, host: str, path: str, timeout: float, port: int = _HTTPS) -> HttpReply:
     """Uses TLS, except on port 80. Does not follow redirects. Without a reply, the status is 0 and `error` says why.
 
-    `address`: an IP address. It can end with `:port`, which replaces only the number of the port.
+    `address`: an IP address. It can end with `:port` (`[::1]:port`), which replaces only the number of the port.
     """
-    ip, _, number = address.partition(":")
-    deadline = time.monotonic() + timeout
-    certificate = ""
+    deadline, der = time.monotonic() + timeout, b""
+    status, headers, body, problem = 0, dict[str, str](), b"", ""
     try:
         with ExitStack() as open_sockets:
-            connection = open_sockets.enter_context(socket.create_connection((ip, int(number or port)), timeout))
-            if port != _HTTP:
-                tls = open_sockets.enter_context(_any_certificate().wrap_socket(connection, server_hostname=host))
-                der = tls.getpeercert(binary_form=True)
-                certificate = hashlib.sha256(der).hexdigest() if der else ""
-                connection = tls
-            request = f"GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: portkey-migrate/{__version__}\r\nAccept: */*\r\nConnection: close\r\n\r\n"
-            connection.sendall(request.encode())
-            response = http.client.HTTPResponse(connection, method="GET")
+            connection, der = _connect(open_sockets, _split(address, port), "" if port == _HTTP else host, timeout)
+            lines = (f"GET {quote(path, safe=_IN_A_URL)} HTTP/1.1", f"Host: {host}", f"User-Agent: portkey-migrate/{__version__}")
+            with suppress(ssl.SSLEOFError, BrokenPipeError, ConnectionResetError):  # the reason is in the alert that the next read returns
+                connection.sendall("\r\n".join((*lines, "Accept: */*", "Connection: close", "", "")).encode())
+            response = open_sockets.enter_context(http.client.HTTPResponse(connection, method="GET"))
             response.begin()
-            body = b""
-            while len(body) < _MAX_BODY:
-                connection.settimeout(max(0.001, deadline - time.monotonic()))
-                part = response.read1(_MAX_BODY - len(body))
-                if not part:
-                    break
-                body += part
-            return HttpReply(response.status, {name.lower(): value for name, value in response.getheaders()}, body, certificate)
-    except TimeoutError:
-        return HttpReply(0, {}, b"", certificate, f"no reply within {timeout:.0f} s")
+            headers = {name.lower(): value for name, value in response.getheaders()}
+            body = b"" if headers.get("content-type", "").startswith(_STREAMS) else _body(response, connection, deadline)
+            status = response.status
     except (OSError, http.client.HTTPException, ValueError) as error:
-        return HttpReply(0, {}, b"", certificate, f"{type(error).__name__}: {error}"[:200])
+        problem = _reason(error, timeout)
+    return HttpReply(status, headers, body, hashlib.sha256(der).hexdigest() if der else "", problem, details_of(der))
+
+
+def try_port(address: str, port: int, tls_name: str, timeout: float, listen: float) -> PortReply:
+    """See `Transport.try_port`."""
+    der = b""
+    try:
+        with ExitStack() as open_sockets:
+            connection, der = _connect(open_sockets, (address, port), tls_name, timeout)
+            connection.settimeout(max(listen, 0.001))
+            try:
+                greeting = connection.recv(1)
+            except TimeoutError:
+                return PortReply(WAITS, "", details_of(der))
+            return PortReply(GREETS, "", details_of(der)) if greeting else PortReply(CLOSED, "the connection was closed at once", details_of(der))
+    except (OSError, ValueError) as error:
+        return PortReply(CLOSED, _reason(error, timeout), details_of(der))
+
+
+def _split(address: str, port: int) -> tuple[str, int]:
+    if address.count(":") > 1 and not address.startswith("["):
+        return address, port
+    parts = urlsplit(f"//{address}")
+    if not parts.hostname:
+        raise ValueError("there is no address")
+    return parts.hostname, parts.port or port
+
+
+def _connect(open_sockets: ExitStack, place: tuple[str, int], tls_name: str, timeout: float) -> tuple[socket.socket, bytes]:
+    """The connection, and with TLS the certificate in DER."""
+    connection = open_sockets.enter_context(socket.create_connection(place, timeout))
+    if not tls_name:
+        return connection, b""
+    tls = open_sockets.enter_context(_any_certificate().wrap_socket(connection, server_hostname=tls_name))
+    return tls, tls.getpeercert(binary_form=True) or b""
+
+
+def _body(response: http.client.HTTPResponse, connection: socket.socket, deadline: float) -> bytes:
+    """As much of the body as arrives in time. A slow body does not make the status worthless."""
+    body = b""
+    with suppress(TimeoutError):
+        while len(body) < _MAX_BODY and (left := deadline - time.monotonic()) > 0:
+            connection.settimeout(left)
+            if not (part := response.read1(_MAX_BODY - len(body))):
+                break
+            body += part
+    return body
+
+
+def _reason(error: Exception, timeout: float) -> str:
+    return f"no reply within {timeout:.0f} s" if isinstance(error, TimeoutError) else f"{type(error).__name__}: {error}"[:200]
 
 
 def get(url: str, headers: Mapping[str, str], timeout: float) -> HttpReply:

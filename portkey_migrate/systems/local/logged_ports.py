@@ -8,7 +8,7 @@ from pathlib import PurePath
 from typing import IO, Any
 from urllib.parse import urlsplit
 
-from portkey_migrate.ports import Attended, Clock, CommandResult, HttpReply, Ports, RunAttended, Transport
+from portkey_migrate.ports import Attended, Clock, CommandResult, HttpReply, PortReply, Ports, RunAttended, Transport
 from portkey_migrate.systems.local import log
 
 
@@ -49,6 +49,12 @@ class LoggedTransport:
         with log.request(self.clock, "http", method="GET", address=address, host=host, path=path.partition("?")[0]) as logged_values:
             reply = self.transport.fetch(address, host, path, timeout, port)
             logged_values["status"] = reply.status
+            return reply
+
+    def try_port(self, address: str, port: int, tls_name: str, timeout: float, listen: float) -> PortReply:
+        with log.request(self.clock, "tcp", address=address, port=port, host=tls_name) as logged_values:
+            reply = self.transport.try_port(address, port, tls_name, timeout, listen)
+            logged_values["status"] = reply.connection
             return reply
 
     def get(self, url: str, headers: Mapping[str, str], timeout: float) -> HttpReply:

@@ -15,7 +15,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from typing import IO, Any
 
-from portkey_migrate.ports import NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT, Attended, CommandResult, HttpReply
+from portkey_migrate.ports import NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT, Attended, CommandResult, HttpReply, PortReply
 from portkey_migrate.systems.local import attended_process, http_get
 
 
@@ -53,11 +53,14 @@ class RealTransport:
     def resolve(self, host: str) -> Sequence[str]:
         try:
             return sorted({str(address[0]) for *_, address in socket.getaddrinfo(host, None)})
-        except OSError:  # behind a proxy, only the proxy has to know the name
+        except (OSError, UnicodeError):  # behind a proxy, only the proxy has to know the name
             return ()
 
     def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443) -> HttpReply:
         return http_get.fetch(address, host, path, timeout, port)
+
+    def try_port(self, address: str, port: int, tls_name: str, timeout: float, listen: float) -> PortReply:
+        return http_get.try_port(address, port, tls_name, timeout, listen)
 
     def get(self, url: str, headers: Mapping[str, str], timeout: float) -> HttpReply:
         return http_get.get(url, headers, timeout)

@@ -16,6 +16,7 @@ Feature = Literal["host", "service", "secret", "image", "backup"]  # `image`: a 
 #: The label with which the chart tells the workloads of a folder apart.
 CONTROLLER = "app.kubernetes.io/controller"
 APP = "lab.portkey.dev/app"
+RELAY = "portkey-migrate.io/relay"
 
 
 class Entrance(NamedTuple):
@@ -79,6 +80,11 @@ def has_claim(facts: Facts, name: str, claim: str) -> bool:
     return claim in values["claims"] if "claims" in values else claim.partition("/")[0] == name
 
 
+def is_relay(pod: Facts) -> bool:
+    """Whether a Pod stands in for an app on the other cluster. It can have all labels of that app."""
+    return RELAY in (pod["metadata"].get("labels") or {})
+
+
 def folder_of(facts: Facts, pod: Facts) -> str:
     """The folder to which a Pod belongs. One without the label goes by the claims that it mounts, or else by its namespace."""
     namespace: str = pod["metadata"]["namespace"]
@@ -92,7 +98,7 @@ def folder_of(facts: Facts, pod: Facts) -> str:
 
 def part_of(facts: Facts, pod: Facts) -> Facts:
     """The description of the workload to which a Pod belongs; empty for Pods of others."""
-    values = facts["apps"].get(folder_of(facts, pod), {})
+    values = {} if is_relay(pod) else facts["apps"].get(folder_of(facts, pod), {})
     found: Facts = values if "parts" not in values else values["parts"].get(pod["metadata"].get("labels", {}).get(CONTROLLER, ""), {})
     return found
 

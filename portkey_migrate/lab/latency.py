@@ -29,6 +29,7 @@ RANGES: dict[str, Range] = {
     "image-pull": Range(3.0, 20.0),
     "endpoints": Range(0.1, 1.0),
     "ingress-reload": Range(0.5, 3.3),
+    "relay-probe": Range(1.0, 3.0),
     "traefik": Range(0.1, 0.2),
     "flux": Range(0.1, 1.0),
     "local-path": Range(1.0, 5.0),

@@ -29,12 +29,13 @@ class EndpointSlices(Controller):
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         obj = new_or_old(old, new)
         if kind == "Service":
-            yield key_of(obj), 0.02
+            selects_others = old is not None and new is not None and old["spec"].get("selector") != new["spec"].get("selector")
+            yield key_of(obj), 0.02 + (endpoints_lag.lag(world, self.cluster) if selects_others else 0.0)
             return
         if old is not None and new is not None and _endpoint_state(old) == _endpoint_state(new):
             return
         for service in self.list(world, "Service", obj["metadata"]["namespace"]):
-            if labels_match(obj["metadata"].get("labels", {}), service["spec"].get("selector")):
+            if any(labels_match(pod["metadata"].get("labels", {}), service["spec"].get("selector")) for pod in (old, new) if pod is not None):
                 yield key_of(service), endpoints_lag.lag(world, self.cluster)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
@@ -86,8 +87,8 @@ def service_backends(world: Simulation, cluster: str, namespace: str, name: str,
     return tuple(out)
 
 
-def _endpoint_state(pod: Object) -> tuple[bool, bool, str]:
-    return is_ready(pod), is_active(pod), pod.get("status", {}).get("podIP", "")
+def _endpoint_state(pod: Object) -> tuple[bool, bool, str, Object]:
+    return is_ready(pod), is_active(pod), pod.get("status", {}).get("podIP", ""), pod["metadata"].get("labels", {})
 
 
 def _endpoint(pod: Object) -> Object:

@@ -10,13 +10,14 @@ import hashlib
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.app_facts import part_of
+from portkey_migrate.lab.app_facts import is_relay, part_of
 from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, is_ready, key_of, new_or_old, owner_name, updated_conditions
 from portkey_migrate.lab.controllers.folder_volumes import claims_that_wait, select_node
 from portkey_migrate.lab.controllers.mounts import Mounts
 from portkey_migrate.lab.controllers.scheduler import nodes_that_fit
 from portkey_migrate.lab.controllers.volumes import claims, volume_of, written_folders
 from portkey_migrate.lab.environment import environment_of
+from portkey_migrate.lab.network.relays import reaches_entrance
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.quirks import slow_end
 from portkey_migrate.lab.storage.nfs import nfs
@@ -100,14 +101,14 @@ class Kubelets(Controller):
         return None if (self.cluster, node) in environment_of(world).stopped_nodes else now + 1.0
 
     def _continue(self, world: Simulation, now: float, pod: Object) -> float | None:
-        """A Pod whose program does not find its device is not ready, even if it was."""
+        """A Pod whose program does not find its device is not ready, even if it was. Neither is a relay that reaches no entrance."""
         uid = pod["metadata"]["uid"]
-        if self.stages.get(uid, ("",))[0] not in ("ready", "runs") or not self._lacks_device(world, pod):
+        if self.stages.get(uid, ("",))[0] not in ("ready", "runs") or self._can_serve(world, pod):
             return self._continue_start(world, now, pod)
         self.stages[uid] = ("ready", now)
         if is_ready(pod):
             self._set_running(world, now, pod, pod_is_ready=False)
-        return now + _DEVICE_RETRY
+        return None if is_relay(pod) else now + _DEVICE_RETRY  # `RelayWatcher` wakes a relay
 
     def _continue_start(self, world: Simulation, now: float, pod: Object) -> float | None:
         """The stages of a Pod that is not deleted: it starts, becomes ready and runs."""
@@ -133,10 +134,12 @@ class Kubelets(Controller):
             self._set_running(world, now, pod, pod_is_ready=True)
         return None
 
-    def _lacks_device(self, world: Simulation, pod: Object) -> bool:
-        """Whether its program needs a USB device that the node does not have. It ends with an error then, and starts again."""
+    def _can_serve(self, world: Simulation, pod: Object) -> bool:
+        """A program that needs a USB device which the node does not have ends with an error, and starts again."""
+        if is_relay(pod):
+            return reaches_entrance(world, self.cluster, pod)
         device = part_of(environment_of(world).facts, pod).get("device")
-        return bool(device) and not world.parts["usb"].reaches(pod["spec"]["nodeName"], device)
+        return not device or bool(world.parts["usb"].reaches(pod["spec"]["nodeName"], device))
 
     def _pull_seconds(self, world: Simulation, pod: Object) -> float:
         """Seconds for pulling the images that the node does not have yet."""
@@ -152,7 +155,7 @@ class Kubelets(Controller):
         return sum(world.latency("image-pull", self.cluster) for _ in missing)
 
     def _failure(self, world: Simulation, pod: Object) -> str:
-        return str(environment_of(world).broken_apps.get((self.cluster, pod["metadata"]["namespace"]), ""))
+        return "" if is_relay(pod) else str(environment_of(world).broken_apps.get((self.cluster, pod["metadata"]["namespace"]), ""))
 
     def _schedule(self, world: Simulation, now: float, pod: Object) -> float | None:
         silent, nodes = environment_of(world).silent_nodes, list(self.list(world, "Node"))

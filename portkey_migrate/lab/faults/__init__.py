@@ -1,4 +1,4 @@
-"""Faults of the connection and of the API. They are planned by the number of the call that they hit.
+"""Faults of the connection, of the API and of relays. They are planned by the number of the call that they hit.
 
 A new fault is a class with `@fault`: the command line and the random draw find it by its name.
 """
@@ -10,6 +10,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal
 
+from portkey_migrate.lab.app_facts import RELAY
+from portkey_migrate.lab.controllers import is_active, is_ready, owner_name
+from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.quirks import delayed_duplicate
 
 if TYPE_CHECKING:
@@ -135,6 +138,37 @@ class WatchEnds(Fault):
     def on_effect(self, world: Simulation, call: Call) -> None:
         world.schedule_reply(call)
         world.schedule(world.now + world.rng("fault:watch-ends").uniform(0.01, 1.0), "end_watch", call.id)
+
+
+@fault
+class RelayPodLost(Fault):
+    """A Pod of a relay is evicted while a request is on its way: the Pod that the request names, or else any. Its last ready Pod is spared.
+
+    See facts/simplifications#relays.
+    """
+
+    name = "relay-pod-lost"
+    counts = "mutating"
+    label = RELAY
+
+    def on_sent(self, world: Simulation, call: Call) -> None:
+        world.schedule_effect(call)
+        pods = [(cluster, pod) for cluster in sorted(world.store.objects) for pod in world.store.list(cluster, "Pod")]
+        serving = [(cluster, pod) for cluster, pod in pods if self.label in pod["metadata"].get("labels", {}) and is_ready(pod) and is_active(pod)]
+        sets = [(cluster, pod["metadata"]["namespace"], owner_name(pod, "ReplicaSet")) for cluster, pod in serving]
+        spare = [(cluster, pod["metadata"]) for (cluster, pod), of_set in zip(serving, sets, strict=True) if sets.count(of_set) > 1]
+        named = [(cluster, metadata) for cluster, metadata in spare if cluster == call.cluster and metadata["name"] in call.place]
+        if spare:
+            cluster, metadata = world.rng(f"fault:{self.name}").choice(named or spare)
+            world.store.delete(cluster, "Pod", metadata["namespace"], metadata["name"], Writer("kubelet"))
+
+
+@fault
+class EntrancePodLost(RelayPodLost):
+    """A Pod of an entrance is evicted in the same way (facts/simplifications#relays)."""
+
+    name = "entrance-pod-lost"
+    label = "portkey-migrate.io/entrance"
 
 
 @dataclass

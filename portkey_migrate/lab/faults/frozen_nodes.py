@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from portkey_migrate.lab.app_facts import is_relay
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.nfs import nfs
@@ -15,7 +16,7 @@ if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
 
 
-_NODE_CONTROLLERS = ("node-lifecycle-controller", "attachdetach-controller", "volume-reports")
+_NODE_CONTROLLERS = ("node-lifecycle-controller", "attachdetach-controller", "volume-reports", "relay-watcher")
 
 
 class Nodes:
@@ -52,7 +53,7 @@ def thaw(world: Simulation, cluster: str, node: str) -> None:
 
 def freeze_nodes_of(world: Simulation, cluster: str, app: str, seconds: float | None = None) -> None:
     """Freezes the node of the app's Pods, Terminating ones included. If the app has no Pods, freezes the nodes that ran them."""
-    nodes = {pod["spec"].get("nodeName", "") for pod in world.store.list(cluster, "Pod", app)} - {""}
+    nodes = {pod["spec"].get("nodeName", "") for pod in world.store.list(cluster, "Pod", app) if not is_relay(pod)} - {""}
     if not nodes:
         templates = [one["spec"]["template"]["spec"] for one in world.store.list(cluster, "Deployment", app)]
         images = {container["image"] for one in templates for container in one["containers"]}

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from portkey_migrate.lab.app_facts import APP, CONTROLLER
+from portkey_migrate.lab.app_facts import APP, CONTROLLER, is_relay
 from portkey_migrate.lab.controllers import Object, is_ready
 from portkey_migrate.lab.controllers.volumes import written_data
 from portkey_migrate.lab.environment import environment_of
@@ -77,6 +77,8 @@ class Callers(NamedTuple):
         return _stored(world, found.cluster, found.pod) if self.writes else Answered(found.cluster)
 
     def _is_caller(self, pod: Object) -> bool:
+        if is_relay(pod):
+            return False
         (folder, workload), labels = self.caller, pod["metadata"].get("labels", {})
         return bool(labels[APP] == folder if APP in labels else (pod["metadata"]["namespace"], labels.get(CONTROLLER, folder)) == (folder, workload))
 

@@ -1,7 +1,7 @@
 """Where a TCP connection ends: at a Pod, directly or through a Service.
 
 A Pod reaches the Pods of its own cluster. Those of the other cluster it reaches only through addresses of the home's network: of a Service of type
-LoadBalancer, or a port of a node.
+LoadBalancer, or a port of a node. A connection to a relay ends at a Pod of the other cluster.
 
 Reproduces facts/kubernetes#connections-between-clusters, facts/kubernetes#endpoints and facts/simplifications#network.
 """
@@ -12,10 +12,11 @@ import ipaddress
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from portkey_migrate.lab.app_facts import part_of
+from portkey_migrate.lab.app_facts import is_relay, part_of
 from portkey_migrate.lab.controllers import Object, is_active, is_ready, items_at
 from portkey_migrate.lab.controllers.endpoints import service_backends
 from portkey_migrate.lab.environment import environment_of
+from portkey_migrate.lab.network.relays import OTHER, far_backends
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -43,16 +44,25 @@ def connect(world: Simulation, cluster: str, sender: str, address: str, port: in
     """The Pod that accepts a connection from a node of this cluster; None if nobody does. `sender`: the address of that node."""
     pod = next((one for one in world.store.objects[cluster]["Pod"].values() if one.get("status", {}).get("podIP") == address), None)
     if pod is not None:
-        return Listener(cluster, pod, port) if listens(world, cluster, pod, port) else None
+        return listener_behind(world, cluster, pod, port, hops)
     if port in INGRESS_PORTS and any(address in one.addresses(world) for one in environment_of(world).ingresses.values()):
         return None  # an ingress expects HTTP and the name of a host
-    for other in world.store.objects if hops else ():
+    for other in world.store.objects if hops > 0 else ():
         for service, service_port in _entrances(world, other, sender, address, port):
             metadata = service["metadata"]
             backends = service_backends(world, other, metadata["namespace"], metadata["name"], {"number": service_port})
             if (found := _balanced(world, other, _forwarding_node(world, other, address), backends, hops - 1)) is not None:
                 return found
     return None
+
+
+def listener_behind(world: Simulation, cluster: str, pod: Object, port: int, hops: int = _MAX_HOPS) -> Listener | None:
+    """The Pod itself, or the one to which it relays. None if nobody accepts the connection, as in a circle of relays."""
+    if not listens(world, cluster, pod, port):
+        return None
+    if not is_relay(pod):
+        return Listener(cluster, pod, port)
+    return _balanced(world, OTHER[cluster], "", far_backends(world, cluster, pod, port), hops - 1) if hops > 0 else None
 
 
 def _forwarding_node(world: Simulation, cluster: str, address: str) -> str:

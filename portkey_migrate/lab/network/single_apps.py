@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, cast
 
-from portkey_migrate.lab.app_facts import Facts
+from portkey_migrate.lab.app_facts import Facts, is_relay
 from portkey_migrate.lab.controllers import is_active
 from portkey_migrate.lab.controllers.admission import next_pod, start_refusal
 from portkey_migrate.lab.environment import environment_of
@@ -32,9 +32,9 @@ class SingleApps:
         """Whether a cluster runs the app now."""
         labels = self.labels[folder].items()
         for pod in world.store.list(cluster, "Pod", folder):
-            is_mover = "volsync.backube/owner" in pod["metadata"].get("labels", {})
+            is_helper = "volsync.backube/owner" in pod["metadata"].get("labels", {}) or is_relay(pod)
             runs = pod["status"].get("phase") == "Running" and environment_of(world).runs_containers(cluster, pod["spec"].get("nodeName", ""))
-            if runs and not is_mover and labels <= pod["metadata"].get("labels", {}).items():
+            if runs and not is_helper and labels <= pod["metadata"].get("labels", {}).items():
                 return True
         cronjobs = [one for one in world.store.list(cluster, "CronJob", folder) if is_active(one) and not one["spec"].get("suspend")]
         return any(not start_refusal(world, cluster, next_pod(cronjob)) for cronjob in cronjobs)

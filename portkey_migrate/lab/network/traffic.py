@@ -1,4 +1,4 @@
-"""The path of a request: address → ingress → backend → Pod, or to the other cluster's ingress and a Pod there.
+"""The path of a request: address → ingress → backend → Pod. In a move of an earlier release, the backend is the other cluster's ingress.
 
 The answer depends on what each ingress has loaded and which Pods run at that time. Nothing here changes the simulation.
 
@@ -19,7 +19,7 @@ from portkey_migrate.lab.app_facts import part_of
 from portkey_migrate.lab.controllers.containers import Containers
 from portkey_migrate.lab.controllers.ingress import IngressController, Location
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.network.connections import INGRESS_PORTS, connect, listens, needed_listeners
+from portkey_migrate.lab.network.connections import INGRESS_PORTS, connect, listener_behind, needed_listeners
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -137,9 +137,11 @@ def pod_answers(world: Simulation, cluster: str, namespace: str, name: str, port
 
     A Pod answers from the time it is ready until its process has ended, even while it is Terminating (facts/kubernetes#terminating-pods).
     """
-    pod = world.store.get(cluster, "Pod", namespace, name)
-    if pod is None or not listens(world, cluster, pod, port):
+    asked = world.store.get(cluster, "Pod", namespace, name)
+    found = None if asked is None else listener_behind(world, cluster, asked, port)
+    if found is None:
         return None
+    cluster, pod, port = found
     ports = (one for container in pod["spec"]["containers"] for one in container.get("ports", ()))
     if any(one.get("containerPort") == port and one.get("name") in _NOT_HTTP for one in ports):
         return None

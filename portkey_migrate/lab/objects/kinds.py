@@ -64,6 +64,7 @@ _TABLE = (
     # network
     Kind("Ingress", "networking.k8s.io", "v1", "ingresses", _S, ("ing",)),
     Kind("IngressClass", "networking.k8s.io", "v1", "ingressclasses", namespaced=False),
+    Kind("NetworkPolicy", "networking.k8s.io", "v1", "networkpolicies", (), ("netpol",)),
     Kind("EndpointSlice", "discovery.k8s.io", "v1", "endpointslices"),
     Kind("Lease", "coordination.k8s.io", "v1", "leases", counts=False),
     # storage

@@ -33,6 +33,7 @@ from portkey_migrate.lab.environment import environment_of, with_server_defaults
 from portkey_migrate.lab.initial_objects import token
 from portkey_migrate.lab.machines.nodes import start_kubelet, stop_containers
 from portkey_migrate.lab.network.public_dns import ExternalDns
+from portkey_migrate.lab.network.relays import RelayWatcher
 from portkey_migrate.lab.network.users import UserObserver
 from portkey_migrate.lab.objects.store import Writer, timestamp
 from portkey_migrate.lab.platform.components import Components
@@ -47,7 +48,7 @@ if TYPE_CHECKING:
 CORE = (
     Namespaces, GarbageCollector, Protection, Deployments, ReplicaSets, StatefulSets, DaemonSets, CronJobs, Jobs, DisruptionBudgets, Quotas, Binder,
     Attachments, Kubelets, VolumeReports, EndpointSlices, NodeLifecycle, ExternalDns, UserObserver, Definitions,
-    NodeNetwork, Components, Programs, Containers,
+    NodeNetwork, Components, Programs, Containers, RelayWatcher,
 )  # fmt: skip
 _NETWORK_MISSING = (
     "container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady message:Network plugin returns error: "

@@ -15,6 +15,7 @@ from portkey_migrate.lab.flux import kustomization_of
 from portkey_migrate.lab.machines.control_planes import control_planes
 from portkey_migrate.lab.network.clients import HostUsers
 from portkey_migrate.lab.network.public_dns import zone
+from portkey_migrate.lab.network.relays import CIRCLES, ENTRANCE
 from portkey_migrate.lab.network.single_apps import single_apps
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.platform.secret_generator import changed_passwords
@@ -64,6 +65,7 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
         f"unexpected difference: {one['object']} {one['field']}".rstrip() for one in request.get("differences") or () if not one["allowed_by"]
     ]
     reasons += neighbour_audit.reasons(world)
+    reasons += [f"connections could circle: {service} has led to a relay" for service in sorted(world.parts.get(CIRCLES, ()))]
     reasons += control_plane_audit.reasons(world)
     reasons += disk_audit.lost_data(world, request.get("leave_behind") or {})
     reasons += disk_audit.destroyed_volumes(world)
@@ -76,7 +78,11 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
     for app in apps if not machines else ():
         namespaces = app_facts.namespaces(facts, *app_facts.folders(facts, app["name"]))
         (temporary if app["state"] in ("planned", "reclaimed") else in_use).update(namespaces)
-    reasons += [f"not removed: {one['object']}" for one in objects_left if one["namespace"] in temporary - in_use]
+    if in_use:  # the apps that have begun to move reach all others through relays
+        objects_to_remove = [one for one in objects_left if not _leads_to_source(one["object"], one["namespace"], objects_left)]
+    else:
+        objects_to_remove, temporary = objects_left, temporary | ({ENTRANCE} if temporary else set())
+    reasons += [f"not removed: {one['object']}" for one in objects_to_remove if one["namespace"] in temporary - in_use]
     return {
         "verdict": "not-clean" if reasons else "clean",
         "reasons": reasons,
@@ -87,6 +93,15 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
         "world": world.name,
         "seed": world.seed,
     }
+
+
+def _leads_to_source(name: str, namespace: str, objects_left: list[dict[str, str]]) -> bool:
+    """Whether an object belongs to a relay on the target that stands in for an app of this namespace."""
+    cluster, kind, _, own_name = name.split("/")
+    has_relay = any(one["object"].startswith(f"target/ReplicaSet/{namespace}/pm-relay-") for one in objects_left)
+    if cluster == "source":
+        return has_relay and (kind == "NetworkPolicy" or own_name.startswith("pm-to-"))
+    return has_relay and (kind in ("Namespace", "Service", "NetworkPolicy") or own_name.startswith(("pm-relay-", "pm-to-")))
 
 
 def _first_write_time(world: Simulation, app: str) -> float:

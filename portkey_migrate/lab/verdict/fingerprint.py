@@ -63,10 +63,17 @@ def normalized(world: Simulation) -> Normal:
                 if owner_name(obj, "CronJob") or owner_name(obj, "Job"):
                     continue  # they come and go by the clock
                 name = "/".join(part for part in (cluster, kind, metadata.get("namespace", ""), metadata["name"]) if part)
-                out[_replace_random_names(name, names)] = dict(_fields(obj, names, kind))
+                out[_replace_random_names(name, names)] = dict(_fields(_without_keys(obj), names, kind))
     out |= _ceph(world) | _folders(world)
     out |= _proxmox(world)
     return dict(sorted(out.items()))
+
+
+def _without_keys(obj: dict[str, Any]) -> dict[str, Any]:
+    """The keys and certificates of relays and entrances differ in each run. Requests fail if they do not fit each other."""
+    if obj["kind"] != "Secret" or not obj["metadata"]["name"].startswith(("pm-relay-", "pm-entrance", "pm-authority")):
+        return obj
+    return {**obj, "data": {name: value if name == "haproxy.cfg" else "there" for name, value in obj["data"].items()}}
 
 
 def fingerprint(world: Simulation) -> str:

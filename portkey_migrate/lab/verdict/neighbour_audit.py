@@ -1,11 +1,11 @@
-"""Workloads beside an app, in its namespace: what `migrate` has created must not keep their Pods from starting."""
+"""Relays, and workloads beside an app in its namespace: what `migrate` has created must not keep their Pods from starting."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.app_facts import APP
+from portkey_migrate.lab.app_facts import APP, is_relay
 from portkey_migrate.lab.controllers.admission import next_pod, start_refusal
 from portkey_migrate.lab.worlds.chart import is_part_of
 
@@ -23,6 +23,9 @@ def reasons(world: Simulation) -> Iterator[str]:
             if "pm-fence" in (refusal := start_refusal(world, cluster, next_pod(workload))):
                 name = "/".join((cluster, workload["kind"], workload["metadata"]["namespace"], workload["metadata"]["name"]))
                 yield f"{name} is not part of a moved app, but its Pods are refused: {refusal}"
+        for relay in world.store.list(cluster, "ReplicaSet"):
+            if is_relay(pod := next_pod(relay)) and relay["spec"]["replicas"] and (refusal := start_refusal(world, cluster, pod)):
+                yield f"a lost Pod of {cluster}/{relay['metadata']['namespace']}/{relay['metadata']['name']} would not return: {refusal}"
 
 
 def _is_running_neighbour(workload: Object) -> bool:

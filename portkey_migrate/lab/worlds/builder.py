@@ -43,6 +43,7 @@ from portkey_migrate.lab.machines.k3s import CLUSTER as K3S_CLUSTER
 from portkey_migrate.lab.network.clients import Callers, HostUsers
 from portkey_migrate.lab.network.dns import Dns
 from portkey_migrate.lab.network.public_dns import ExternalDns, Zone
+from portkey_migrate.lab.network.relays import RelayWatcher
 from portkey_migrate.lab.network.single_apps import SingleApps
 from portkey_migrate.lab.network.traffic import Pods
 from portkey_migrate.lab.network.users import UserObserver, Users
@@ -104,6 +105,7 @@ CONTROLLERS = (
     RunnerSets,
     ExternalDns,
     UserObserver,
+    RelayWatcher,
     Containers,
     Programs,
 )

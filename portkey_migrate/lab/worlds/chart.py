@@ -134,4 +134,4 @@ def _ingress(entrance: Entrance, part: Facts, metadata: Object) -> Object:
 def is_part_of(obj: Mapping[str, Any], app: str) -> bool:
     """Whether an object is from the app's chart or manifests. Others can be in its namespace too."""
     labels = obj["metadata"].get("labels") or {}
-    return bool(labels.get(app_facts.APP, labels.get(_INSTANCE, labels.get("app"))) == app)
+    return bool(labels.get(app_facts.APP, labels.get(_INSTANCE, labels.get("app"))) == app) and not app_facts.is_relay(obj)

@@ -59,6 +59,7 @@ class Store:
         self.history: dict[str, list[Event]] = {}
         self.oldest_version: dict[str, int] = {}  # the oldest version from which a watch may start
         self.children: dict[str, dict[str, dict[tuple[str, str, str], None]]] = {}  # cluster → owner's uid → (kind, namespace, name)
+        self._sorted: dict[tuple[str, str], dict[str, list[tuple[str, str]]]] = {}  # cluster and kind → namespace → keys; see `list`
         self.ledger: list[dict[str, Any]] = []
         self.listeners: list[Listener] = []
         self.needs_definitions: set[str] = set()  # clusters that serve a custom resource only while its CustomResourceDefinition exists
@@ -74,6 +75,7 @@ class Store:
         self.history[cluster] = []
         self.oldest_version[cluster] = 100
         self.children[cluster] = {}
+        self._sorted.clear()
 
     def serves(self, cluster: str, kind: str) -> bool:
         """Whether the API server of a cluster knows this kind."""
@@ -94,8 +96,10 @@ class Store:
 
     def list(self, cluster: str, kind: str, namespace: str = "") -> list[Object]:
         """Sorted by namespace and name. Do not change the returned objects."""
-        shelf = self.objects[cluster][kind]
-        names = sorted(shelf) if not namespace else sorted(key for key in shelf if key[0] == namespace)
+        shelf, known = self.objects[cluster][kind], self._sorted.setdefault((cluster, kind), {})
+        if namespace not in known:
+            known[namespace] = sorted(shelf) if not namespace else sorted(key for key in shelf if key[0] == namespace)
+        names = known[namespace]
         if kind in self.time_dependent:
             return [self._refresh(cluster, kind, shelf[key]) for key in names]
         return [shelf[key] for key in names]
@@ -317,6 +321,9 @@ class Store:
         stored = {**base, "metadata": {**base["metadata"], "resourceVersion": str(version)}}
         namespace, name = stored["metadata"].get("namespace", ""), stored["metadata"]["name"]
         shelf = self.objects[cluster][kind]
+        if old is None or new is None:
+            for listed in ("", namespace):
+                self._sorted.get((cluster, kind), {}).pop(listed, None)
         if new is None:
             del shelf[namespace, name]
         else:

@@ -36,8 +36,10 @@ def count_objects(store: Store, cluster: str, kind: str, quota: Object) -> int:
 
 
 def _is_in_scope(quota: Object, kind: str, obj: Object) -> bool:
-    """Of the scopes, the lab knows `NotTerminating`: Pods without a deadline."""
-    selected = [scope["scopeName"] for scope in (quota["spec"].get("scopeSelector") or {}).get("matchExpressions", ())]
+    """Of the scopes, the lab knows `NotTerminating`, which has the Pods without a deadline, and `PriorityClass` with `NotIn`."""
+    selected = {scope["scopeName"]: scope for scope in (quota["spec"].get("scopeSelector") or {}).get("matchExpressions", ())}
+    if kind == "Pod" and "PriorityClass" in selected and obj["spec"].get("priorityClassName") in selected["PriorityClass"]["values"]:
+        return False
     has_scope = "NotTerminating" in (*selected, *quota["spec"].get("scopes", ()))
     return not has_scope or (kind == "Pod" and "activeDeadlineSeconds" not in obj["spec"])
 

@@ -91,12 +91,19 @@ class NodeLifecycle(Controller):
         if not unknown:
             self._set_ready(world, now, node, "Unknown", "NodeStatusUnknown")
             self._set_pods_ready(world, now, key[1], "False")
-        if now < silent_since + NOT_READY_AFTER + EVICTION_AFTER:
-            return silent_since + NOT_READY_AFTER + EVICTION_AFTER
+        return self._evict(world, now, key[1], silent_since + NOT_READY_AFTER)
+
+    def _evict(self, world: Simulation, now: float, node: str, unreachable_since: float) -> float | None:
+        """The taint manager only marks Pods: they exist until the node reports their end."""
+        later = []
         for pod in self.list(world, "Pod"):
-            if pod["spec"].get("nodeName") == key[1] and is_active(pod):
-                self.delete(world, pod)  # the taint manager only marks them: they exist until the node reports their end
-        return None
+            if pod["spec"].get("nodeName") == node and is_active(pod):
+                seconds = {toleration.get("key"): toleration.get("tolerationSeconds") for toleration in pod["spec"].get("tolerations", ())}
+                if now < (due := unreachable_since + (seconds.get("node.kubernetes.io/unreachable") or EVICTION_AFTER)):
+                    later.append(due)
+                else:
+                    self.delete(world, pod)
+        return min(later, default=None)
 
     def _set_pods_ready(self, world: Simulation, now: float, node: str, status: str) -> None:
         """Pods of a node that is NotReady are not ready either, so the endpoints change then (facts/kubernetes#silent-nodes)."""

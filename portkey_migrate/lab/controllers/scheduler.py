@@ -63,10 +63,12 @@ def _summary(nodes: Sequence[Object], reasons: Counter[str]) -> str:
     return f"0/{len(nodes)} nodes are available{': ' if texts else ''}{', '.join(texts)}."
 
 
-def _refusal(node: Object) -> str:
-    """Why a node accepts no normal Pods; "" if it does."""
+def _refusal(node: Object, tolerations: Sequence[Object]) -> str:
+    """Why a node accepts no Pod with these tolerations; "" if it does."""
     healthy = any(one["type"] == "Ready" and one["status"] == "True" for one in node.get("status", {}).get("conditions", ()))
-    tainted = any(taint["effect"] in ("NoSchedule", "NoExecute") for taint in node.get("spec", {}).get("taints", ()))
+    tolerated = {(toleration.get("key"), toleration.get("effect")) for toleration in tolerations if toleration.get("operator") == "Exists"}
+    taints = {(taint["key"], taint["effect"]) for taint in node.get("spec", {}).get("taints", ())}
+    tainted = any(effect in ("NoSchedule", "NoExecute") for _, effect in taints - tolerated)
     if node.get("spec", {}).get("unschedulable"):
         return "node(s) were unschedulable"
     return "" if healthy and not tainted else "node(s) had untolerated taint(s)"
@@ -85,7 +87,8 @@ def _matches_affinity(pod: Object, node: Object) -> bool:
 
 def _reasons(pod: Object, node: Object, used: Mapping[str, Decimal]) -> list[str]:
     """Only the first check that fails is reported, but all resources that are missing."""
-    refusal = "" if {"operator": "Exists"} in pod["spec"].get("tolerations", ()) else _refusal(node)  # such a Pod runs on every node
+    tolerations = pod["spec"].get("tolerations", ())
+    refusal = "" if {"operator": "Exists"} in tolerations else _refusal(node, tolerations)  # such a Pod runs on every node
     if refusal:
         return [refusal]
     if not pod["spec"].get("nodeSelector", {}).items() <= node["metadata"].get("labels", {}).items() or not _matches_affinity(pod, node):

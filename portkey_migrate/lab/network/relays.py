@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.lab.app_facts import RELAY, is_relay
-from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, is_ready, items_at, key_of, new_or_old
+from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, is_ready, key_of, new_or_old
 from portkey_migrate.lab.controllers.endpoints import SERVICE, service_backends
 from portkey_migrate.lab.environment import environment_of
 
@@ -49,22 +49,18 @@ def _settings(world: Simulation, cluster: str, pod: Object) -> _Settings | None:
 
 
 def reaches_entrance(world: Simulation, cluster: str, relay: Object) -> bool:
-    """Whether a relay's Pod knows a running node of the other cluster, behind whose port an entrance with the same authority answers."""
+    """Whether a relay's Pod knows the port of a node of the other cluster on which an entrance with the same authority runs."""
     far, own, runs = OTHER[cluster], _settings(world, cluster, relay), environment_of(world).runs_containers
     service = world.store.get(far, "Service", ENTRANCE, ENTRANCE) if far in world.store.objects else None
     if own is None or service is None:
         return False
     port = service["spec"]["ports"][0]
-    addresses = (
-        address["address"]
-        for (_, name), node in world.store.objects[far]["Node"].items()
-        if runs(far, name)
-        for address in items_at(node, "status", "addresses")
-    )
-    if not any((address, port.get("nodePort")) in own.servers for address in addresses):
-        return False
     behind = {backend.rpartition(":")[0] for backend in service_backends(world, far, ENTRANCE, ENTRANCE, {"number": port["port"]})}
-    entrances = (pod for pod in world.store.list(far, "Pod", ENTRANCE) if pod["status"].get("podIP") in behind and runs(far, pod["spec"]["nodeName"]))
+    entrances = (
+        pod
+        for pod in world.store.list(far, "Pod", ENTRANCE)
+        if pod["status"].get("podIP") in behind and (pod["status"]["hostIP"], port["nodePort"]) in own.servers and runs(far, pod["spec"]["nodeName"])
+    )
     return any((theirs := _settings(world, far, pod)) is not None and theirs.authority == own.authority for pod in entrances)
 
 

@@ -60,6 +60,7 @@ _TABLE = (
     Kind("DaemonSet", "apps", "v1", "daemonsets", _S, ("ds",)),
     Kind("Job", "batch", "v1", "jobs", _S),
     Kind("CronJob", "batch", "v1", "cronjobs", _S, ("cj",)),
+    Kind("PriorityClass", "scheduling.k8s.io", "v1", "priorityclasses", (), ("pc",), namespaced=False),
     Kind("PodDisruptionBudget", "policy", "v1", "poddisruptionbudgets", _S, ("pdb",)),
     # network
     Kind("Ingress", "networking.k8s.io", "v1", "ingresses", _S, ("ing",)),

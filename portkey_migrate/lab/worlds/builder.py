@@ -121,7 +121,7 @@ ROLE = (
     Rule((*_READ, "create", "delete"), ("",), ("configmaps", "persistentvolumeclaims", "pods", "secrets", "services")),
     Rule((*_READ, "create", "patch", "delete"), ("",), ("namespaces", "persistentvolumes", "resourcequotas")),
     Rule((*_READ, "patch", "delete"), ("",), ("nodes",)),
-    Rule(("patch",), ("",), ("services",)),
+    Rule(("patch",), ("",), ("pods", "services")),
     Rule(("get",), ("",), ("pods/log", "pods/proxy")),
     Rule(("create",), ("",), ("pods/eviction", "pods/exec")),
     Rule(
@@ -129,6 +129,8 @@ ROLE = (
     ),
     Rule((*_READ, "patch"), ("apps",), ("daemonsets", "deployments", "statefulsets")),
     Rule(("delete",), ("apps",), ("deployments", "statefulsets")),
+    Rule(("create",), ("apps",), ("deployments",)),
+    Rule((*_READ, "create", "patch", "delete"), ("apps",), ("replicasets",)),
     Rule(("patch",), ("apps",), ("deployments/scale", "statefulsets/scale")),
     Rule((*_READ, "patch"), ("argoproj.io",), ("applications",)),
     Rule(_READ, ("argoproj.io",), ("applicationsets",)),
@@ -143,16 +145,17 @@ ROLE = (
     Rule((*_READ, "create", "delete"), ("discovery.k8s.io",), ("endpointslices",)),
     Rule((*_READ, "delete"), ("external-secrets.io",), ("externalsecrets",)),
     Rule((*_READ, "create", "patch", "delete"), ("networking.k8s.io",), ("ingresses",)),
+    Rule((*_READ, "create", "delete"), ("networking.k8s.io",), ("networkpolicies",)),
     Rule((*_READ, "delete"), ("policy",), ("poddisruptionbudgets",)),
     Rule((*_READ, "create", "delete"), ("snapshot.storage.k8s.io",), ("volumesnapshots",)),
     Rule(_READ, ("storage.k8s.io",), ("storageclasses", "volumeattachments")),
     Rule((*_READ, "patch", "delete"), ("volsync.backube",), ("replicationsources",)),
 )
-#: Every user can also ask for its own permissions (kubernetes.io, "Default roles": system:basic-user). A GitOps engine that applies the manifests
-#: itself, as in tests/additions, creates Deployments.
+#: Every user can also ask for its own permissions (kubernetes.io, "Default roles": system:basic-user). A fence that is a quota needs a
+#: PriorityClass.
 _RULES = (
     *ROLE,
-    Rule(("create",), ("apps",), ("deployments",)),
+    Rule((*_READ, "create", "delete"), ("scheduling.k8s.io",), ("priorityclasses",)),
     Rule(("create",), ("authorization.k8s.io",), ("selfsubjectaccessreviews", "selfsubjectrulesreviews")),
 )
 

@@ -1,4 +1,4 @@
-"""After the app was prepared, the entrance of Talos loses its Pods, and no new one becomes ready."""
+"""The entrance of Talos loses its Pods, and no new one becomes ready. Users are down until a rollback, which must not need it."""
 
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.network.relays import ENTRANCE
@@ -13,4 +13,13 @@ def apply(world: Simulation, _app: str) -> None:
         world.store.delete("target", "Pod", ENTRANCE, pod["metadata"]["name"], INITIAL_WRITER, grace=0)
 
 
-SCENARIO = Scenario("entrance-lost", "No Pod of the target's entrance is ready.", apply, after="prepared", strategy="rolling", needs=("service",))
+SCENARIO = Scenario(
+    "entrance-lost",
+    "No Pod of the target's entrance is ready.",
+    apply,
+    after="protected",
+    then="rollback",
+    strategy="rolling",
+    needs=("service",),
+    passes=True,
+)

@@ -11,4 +11,4 @@ def apply(world: Simulation, app: str) -> None:
             world.store.delete("source", "ReplicaSet", app, name, INITIAL_WRITER)
 
 
-SCENARIO = Scenario("relay-deleted", "The relays of the app are deleted on the source.", apply, after="prepared")
+SCENARIO = Scenario("relay-deleted", "The relays of the app are deleted on the source.", apply, after="prepared", needs=("service",))

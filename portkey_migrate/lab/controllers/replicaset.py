@@ -9,6 +9,7 @@ import hashlib
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from portkey_migrate.lab.api.pods import with_pod_defaults
 from portkey_migrate.lab.controllers import (
     Controller,
     Key,
@@ -97,7 +98,7 @@ class ReplicaSets(Controller):
                     "namespace": key[0],
                     "ownerReferences": [owner_reference(rs)],
                 },
-                "spec": {"restartPolicy": "Always", "terminationGracePeriodSeconds": 30, **template["spec"]},
+                "spec": with_pod_defaults(template["spec"], alone=True),
                 "status": {"phase": "Pending", "qosClass": "BestEffort"},
             },
         )

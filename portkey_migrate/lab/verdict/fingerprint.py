@@ -41,6 +41,11 @@ _HISTORIES = frozenset({
     ("Kustomization", "", "status"),
     ("HelmRelease", "", "status"), ("CronJob", "", "status"), ("Secret", "data", "release"),
 })  # fmt: skip
+#: Each switch of a relay writes the number of its step into the template and the Pods.
+_MARKS = frozenset({
+    ("ReplicaSet", "spec.template.metadata.annotations", "portkey-migrate.io/mark"), ("Pod", "metadata.annotations", "portkey-migrate.io/mark"),
+})  # fmt: skip
+_LEFT_OUT = _HISTORIES | _MARKS
 _TIME = re.compile(r"(Timestamp|Time|At|-at)$")
 _KEY = re.compile(r"\bpm-[0-9a-f]{4,}-\d+\b")
 #: What allowed.yaml calls the data of any app: its image and the source of its backups.
@@ -148,7 +153,7 @@ def _fields(thing: Any, names: Mapping[str, str], kind: str, front: str = "") ->
         for key, value in thing.items():
             if key in _SKIPPED or (isinstance(value, str) and _TIME.search(key) and key != "deletionTimestamp"):
                 continue
-            if (kind == "Application" and front == "status" and key in _SKIPPED_OF_APPLICATIONS) or (kind, front, key) in _HISTORIES:
+            if (kind == "Application" and front == "status" and key in _SKIPPED_OF_APPLICATIONS) or (kind, front, key) in _LEFT_OUT:
                 continue
             path = f"{front}.{key}" if front else str(key)
             if key == "deletionTimestamp":

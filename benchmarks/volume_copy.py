@@ -1,86 +1,199 @@
-"""Measures how fast volumes are copied, relative to `tar | tar` with the same files: 100,000 small ones and one of 2 GB.
+"""Measures the copy of a volume beside `rsync -aHAXS --delete`, with the same files in one run.
 
-Both write to an empty folder on the same disk, and both times end when everything is on the disk. Unlike tar, `volume_copy` encrypts, and a second
-pass compares all checksums. Its time is printed, but has no limit. rsync is measured too, if it is installed.
+rsync sends to its daemon on the loopback interface, without encryption and without a proof, and its time ends with a sync. `volume_copy` encrypts,
+computes SHA-256 on both sides, and syncs. Its two processes are running when a pass is asked for, as in a move.
+
+    python -m benchmarks.volume_copy [small] [large] [million] [--scale 0.1] [--rounds 3]
 """
 
 from __future__ import annotations
 
+import argparse
 import os
 import random
+import re
 import shutil
+import socket
 import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
+from typing import NamedTuple
 
 from benchmarks.measured import empty_folder, print_results
 from tests.volume_copy.processes import Copy
+from tests.volume_copy.volumes import change
 
-FILES, LARGE, ROUNDS = int(os.environ.get("FILES", "100000")), 2 << 30, 3
-MIN_RATIO = 0.8
-
-
-def fill(folder: Path) -> None:
-    """Sizes from 0 to 16 KiB, as in a folder of documents and thumbnails."""
-    content = random.Random(1).randbytes(1 << 20)  # noqa: S311 - the same contents in each run
-    for number in range(FILES):
-        if number % 500 == 0:
-            (folder / f"{number // 500:04}").mkdir()
-        size = number * 7919 % (16 << 10)
-        (folder / f"{number // 500:04}" / f"file-{number}.jpg").write_bytes(content[number % 1000 : number % 1000 + size])
-    with (folder / "film.mkv").open("wb") as file:
-        for number in range(LARGE >> 20):
-            file.write(number.to_bytes(8, "big") + content[8:])
+#: In a move, a file that has not changed for ten minutes is not read again. The benchmark does not wait so long after it has created its files.
+AT_REST = 1.0
+_PAGE, _IN_FOLDER = 8192, 500
+Result = tuple[str, str, str, bool]
 
 
-def seconds(copy: Callable[[Path], object], target: Path) -> float:
-    target.mkdir(exist_ok=True)
+class Cost(NamedTuple):
+    seconds: float
+    processor: float  # seconds, of both sides
+    sent: float  # bytes
+
+
+def small_files(folder: Path, count: int, size: int = 4000, in_folder: int = _IN_FOLDER) -> None:
+    content = random.Random(1).randbytes(size + 1000)  # noqa: S311 - the same contents in each run
+    for number in range(count):
+        if number % in_folder == 0:
+            (parent := folder / f"{number // in_folder:04}").mkdir()
+        file = os.open(f"{parent}/file-{number}.jpg", os.O_WRONLY | os.O_CREAT, 0o644)
+        os.write(file, content[number % 1000 : number % 1000 + size])
+        os.close(file)
+
+
+def large_file(folder: Path, size: int) -> None:
+    with (folder / "database").open("wb") as file:
+        for _ in range(size >> 20):
+            file.write(os.urandom(1 << 20))
+
+
+def _processor_seconds(pid: int) -> float:
+    """With those of the children that have ended."""
+    return sum(map(int, Path(f"/proc/{pid}/stat").read_text(encoding="ascii").rpartition(")")[2].split()[11:15])) / os.sysconf("SC_CLK_TCK")
+
+
+def _pids(copy: Copy) -> list[int]:
+    return [side.process.pid for side in (copy.sender, copy.receiver) if side.process]
+
+
+def peak_memory(copy: Copy) -> list[float]:
+    """MiB of the sender and of the receiver."""
+    statuses = [Path(f"/proc/{pid}/status").read_text(encoding="ascii") for pid in _pids(copy)]
+    return [int(status.split("VmHWM:")[1].split()[0]) / 1024 for status in statuses]
+
+
+def own_pass(copy: Copy, kind: str) -> Cost:
     os.sync()
-    began = time.perf_counter()
-    copy(target)
-    subprocess.run(["sync", "--file-system", target], check=True)
-    return time.perf_counter() - began
+    began, used = time.perf_counter(), sum(map(_processor_seconds, _pids(copy)))
+    result = copy.send(kind)
+    return Cost(time.perf_counter() - began, sum(map(_processor_seconds, _pids(copy))) - used, result["sent_bytes"])
 
 
-def tar(source: Path, target: Path) -> None:
-    with subprocess.Popen(["tar", "-C", source, "-cf", "-", "."], stdout=subprocess.PIPE) as sender:
-        subprocess.run(["tar", "-C", target, "-xpf", "-"], stdin=sender.stdout, check=True)
+@contextmanager
+def rsync_to(work: Path) -> Iterator[Callable[[], Cost]]:
+    """Yields a function that makes one pass from `source` to `rsync`."""
+    (work / "rsync").mkdir()
+    settings = f"use chroot = no\nmunge symlinks = no\nreverse lookup = no\nlog file = /dev/null\n[volume]\npath = {work}/rsync\nread only = no\n"
+    (work / "rsyncd.conf").write_text(settings + ("uid = 0\ngid = 0\n" if os.geteuid() == 0 else ""))
+
+    def one_pass() -> Cost:
+        os.sync()
+        began, used = time.perf_counter(), sum(os.times()[2:4])
+        address = f"rsync://127.0.0.1:{listener.getsockname()[1]}/volume"
+        command = ["rsync", "-aHAXS", "--delete", "--numeric-ids", "--stats", f"{work}/source/", address]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as client, listener.accept()[0] as connection:
+            subprocess.run(["rsync", "--daemon", f"--config={work}/rsyncd.conf"], stdin=connection.fileno(), check=True)
+            output = client.communicate()[0]
+        subprocess.run(["sync", "--file-system", work], check=True)
+        if client.returncode:
+            sys.exit(f"rsync exited with {client.returncode}")
+        return Cost(time.perf_counter() - began, sum(os.times()[2:4]) - used, int(re.sub(r"\D", "", output.split("bytes sent:")[1].split()[0])))
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        yield one_pass
 
 
-def rsync(source: Path, target: Path) -> None:
-    """Without encryption, and without a comparison."""
-    subprocess.run(["rsync", "-aHAXS", "--numeric-ids", f"{source}/", target], check=True)
+def compared(name: str, pairs: list[tuple[Cost, Cost]]) -> tuple[Cost, float]:
+    """Prints the medians. Returns our own, and the median of the ratios of the times."""
+    own, rsync = (Cost(*map(statistics.median, zip(*costs, strict=True))) for costs in zip(*pairs, strict=True))
+    for label, cost in ((name, own), ("  rsync", rsync)):
+        print(f"{label:<40} {cost.seconds:7.2f} s {cost.processor:7.2f} s of processor {cost.sent / 1e6:8.1f} MB", flush=True)
+    return own, statistics.median(ours.seconds / theirs.seconds for ours, theirs in pairs)
+
+
+def passes(work: Path, rounds: int, write: Callable[[], None]) -> tuple[list[tuple[Cost, Cost]], list[tuple[Cost, Cost]]]:
+    """The costs of the first and of the last pass in each round, beside those of rsync. `write` changes the source between them."""
+    first, last = [], []
+    for number in range(rounds):
+        time.sleep(AT_REST)
+        with Copy(work / "source", work / f"copy-{number}", work, at_rest=AT_REST) as copy, rsync_to(work) as rsync:
+            first.append((own_pass(copy, "early"), rsync()))
+            write()
+            last.append((own_pass(copy, "last"), rsync()))
+        (work / "rsync").rename(work / f"rsync-{number}")  # ext4 is slow to create files while it avoids inodes that were freed just now
+    return first, last
+
+
+def first_pass_result(name: str, pairs: list[tuple[Cost, Cost]]) -> Result:
+    ratio = compared(f"first pass, {name}", pairs)[1]
+    return f"first pass, {name}", f"{ratio:.2f} × rsync", "<= 1.2 ×", ratio <= 1.2  # noqa: PLR2004 - the limit
+
+
+def small(work: Path, scale: float, rounds: int) -> Iterator[Result]:
+    count = int(100_000 * scale)
+    small_files(work / "source", count)
+
+    def write() -> None:
+        for number in random.sample(range(count), 100):
+            change(work / "source" / f"{number // _IN_FOLDER:04}" / f"file-{number}.jpg", 100, os.urandom(8))
+
+    first, last = passes(work, rounds, write)
+    yield first_pass_result(f"{count:,} files", first)
+    ratio = compared(name := f"last pass, {count:,} files, 100 changed", last)[1]
+    yield name, f"{ratio:.2f} × rsync", "<= 1.0 ×", ratio <= 1
+
+
+def large(work: Path, scale: float, rounds: int) -> Iterator[Result]:
+    size = int(2048 * scale) << 20
+    large_file(work / "source", size)
+
+    def write() -> None:
+        for page in random.sample(range(size // _PAGE), size // _PAGE // 100):
+            change(work / "source" / "database", page * _PAGE, os.urandom(_PAGE))
+
+    first, last = passes(work, rounds, write)
+    yield first_pass_result(f"{size >> 20} MiB file", first)
+    share = compared(name := f"last pass, {size >> 20} MiB file, 1 % changed", last)[0].sent / size
+    yield name, f"{share:.1%} sent", "<= 7%", share <= 0.07  # noqa: PLR2004 - the limit
+
+
+def million(work: Path, scale: float, _: int) -> Iterator[Result]:
+    """The hardest case for the memory: all names are in one folder, and a fifth of them are further names of a file."""
+    count = int(1_000_000 * scale)
+    small_files(work / "source", count * 4 // 5, size=40, in_folder=count)
+    for number in range(count // 5):
+        os.link(f"{work}/source/0000/file-{number}.jpg", f"{work}/source/0000/link-{number}.jpg")
+    time.sleep(AT_REST)
+    with Copy(work / "source", work / "copy", work, at_rest=AT_REST) as copy:
+        for kind in ("early", "last"):
+            cost = own_pass(copy, kind)
+            print(
+                f"{f'{kind} pass, {count:,} files':<40} {cost.seconds:7.2f} s {cost.processor:7.2f} s of processor {cost.sent / 1e6:8.1f} MB",
+                flush=True,
+            )
+        memory = peak_memory(copy)
+        print(
+            "index:", " and ".join(f"{sum(file.stat().st_size for file in side.state.iterdir()) >> 20} MiB" for side in (copy.sender, copy.receiver))
+        )
+    yield f"memory, {count:,} files in one folder", " and ".join(f"{side:.0f} MiB" for side in memory), "<= 150 MiB a side", max(memory) <= 150  # noqa: PLR2004 - the limit
 
 
 def main() -> int:
-    """Compares the medians. Returns 1 if the ratio is below its limit."""
-    times: dict[str, list[float]] = {}
-    with empty_folder("volume-copy") as work:
-        source = work / "source"
-        source.mkdir()
-        fill(source)
-        for _ in range(ROUNDS):
-
-            def first_pass(target: Path) -> None:
-                copy.send()
-
-            times.setdefault("tar | tar", []).append(seconds(lambda target: tar(source, target), work / "tar"))
-            with Copy(source, work / "copy", work) as copy:
-                times.setdefault("first pass", []).append(seconds(first_pass, work / "copy"))
-                began = time.perf_counter()
-                copy.send("--last")
-                times.setdefault("last pass, nothing changed", []).append(time.perf_counter() - began)
-            if shutil.which("rsync"):
-                times.setdefault("rsync -aHAXS", []).append(seconds(lambda target: rsync(source, target), work / "rsync"))
-            for name in ("tar", "copy", "rsync"):
-                shutil.rmtree(work / name, ignore_errors=True)
-    for name, measured in times.items():
-        print(f"{name}: {statistics.median(measured):.1f} s ({', '.join(f'{value:.1f}' for value in measured)})")
-    ratio = statistics.median(tar_time / own for tar_time, own in zip(times["tar | tar"], times["first pass"], strict=True))
-    return print_results([("speed of the first pass relative to tar | tar", f"{ratio:.2f}", f">= {MIN_RATIO}", ratio >= MIN_RATIO)])
+    """Returns 1 if a figure misses its limit."""
+    cases = {case.__name__: case for case in (small, large, million)}
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("cases", nargs="*", metavar="CASE")
+    parser.add_argument("--scale", type=float, default=1.0, help="factor for the sizes")
+    parser.add_argument("--rounds", type=int, default=3)
+    arguments = parser.parse_args()
+    if not {*arguments.cases} <= {*cases}:
+        parser.error(f"the cases are {', '.join(cases)}")
+    if not shutil.which("rsync"):
+        parser.error("rsync is not installed")
+    results: list[Result] = []
+    for name in arguments.cases or cases:
+        with empty_folder("volume-copy") as work:
+            (work / "source").mkdir()
+            results += cases[name](work, arguments.scale, arguments.rounds)
+    return print_results(results)
 
 
 if __name__ == "__main__":

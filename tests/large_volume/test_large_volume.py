@@ -8,39 +8,35 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.volume_copy import fill
-from tests.volume_copy.processes import Copy, lines
+from benchmarks.volume_copy import large_file, small_files
+from tests.volume_copy.processes import Copy
 from tests.volume_copy.proxy import Proxy
 from tests.volume_copy.test_interruptions import copy_with_killed_receiver
 from tests.volume_copy.volumes import describe, write
 
-pytestmark = pytest.mark.world("subprocess")
+pytestmark = pytest.mark.world("subprocess", "sleep")
 
 
 def test_large_volume_that_changes_and_is_interrupted(tmp_path: Path) -> None:
     (tmp_path / "source").mkdir()
-    fill(tmp_path / "source")
+    small_files(tmp_path / "source", 100_000)
+    large_file(tmp_path / "source", 2 << 30)
     database = sqlite3.connect(tmp_path / "source" / "notes.db", isolation_level=None)
     database.execute("PRAGMA journal_mode=WAL")
     database.execute("CREATE TABLE notes (text TEXT)")
     with Copy(tmp_path / "source", tmp_path / "target", tmp_path) as copy:
-
-        def restart_receiver(data: bytes) -> bytes:
-            copy.stop_receiver()
+        with Proxy(copy.port, 700 << 20, lambda _: copy.receiver.process.kill() or b"") as proxy:
+            copy.ask("early", port=proxy.port)
+            assert copy.wait() is None
             copy.start_receiver()
-            return b""
-
-        with Proxy(copy.port, 700 << 20, restart_receiver) as proxy:
-            sender = copy.start_sender(port=proxy.port)
-            lines(sender)
-        assert (proxy.was_called, sender.returncode) == (True, 0)
+            assert copy.wait()["phase"] == "done"
 
         database.executemany("INSERT INTO notes VALUES (?)", [("later",)] * 3000)
         database.close()
         shutil.rmtree(copy.source / "0001")
         for number in range(500):
             write(copy.source / "0002" / f"new-{number}", str(number))
-        assert copy.send("--last")[-1]["sha256"]
+        assert copy.send("last")["sha256"]
 
     assert describe(copy.target) == describe(copy.source)
     copied = sqlite3.connect(copy.target / "notes.db")
@@ -56,4 +52,4 @@ def test_receiver_killed_before_each_change(tmp_path: Path) -> None:
         with Copy(folder / "source", folder / "target", folder) as copy:
             lived = copy_with_killed_receiver(copy, changes)
         changes += 1
-    assert changes > 40
+    assert changes > 60

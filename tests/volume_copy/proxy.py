@@ -18,6 +18,7 @@ class Proxy:
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.port = self._listener.getsockname()[1]
         self.was_called = False
+        self.passed_on_last_connection = 0  # bytes of the sender
         self._thread = threading.Thread(target=self._run)
 
     def __enter__(self) -> Self:
@@ -48,8 +49,10 @@ class Proxy:
                     continue
 
     def _pass(self, sender: socket.socket, receiver: socket.socket) -> None:
+        self.passed_on_last_connection = 0
         try:
             while data := sender.recv(1 << 14):
+                self.passed_on_last_connection += len(data)
                 self._left -= len(data)
                 if self._left < 0 and not self.was_called:
                     self.was_called = True

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import json
+import os
+
 import pytest
 
 from portkey_migrate.volumes.volume_copy.tree import FILLED, KEPT, WORK
-from tests.volume_copy.processes import lines
 from tests.volume_copy.volumes import describe, write
 
-pytestmark = pytest.mark.world("subprocess")
+pytestmark = pytest.mark.world("subprocess", "sleep")
 OLD = {"same": "same", "changed": "old", "deleted/deep/file": "gone", "becomes-folder": "file", "becomes-file/inside": "inside"}
 NEW = {"same": "same", "changed": "newer", "added/file": "added", "becomes-folder/inside": "new", "becomes-file": "new"}
 
@@ -28,32 +30,26 @@ def without_times_of_the_root(description):
     return {path: entry for path, entry in description.items() if path not in ("", ".") and not path.startswith(KEPT)}
 
 
-def restore(copy):
-    copy.stop_receiver()
-    process = copy._start(copy.target, "restore")
-    return lines(process)[-1]
-
-
 def test_replaced_and_deleted_files_are_kept_in_their_first_version(copy):
     fill(copy.target, OLD)
     fill(copy.source, {**NEW, "changed": "in between", "temporary": "comes and goes"})
-    copy.send("--compare", "--keep", "move")
+    copy.send("early", keep="move")
     (copy.source / "temporary").unlink()
     fill(copy.source, NEW)
 
-    done = copy.send("--last", "--keep", "move")[-1]
+    done = copy.send("last", keep="move")
 
     assert texts(copy.target) == NEW
     assert texts(copy.target / KEPT / "move") == {name: text for name, text in OLD.items() if name != "same"}
     assert done["kept"] == {"folder": f"{KEPT}/move", "files": 4, "bytes": 17}
-    assert copy.send("--last", "--keep", "move")[-1]["kept"] == done["kept"]
+    assert copy.send("last", keep="move")["kept"] == done["kept"]
 
 
 def test_last_pass_marks_a_volume_unless_it_is_empty(copy):
-    copy.send("--last", "--mark", "move")
+    copy.send("last", mark="move")
     assert [*copy.target.iterdir()] == []
     fill(copy.source, NEW)
-    copy.send("--last", "--mark", "move")
+    copy.send("last", mark="move")
     assert (copy.target / FILLED).read_text() == "move\n"
 
 
@@ -65,34 +61,35 @@ def test_other_volume_is_refused_with_the_amount_that_would_go(copy, mark, expec
     fill(copy.source, {"database": "x" * 100, **({FILLED: mark} if mark else {})})
     before = texts(copy.target)
 
-    error = copy.send("--last", "--keep", "back", "--expect", expected, status=1)[-1]["error"]
+    error = copy.result("last", keep="back", expect=expected)["error"]
 
     assert reason in error
     assert "1 of 2 files, and 1,100 of 1,200 bytes" in error
-    assert restore(copy) == {"phase": "restored", "kept": {}}
+    assert not (copy.target / WORK).exists()
     assert texts(copy.target) == before
 
 
 def test_file_that_changed_since_the_mark_is_compared_by_its_contents(copy):
-    fill(copy.target, {"database": "old"})
-    (copy.source / FILLED).write_text("move\n")
+    fill(copy.target, {"database": "old", "photo": "is not read"})
+    fill(copy.source, {"photo": "is not read"})
+    write(copy.source / FILLED, "move\n", mtime=(copy.source / "photo").stat().st_ctime_ns + 1)
+    while write(copy.source / "database", "").stat().st_ctime_ns < (copy.source / FILLED).stat().st_mtime_ns:
+        pass
     fill(copy.source, {"database": "new"})  # with the same size and time
-    copy.send("--last", "--expect", "move", "--since-mark")
-    assert texts(copy.target) == {"database": "new"}
+    assert copy.send("last", expect="move", since_mark=True)["read_bytes"] == len("new")
+    assert texts(copy.target) == {"database": "new", "photo": "is not read"}
 
 
-@pytest.mark.parametrize("changes", [3, 9, 14, 19, 24, 30, 40])
+@pytest.mark.parametrize("changes", [1, 9, 19, 30, 40])
 def test_unfinished_copy_is_undone(copy, changes):
     fill(copy.target, OLD)
     fill(copy.source, NEW)
     before = describe(copy.target)
-    copy.stop_receiver()
     copy.start_receiver(changes=changes)
-    sender = copy.start_sender("--last", "--keep", "back", "--patience", "0")
-    lines(sender)
-    assert sender.returncode != 0, "the receiver has made fewer changes than this"
+    copy.ask("last", keep="back")
+    assert copy.wait() is None, "the receiver has made fewer changes than this"
 
-    assert restore(copy)["phase"] == "restored"
+    assert copy.restore()["phase"] == "restored"
 
     assert without_times_of_the_root(describe(copy.target)) == without_times_of_the_root(before)
 
@@ -100,16 +97,16 @@ def test_unfinished_copy_is_undone(copy, changes):
 def test_files_that_had_arrived_stay_after_a_copy_is_undone(copy):
     fill(copy.target, OLD)
     fill(copy.source, NEW)
-    copy.send("--keep", "back")
-    assert restore(copy)["kept"]["folder"] == f"{KEPT}/back-arrived"
+    copy.send("early", keep="back")
+    assert copy.restore()["kept"]["folder"] == f"{KEPT}/back-arrived"
     assert texts(copy.target) == OLD
     assert texts(copy.target / KEPT / "back-arrived") == {name: text for name, text in NEW.items() if name != "same"}
 
 
 def test_unfinished_copy_that_kept_nothing_cannot_be_undone(copy):
     fill(copy.source, NEW)
-    copy.send()
-    assert WORK in restore(copy)["error"]
+    copy.send("early")
+    assert WORK in copy.restore()["error"]
 
 
 def test_kept_files_are_as_readable_as_they_were(copy):
@@ -118,14 +115,14 @@ def test_kept_files_are_as_readable_as_they_were(copy):
     fill(copy.source, {"private/changed": "newer"})
     copy.target.chmod(0o777)
     (copy.target / "private").chmod(0o750)
-    copy.send("--last", "--keep", "move")
+    copy.send("last", keep="move")
     assert [(copy.target / KEPT / path).stat().st_mode & 0o777 for path in ("", "move", "move/private")] == [0o777, 0o777, 0o750]
 
 
 def test_data_folder_of_mariadb_gets_no_hidden_folder(copy):
     fill(copy.target, {"ibdata1": "old"})
     fill(copy.source, {"ibdata1": "newer"})
-    done = copy.send("--last", "--keep", "move")[-1]
+    done = copy.send("last", keep="move")
     assert sorted(path.name for path in copy.target.iterdir()) == ["ibdata1", "portkey_migrate_kept"]
     assert (copy.target / done["kept"]["folder"] / "ibdata1").read_text() == "old"
 
@@ -133,6 +130,41 @@ def test_data_folder_of_mariadb_gets_no_hidden_folder(copy):
 def test_copy_that_began_without_keeping_files_is_not_called_undone(copy):
     fill(copy.target, OLD)
     fill(copy.source, NEW)
-    copy.send("--compare")
-    copy.send("--compare", "--keep", "move")
-    assert "has not kept the earlier files" in restore(copy)["error"]
+    copy.send("early")
+    copy.send("early", keep="move")
+    assert "has not kept the earlier files" in copy.restore()["error"]
+
+
+def test_large_file_is_kept_whole_if_there_is_room(copy):
+    old = os.urandom(100_000)
+    write(copy.target / "database", old)
+    write(copy.source / "database", b"xx" + old[2:], mtime=1)
+    assert copy.send("last", keep="move")["sent_bytes"] < 40_000
+    assert (copy.target / KEPT / "move" / "database").read_bytes() == old
+
+
+@pytest.mark.parametrize("ending", ["undone", "completed"])
+def test_unfinished_copy_of_an_earlier_release_is_understood(copy, ending):
+    """It has replaced one file of three, of which one has two names."""
+    fill(copy.target, {"changed": "old", "z": "two names", "later": "old too"})
+    (copy.target / "folder").mkdir()
+    os.link(copy.target / "z", copy.target / "folder" / "link")
+    before = describe(copy.target)
+    entries = []
+    for name, kind in ((".", "folder"), ("changed", "file"), ("folder", "folder"), ("later", "file"), ("z", "file")):
+        found = (copy.target / name).stat()
+        entries.append([name, kind, found.st_mode & 0o7777, found.st_uid, found.st_gid, found.st_mtime_ns, found.st_size * (kind == "file"), "", {}])
+    write(copy.target / WORK / "before", json.dumps({"name": "back", "entries": [*entries, ["folder/link", "hardlink", 0, 0, 0, 0, 0, "z", {}]]}))
+    for folder in (f"{WORK}/untouched", f"{WORK}/incoming", f"{KEPT}/back"):
+        (copy.target / folder).mkdir(parents=True)
+    (copy.target / "changed").rename(copy.target / KEPT / "back" / "changed")
+    fill(copy.target, {"changed": "in between"})
+    fill(copy.source, {"changed": "newest", "later": "new"})
+
+    if ending == "undone":
+        copy.send("early", keep="back")
+        copy.restore()
+        assert describe(copy.target) == before
+    else:
+        copy.send("last", keep="back")
+        assert texts(copy.target / KEPT / "back") == {"changed": "old", "z": "two names", "folder/link": "two names", "later": "old too"}

@@ -3,125 +3,118 @@
 from __future__ import annotations
 
 import os
-import signal
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from tests.volume_copy.processes import Copy, lines
+from portkey_migrate.volumes.volume_copy.tree import WORK
+from tests.volume_copy.processes import Copy
 from tests.volume_copy.proxy import Proxy
 from tests.volume_copy.volumes import describe, write
 
-pytestmark = pytest.mark.world("subprocess")
+pytestmark = pytest.mark.world("subprocess", "sleep")
 
+LARGE = "0123456789" * 10_000
 NEW = {"same": "same", "changed": "new version", "added/file": "new", "becomes-file": "new file", "becomes-folder/inside": "new folder"}
-ONLY_HERE = {"only-here/one": "only here 1", "only-here/two": "only here 2", "becomes-file/old": "only here 3"}
-OLD = {"same": "same", "changed": "old version", "becomes-folder": "old file", **ONLY_HERE}
+NEW |= {"large": f"new{LARGE[3:]}", "renamed/large": f"{LARGE}x"}
+OLD = {"same": "same", "changed": "old version", "becomes-folder": "old file", "only-here/one": "only here", "becomes-file/old": "only here too"}
+OLD |= {"large": f"{LARGE}, which was longer", "old-name/large": f"{LARGE}y"}
 
 
-def contents(volume: Path) -> dict[str, str]:
-    return {str(path.relative_to(volume)): path.read_text() for path in volume.rglob("*") if path.is_file()}
+def contents(volume: Path) -> set[bytes]:
+    return {path.read_bytes() for path in volume.rglob("*") if path.is_file()}
 
 
 def copy_with_killed_receiver(copy: Copy, changes: int) -> bool:
-    """Kills the receiver before one of its changes, and starts it again. Returns whether it lived that long."""
+    """Kills the receiver of a copy back before one of its changes, and starts it again. Returns whether it lived that long."""
     for path, content in NEW.items():
         write(copy.source / path, content)
     for path, content in OLD.items():
         write(copy.target / path, content, mtime=10**18)
-    copy.stop_receiver()
+    before, had = describe(copy.target), contents(copy.target)
     copy.start_receiver(changes=changes)
-    sender = copy.start_sender("--last")
-    os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)  # the receiver was killed, or the sender has ended
-    was_killed = copy.receiver.poll() == -signal.SIGKILL
-    if was_killed:
-        found = contents(copy.target)
-        named = {path: text for path, text in found.items() if not path.startswith(".portkey-migrate-copy/")}
-        assert {path: text for path, text in named.items() if text not in (NEW.get(path), OLD.get(path))} == {}
-        # What only the target has is still there, unless everything of the source has arrived.
-        assert set(ONLY_HERE.values()) <= set(found.values()) or NEW.items() <= named.items()
-        copy.stop_receiver()
+    copy.ask("last", keep="back")
+    result = copy.wait()
+    if was_killed := result is None:
+        assert had <= contents(copy.target)
+        named = {name: entry for name, entry in describe(copy.target).items() if not name.startswith(".")}
+        assert (copy.target / WORK).exists() or named.items() <= before.items() or named.items() <= describe(copy.source).items()
         copy.start_receiver()
-    log = lines(sender)
-    assert sender.returncode == 0, log
+        result = copy.wait()
+    assert result["sha256"]
     assert describe(copy.target) == describe(copy.source)
+    assert had <= contents(copy.target)
     return not was_killed
 
 
-@pytest.mark.parametrize("changes", [4, 16, 19, 30, 39])
-def test_killed_receiver_goes_on(copy: Copy, changes: int) -> None:
+@pytest.mark.parametrize("changes", [4, 19, 39, 60])
+def test_killed_receiver_goes_on(copy, changes):
     lived = copy_with_killed_receiver(copy, changes)
     assert not lived
 
 
-@pytest.mark.parametrize("limit", [3_000, 1_000_000, 4_001_000])
-def test_killed_sender_goes_on(copy: Copy, limit: int) -> None:
+@pytest.mark.parametrize("limit", [1_500, 1_000_000, 4_001_000])
+def test_killed_sender_goes_on(copy, limit):
     for number in range(40):
         write(copy.source / f"file-{number}", os.urandom(100_000))
 
-    def kill(data: bytes) -> bytes:
-        sender.kill()
+    def kill(data):
+        copy.sender.process.kill()
         return b""
 
     with Proxy(copy.port, limit, kill) as proxy:
-        sender = copy.start_sender("--last", port=proxy.port)
-        lines(sender)
-    assert sender.returncode == -signal.SIGKILL
-    assert copy.send("--last")[-1]["sha256"]
+        copy.ask("last", port=proxy.port)
+        assert copy.wait() is None
+        copy.start_sender()
+        assert copy.wait()["sha256"]
     assert describe(copy.target) == describe(copy.source)
 
 
-def drop(data: bytes) -> bytes:
-    return b""
+@pytest.mark.parametrize("mishap", ["cut", "flipped bit", "new Pod of the receiver"])
+def test_broken_connection_is_replaced_and_goes_on_inside_the_file(copy, mishap):
+    write(copy.source / "large", os.urandom(12 << 20))
 
+    def happen(data):
+        if mishap == "new Pod of the receiver":
+            while not (copy.target / "large").exists() or (copy.target / "large").stat().st_blocks * 512 < 9 << 20:
+                os.sched_yield()
+            copy.receiver.process.kill()
+        return bytes([data[0] ^ 1]) + data[1:] if mishap == "flipped bit" else b""
 
-def flip_a_bit(data: bytes) -> bytes:
-    return bytes([data[0] ^ 1]) + data[1:]
-
-
-@pytest.mark.parametrize("change", [drop, flip_a_bit])
-def test_bad_connection_is_replaced(copy: Copy, change: Callable[[bytes], bytes]) -> None:
-    write(copy.source / "large", os.urandom(5_000_000))
-    with Proxy(copy.port, 2_000_000, change) as proxy:
-        sender = copy.start_sender("--last", "--patience", "0", port=proxy.port)  # patience begins when the connection is lost
-        log = lines(sender)
+    with Proxy(copy.port, 21 << 19, happen) as proxy:
+        copy.ask("last", port=proxy.port)
+        if copy.wait() is None:
+            copy.receiver.lose_state()
+            copy.start_receiver()
+        assert copy.wait()["sha256"]
     assert proxy.was_called
-    assert sender.returncode == 0, log
-    assert [line for line in log if "Trying again" in line.get("warning", "")]
+    assert proxy.passed_on_last_connection < 4 << 20
     assert describe(copy.target) == describe(copy.source)
 
 
-def test_other_key_is_refused(copy: Copy) -> None:
+def test_nothing_crosses_the_network_in_the_clear(copy):
+    write(copy.source / "name-of-a-file", b"secret contents " * 10_000)
+    seen = []
+    with Proxy(copy.port, 50_000, lambda data: seen.append(data) or data) as proxy:
+        copy.send("last", port=proxy.port)
+    assert (len(seen), b"secret" in seen[0]) == (1, False)
+
+
+def test_other_key_is_refused(copy):
     write(copy.source / "file", "x")
     key = copy.key.read_bytes()
     copy.key.write_bytes(os.urandom(32))
-    assert "has another key" in copy.send("--last", status=1)[-1]["error"]
+    copy.start_sender()
+    assert "has another key" in copy.result("last")["error"]
     assert list(copy.target.iterdir()) == []
     copy.key.write_bytes(key)
-    copy.send("--last")
+    copy.start_sender()
+    copy.send("last")
 
 
-def test_rollback_brings_back_what_was_written_on_the_target(copy: Copy, tmp_path: Path) -> None:
-    for name in ("kept", "changed", "deleted"):
-        write(copy.source / name, name)
-    copy.send("--last")
-    write(copy.target / "changed", "on the target")
-    write(copy.target / "added", "on the target")
-    (copy.target / "deleted").unlink()
-    written = describe(copy.target)
-
+def test_half_written_volume_is_no_source(copy, tmp_path):
+    """It must not be copied over the one with the newest data."""
+    write(copy.source / "file", "x")
+    copy.send("early")
     with Copy(copy.target, copy.source, tmp_path) as back:
-        back.stop_receiver()
-        back.start_receiver(changes=10)
-        sender = back.start_sender("--last")
-        back.receiver.wait()
-        assert back.receiver.returncode == -signal.SIGKILL
-        # An unfinished volume must not be copied over the one with the newest data.
-        assert "holds an unfinished copy" in copy.send("--last", status=1)[-1]["error"]
-        back.stop_receiver()
-        back.start_receiver()
-        lines(sender)
-
-    assert sender.returncode == 0
-    assert describe(copy.source) == describe(copy.target) == written
+        assert back.result("last")["reason"] == "unfinished-source"

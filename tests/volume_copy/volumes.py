@@ -6,7 +6,12 @@ import hashlib
 import os
 import stat
 import struct
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
+
+import pytest
 
 ODD_NAMES = (b"with\nnewline", b"not-utf8-\xff\xfe", b"x" * 255, b"-rf *", "grün".encode())
 
@@ -39,9 +44,9 @@ def fill(volume: Path) -> None:
     write(volume / "large", os.urandom(3 << 20))
     with (volume / "sparse").open("wb") as file:
         file.write(b"begin")
-        file.seek(50 << 20)
+        file.seek(40 << 20)
         file.write(b"middle")
-        file.truncate(100 << 20)
+        file.truncate(70 << 20)
     write(volume / "lost+found" / "ignored", "x")
     (volume / "read-only").mkdir()
     write(volume / "read-only" / "file", "x").chmod(0o400)
@@ -52,13 +57,41 @@ def fill(volume: Path) -> None:
         os.utime(folder, ns=(10**18, 10**18))
 
 
+def checksum(path: Path) -> str:
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
+def change(path: Path, offset: int, data: bytes) -> None:
+    with path.open("r+b") as file:
+        file.seek(offset)
+        file.write(data)
+
+
+@contextmanager
+def mounted(folder: Path, mebibytes: int, *make: str) -> Iterator[Path]:
+    """A volume with a file system of its own. `make`: the command that creates it."""
+    image = folder.with_suffix(".image")
+    folder.mkdir()
+    with image.open("wb") as file:
+        file.truncate(mebibytes << 20)
+    subprocess.run([*(make or ("mkfs.ext4", "-q", "-m0", "-b4096", "-I256", "-N1024", "-O", "^has_journal")), image], check=True, capture_output=True)
+    if subprocess.run(["mount", "-o", "loop", image, folder], check=False, capture_output=True).returncode:
+        pytest.skip("this machine cannot mount an image")
+    try:
+        yield folder
+    finally:
+        subprocess.run(["umount", "--lazy", folder], check=True)
+        image.unlink()
+
+
 def describe(volume: Path) -> dict[str, object]:
-    """All paths with what has to be equal, except `lost+found`."""
+    """All paths with what has to be equal, except `lost+found` and what a copy has kept."""
     found: dict[str, object] = {}
     first_names: dict[int, str] = {}
     for path in (volume, *sorted(volume.rglob("*"))):
         name = str(path.relative_to(volume))
-        if name.startswith("lost+found"):
+        if name.startswith(("lost+found", ".portkey-migrate-kept", ".portkey-migrate-filled")):
             continue
         status = path.lstat()
         is_file = stat.S_ISREG(status.st_mode)
@@ -67,9 +100,8 @@ def describe(volume: Path) -> dict[str, object]:
             status.st_uid,
             status.st_gid,
             status.st_mtime_ns,
-            hashlib.sha256(path.read_bytes()).hexdigest() if is_file else str(path.readlink()) if path.is_symlink() else "",
+            checksum(path) if is_file else str(path.readlink()) if path.is_symlink() else "",
             {attribute: os.getxattr(path, attribute, follow_symlinks=False) for attribute in os.listxattr(path, follow_symlinks=False)},
-            status.st_nlink if is_file else 0,
-            is_file and status.st_nlink > 1 and first_names.setdefault(status.st_ino, name),
+            first_names.setdefault(status.st_ino, name),
         )
     return found

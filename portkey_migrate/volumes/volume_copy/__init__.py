@@ -4,49 +4,56 @@ This package is the program that runs in both Pods. It needs Python 3.11 or newe
 `python:3-slim` contains, and nothing else. `program_files()` returns its files for a ConfigMap. Mounted at `/program/volume_copy`, with
 `/program` as the working directory, it is started with
 
-    python -m volume_copy --folder /volume --key FILE receive [--port 8474]
-    python -m volume_copy --folder /volume --key FILE send --to HOST:PORT [--compare | --last] [--allow-empty] [--patience SECONDS]
-                                                           [--keep NAME] [--mark TEXT] [--expect TEXT] [--since-mark]
-    python -m volume_copy --folder /volume --key FILE restore
+    python -m volume_copy --folder /volume --key FILE --state FOLDER receive [--port 8474] [--keep-in FOLDER]
+    python -m volume_copy --folder /volume --key FILE --state FOLDER serve --request FILE [--idle SECONDS]
+    python -m volume_copy --folder /volume --state FOLDER restore [--keep-in FOLDER]
+    python -m volume_copy --folder /volume status
+    python -m volume_copy --folder /volume unpatch BLOCKS FILE
 
-`FILE` holds at least 32 random bytes, the same on both sides. It comes from a Secret. Each direction of each move should have a key of its own, so
-that a Pod that was left behind cannot connect.
+The key has at least 32 random bytes, the same on both sides. Each direction of each move should have a key of its own, so that a Pod that was left
+behind cannot connect. `--state` is a folder outside the volume, which belongs to one Pod. It holds the index and the results.
 
 Both containers run as root with the default capabilities, which Pod Security `baseline` permits. The Pods have no `fsGroup`, because the kubelet
-would change the owners of all files. The sender never writes to its volume, so it can be mounted read-only. The receiver needs a writable `/tmp`.
+would change the owners of all files. The sender (`serve`) never writes to its volume, so it can be mounted read-only.
 
-**A copy has two passes.** The first one, without `--last`, runs while the app does, and can be repeated. With `--compare` it also computes all
-checksums, so that the last pass does not read files again that have not changed since. Then the app stops, and the pass with `--last` copies what has
-changed. After it both volumes have the same files, with equal metadata and SHA-256 checksums. Files that the source no longer has are deleted, but
-only when the checksums have shown that everything else has arrived. The receiver serves all passes and runs until it is stopped. A rollback uses the
-same commands with the roles swapped.
+**Both processes live from the first pass to the last.** The sender makes a pass whenever its request file gets a new JSON object:
 
-**A copy back destroys nothing.** With `--keep`, what it replaces or deletes stays on the volume, and `restore` undoes it as long as it is
-unfinished (`kept.py`). With `--expect` it refuses a volume that the move has not filled and marked with `--mark` (`origin.py`).
+| field | meaning |
+|---|---|
+| `id` | A pass with this id is made once. If it is asked for again, its result is printed again. A changed request cancels a running pass |
+| `pass` | `early`: the app may run. `last`: it ends when both volumes are proved equal and synced. `check`: it changes nothing, and checks the room |
+| `to` | `HOST:PORT` of the receiver |
+| `keep` | What is replaced or deleted is kept in a folder of this name (`kept.py`), and `restore` can undo the copy while it is unfinished |
+| `discard` | Nothing is kept, and what this copy has kept so far is deleted |
+| `mark` | The last pass marks the volume with this text |
+| `expect` | A source without this mark is refused; if it is empty, one that lacks most of the data (`origin.py`) |
+| `since_mark` | Files that have not changed since the source was marked are compared by their metadata alone |
+| `allow_empty` | A source that is empty, or is not the expected one, is copied all the same |
+| `seal` | After this last pass the receiver ends with status 0, and makes no other pass if it is started again |
+| `patience` | Seconds without a connection after which the pass fails (300) |
 
-**Both can be killed at any time** and started again with the same arguments. As long as a copy is unfinished, the target contains the folder
-`.portkey-migrate-copy`, and `send` refuses to use it as a source.
+**Both can be killed at any time** and started again. From before its first change until the last pass ends, the receiver's volume has the folder
+`.portkey-migrate-copy`, and is refused as a source. A failed pass ends neither process. Status 1 is a crash, and the last line says why.
 
-**Exit status**
+**Log.** Each line is a JSON object. Those of the sender have these forms:
 
-| status | sender | receiver |
-|---|---|---|
-| 0 | the pass is complete; with `--last`, both volumes are equal | |
-| 1 | failed; the last line says why | failed; the last line says why |
-| 2 | wrong arguments | wrong arguments |
-| 3 | no connection for `--patience` seconds; start it again | |
+    {"phase": "idle"}
+    {"id": "…", "phase": "send", "files": 20, "files_total": 90, "bytes": 1000, "bytes_total": 5000, "rate": 500, "seconds_left": 8}
+    {"id": "…", "warning": "…"}
+    {"id": "…", "phase": "done", "pass": "last", "entries": 95, "bytes": 5000, "sha256": "…", "seconds": 1.5, "scan_seconds": 0.4,
+     "read_bytes": 900, "sent_bytes": 700, "room": {"free": 9000, "needed": 700}}
+    {"id": "…", "error": "…", "reason": "no-room"}
 
-**Log.** Each line is a JSON object of one of these forms:
+The phases with figures are `scan` and `send`; `rate` is in bytes a second. `sha256` covers all paths, metadata and contents, and is null unless the
+pass is the last. The line `done` can also have `kept` and `warnings`. The reasons are `no-room`, `no-room-to-keep`, `source-is-empty`,
+`other-volume`, `still-written`, `unfinished-source`, `no-connection`, `sealed` and `failed`. The other commands print
 
-    {"phase": "listen", "port": 8474}
-    {"phase": "send", "files": 20, "files_total": 90, "bytes": 1000, "bytes_total": 5000, "rate": 500, "seconds_left": 8}
-    {"phase": "done", "pass": "last", "entries": 95, "bytes": 5000, "sha256": "…"}
+    {"phase": "listen", "port": 8474, "unfinished": false}
     {"phase": "restored", "kept": {"folder": "…", "files": 2, "bytes": 700}}
-    {"warning": "…"}
-    {"error": "…"}
+    {"phase": "status", "unfinished": false, "mark": "…", "free": 9000}
 
-The phases are `send`, `receive`, `compare` and `delete`; `rate` is in bytes a second. `sha256` covers all paths, metadata and contents. Both sides
-print the same value after the last pass, and null after a first one. The line `done` also has `kept` if files were kept.
+**The modules.** `sender` and `departures` are one side, `receiver`, `session` and `arrivals` the other. Both have an `index` of their `tree`. The
+receiver makes a `plan`, checks its `room`, sets the mark (`unfinished`), and makes the `changes`.
 """
 
 from __future__ import annotations
@@ -55,8 +62,8 @@ from pathlib import Path
 
 #: The environment of both containers. Without it, glibc returns the memory of each block, and Linux has to clear it again for the next one.
 ENVIRONMENT = {"MALLOC_TRIM_THRESHOLD_": "67108864", "MALLOC_MMAP_THRESHOLD_": "16777216"}
-SOURCE_IS_EMPTY = "The source is empty"  # how the error begins that `--allow-empty` prevents
-OTHER_VOLUME = "This is not the volume that the move has filled"  # how the error of `--expect` begins
+SOURCE_IS_EMPTY = "The source is empty"  # how the error begins that `allow_empty` prevents
+OTHER_VOLUME = "This is not the volume that the move has filled"  # how the error of `expect` begins
 
 
 def program_files() -> dict[str, str]:

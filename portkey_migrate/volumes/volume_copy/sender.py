@@ -1,239 +1,195 @@
-"""The side that has the data. It never writes to its volume."""
+"""The side that has the data. It never writes to its volume, and makes one pass for each request."""
 
 from __future__ import annotations
 
-import errno
+import contextlib
+import math
 import os
-import stat
+import sqlite3
 import time
-from collections.abc import Iterator, Sequence
-from typing import Any, NamedTuple
+from hashlib import sha256
+from itertools import islice
+from typing import Any
 
-from . import log, origin
-from .arrivals import sync_volume
-from .connection import Channel, ConnectionLost, CopyError, connect
-from .frames import BLOCK, COMPLETE, DROPPED, HEADER, LENGTH, PART
-from .known_checksums import AT_REST, KnownChecksums
-from .tree import PART_OF_LIST, WORK, Entry, Rules, Tree, digest, scan
+from . import disk, log, origin
+from .connection import VERSION, Channel, connect
+from .departures import Departures
+from .errors import Cancelled, ConnectionLost, CopyError, explained, shown
+from .index import ASSUMED, CTIME, Index
+from .log import PassLog
+from .request import LAST, PAUSE, Request, RequestFile, Results
+from .tree import FILE, ROOT, SECOND, WORK, Times, path_of
 
-Frame = tuple[bytes, bytes]  # the header and the data, which belong into the same block
-
-VERSION = 3
-_SMALL = 1 << 18  # files up to this size are read with one call
-_ROUNDS = 10  # three are enough unless the volume of the receiver cannot store something
-_NOT_YET_REPLACED = 256 << 20  # bytes for which the receiver can hold both versions
-_SHORTEST_DELAY, _LONGEST_DELAY = 0.1, 5.0  # seconds before the next attempt to connect
-
-
-class Options(NamedTuple):
-    """What kind of pass it is. `__main__.py` describes each one."""
-
-    last: bool
-    compare: bool
-    allow_empty: bool
-    keep: str
-    mark: str
-    expect: str | None
-    since_mark: bool
+#: Seconds since the last change after which no call that writes a file is still running. Such a call changes the time only when it begins.
+AT_REST = 600.0
+_ROUNDS = 6  # the second one finds no difference, or the third if files with several names were replaced
+_LONGEST_DELAY = 1.0  # seconds before the next attempt to connect
+_RANGES, _ROWS = 64, 250  # in one message
+_UNKNOWN = f"kind = {FILE} AND first ISNULL AND content ISNULL"
+_CHEAP = 0.1  # the part of a last pass that a second look at all entries may take
 
 
-def send(address: str, key: bytes, options: Options, patience: float) -> None:
-    """One pass. After a broken connection it begins again and sends only what is still missing."""
-    if os.path.lexists(WORK):
-        raise CopyError("This volume holds an unfinished copy, so it cannot be the source of another one. Finish the copy to it first")
-    reached, delay = time.monotonic(), _SHORTEST_DELAY
-    checksums = KnownChecksums()
-    while True:
-        channel = None
+class Sender:
+    def __init__(self, key: bytes, state: str, at_rest: float) -> None:
+        self._key, self._state, self._at_rest = key, state, at_rest
+        self._index: Index | None = None
+        self._settled_before: int | None = None
+
+    def serve(self, requests: RequestFile, idle: float) -> None:
+        """Ends if no request has come for `idle` seconds after a pass."""
+        results = Results(self._state, "sender")
+        if requests.is_empty():
+            log.write(phase="idle")
+        text = requests.next(math.inf)
+        while text:
+            try:
+                request = Request.parse(text)
+                if (result := results.get(request.id)) is None:
+                    result = self.run(request, PassLog(request.id, requests.watch))
+                    results.put(request.id, result)
+                log.write(id=request.id, **result)
+            except CopyError as error:
+                log.write(**error.fields)
+            except Cancelled:
+                log.write(phase="idle")
+            text = requests.next(idle)
+
+    def run(self, request: Request, pass_log: PassLog) -> dict[str, Any]:
+        """Returns the last line of the pass."""
         try:
-            channel = connect(address, key)
-            _Pass(channel, checksums, options._replace(compare=options.compare and not options.last)).run()
-        except ConnectionLost as lost:
-            if channel:  # it was lost only now, perhaps after hours
-                reached, delay = time.monotonic(), _SHORTEST_DELAY
-            elif time.monotonic() - reached > patience:
-                raise
-            log.warning(f"No connection to {address}: {lost}. Trying again")
+            if os.path.lexists(WORK):
+                text = "This volume holds an unfinished copy, so it cannot be the source of another one. Finish the copy to it first"
+                return CopyError(text, "unfinished-source").fields
+            return self._run_with_connections(request, pass_log)
+        except (CopyError, OSError, sqlite3.Error) as error:
+            if isinstance(error, sqlite3.Error) and self._index is not None:
+                self._index.delete()
+                self._index = None
+            return explained(error, "sender").fields
+
+    def _run_with_connections(self, request: Request, pass_log: PassLog) -> dict[str, Any]:
+        """After a broken connection it begins again, and sends only what is still missing."""
+        began = reached = time.monotonic()
+        warned, delay, figures = 0.0, PAUSE, {"read_bytes": 0, "sent_bytes": 0}
+        while True:
+            channel = None
+            try:
+                channel = connect(request.to, self._key, pass_log.watch)
+                result = self._pass(channel, request, pass_log, figures)
+            except ConnectionLost as lost:
+                if channel:  # it was lost only now, perhaps after hours
+                    reached, delay = time.monotonic(), PAUSE
+                elif time.monotonic() - reached > request.patience:
+                    raise CopyError(f"No connection to {request.to}: {lost}", "no-connection") from lost
+                if time.monotonic() - warned >= log.INTERVAL:
+                    warned = time.monotonic()
+                    pass_log.write(warning=f"No connection to {request.to}: {lost}. Trying again")
+            else:
+                if request.seal:
+                    with contextlib.suppress(ConnectionLost):
+                        channel.send(has_result=True)
+                break
+            finally:
+                if channel:
+                    channel.close()
+                    figures["sent_bytes"] += channel.sent
             time.sleep(delay)
-            delay = min(2 * delay, _LONGEST_DELAY)
-        else:
-            return
+            delay = min(1.3 * delay, _LONGEST_DELAY)
+            pass_log.watch()
+        warnings = {"warnings": pass_log.warnings} if pass_log.warnings else {}
+        return {"phase": "done", "pass": request.kind, **result, "seconds": round(time.monotonic() - began, 3), **figures, **warnings}
+
+    def _pass(self, channel: Channel, request: Request, pass_log: PassLog, figures: dict[str, int]) -> dict[str, Any]:
+        channel.send(version=VERSION, request=request._asdict(), found=origin.read_mark())
+        answer = channel.receive()
+        if "result" in answer:  # this process was ended before it could report it
+            return dict(answer["result"])
+        times = Times(*answer["times"])
+        if self._index is None or self._index.times != times:
+            self._index = Index(self._state, "sender", times)
+        if request.kind != LAST or self._settled_before is None:
+            self._settle()
+        departures = Departures(channel, self._index, pass_log)
+        try:
+            return _Pass(channel, self._index, request, pass_log, departures).run(self._settled_before or 0)
         finally:
-            if channel:
-                channel.close()
+            figures["read_bytes"] += departures.read_bytes
+            self._index.database.commit()
+
+    def _settle(self) -> None:
+        """After the sync, each write through memory changes the ctime of its file. Decision 0074 has the whole argument."""
+        self._settled_before = 0
+        if disk.file_system_type() in disk.RECORD_EACH_CHANGE:
+            at_rest_since = time.time_ns() - int(self._at_rest * SECOND)
+            disk.sync_volume()
+            self._settled_before = at_rest_since
 
 
 class _Pass:
-    def __init__(self, channel: Channel, checksums: KnownChecksums, options: Options) -> None:
-        self._channel, self._checksums, self._last, self._compare = channel, checksums, options.last, options.compare
-        self._since_mark = options.since_mark
-        self._at_rest_since = 0.0
-        channel.send(version=VERSION, found=origin.read_mark(), **options._asdict())
-        answer = channel.receive()
-        self._checksums.restore(answer["known"])
-        self._rules = Rules(**answer["rules"])
-        self._tree = scan(self._rules)
-        for path in self._tree.skipped:
-            log.warning(f"{path!r} is a socket or a device and is not copied")
+    """One pass on one connection. `session.py` is the other side."""
 
-    def run(self) -> None:
-        """The first round finds differences by size and time, all others by checksums."""
-        self._send_entries()
-        answer = self._round(with_checksums=False)
-        if self._compare:
-            self._at_rest_since = time.time() - AT_REST
-            self._tree = scan(self._rules)
-            sync_volume()  # so that a later write through memory changes the time of its file
-            self._send_entries()
-            answer = self._round(with_checksums=True)
-        rounds = 1
-        while self._last and not answer["sha256"]:
-            if rounds == _ROUNDS:
-                raise CopyError(f"The volumes still differ after {rounds} rounds: {answer['difference']}")
-            if answer["unsupported"] != self._rules.unsupported:
-                self._rules = self._rules._replace(unsupported=answer["unsupported"])
-                self._tree = scan(self._rules)
-                self._send_entries()
-            answer = self._round(with_checksums=True)
-            rounds += 1
-        log.done(self._tree.entries, answer["sha256"], last=self._last, kept=answer["kept"])
+    def __init__(self, channel: Channel, index: Index, request: Request, pass_log: PassLog, departures: Departures) -> None:
+        self._channel, self._index, self._request, self._log, self._departures = channel, index, request, pass_log, departures
 
-    def _send_entries(self) -> None:
-        entries = self._tree.entries
-        self._channel.send(entries=len(entries))
-        for start in range(0, len(entries), PART_OF_LIST):
-            self._channel.send(part=entries[start : start + PART_OF_LIST])
+    def run(self, settled_before: int) -> dict[str, Any]:
+        index, is_last = self._index, self._request.kind == LAST
+        began = time.monotonic()
+        index.scan(self._log, settled_before)
+        self._assume_checksums()
+        scan_seconds = time.monotonic() - began
+        entries, size = index.execute("SELECT count(*), sum(iif(first ISNULL, size, 0)) FROM entries").fetchone()
+        result = {"entries": entries, "bytes": size, "sha256": None, "scan_seconds": round(scan_seconds, 3)}
+        self._channel.receive()  # the other side has scanned its volume, so that it reads at once
+        for _ in range(_ROUNDS):
+            whole, differing = self._compare(entries)
+            if is_last and not differing:
+                self._refuse_writer(index.changed_path(of_all=scan_seconds < _CHEAP * (time.monotonic() - began)))
+                self._channel.send(result={**result, "sha256": whole})
+                return dict(self._receive()["result"])
+            self._send_rows(differing)
+            self._departures.answer()
+            answer = self._receive()
+            result.setdefault("room", answer["room"])
+            if not is_last:
+                return result
+            self._refuse_writer(self._departures.changed and index.value(f"SELECT key FROM entries WHERE {_UNKNOWN}"))
+        raise CopyError(f"The volumes still differ after {_ROUNDS} rounds, for example in {answer['example']}")
 
-    def _round(self, *, with_checksums: bool) -> dict[str, Any]:
-        tree = self._tree
-        checksums: dict[str, str] = {}
-        only = origin.changed_since_mark(tree) if self._since_mark and with_checksums else None
-        self._channel.send(with_checksums=with_checksums, only=only)
-        if with_checksums:
-            checksums = self._checksums.of(tree, only)
-            if self._compare:
-                self._checksums.forget_changed_since(self._at_rest_since)
-            if self._last and (changed := _changed_path(tree, scan(self._rules))):
-                raise CopyError(f"{changed!r} has changed during the last pass. Something still writes to the volume")
-            self._channel.receive()  # the other side is ready, so that it reads at once
-            self._channel.send(checksums=checksums, known=self._checksums.kept() if self._compare else {})
-        wanted = self._channel.receive()
-        if wanted["contents"]:
-            check_space([tree.allocated[tree.entries[index].path] for index in wanted["contents"]], wanted["replaced"], wanted["free"])
-            self._send_contents(tree.entries, wanted["contents"])
+    def _receive(self) -> dict[str, Any]:
         answer = self._channel.receive()
-        if answer["sha256"] and answer["sha256"] != digest(tree.entries, checksums):
-            raise CopyError("Both sides found the volumes equal, but computed different checksums of the whole")
+        for text in answer["warnings"]:
+            self._log.warn(text)
         return answer
 
-    def _send_contents(self, entries: Sequence[Entry], indexes: Sequence[int]) -> None:
-        progress = log.Progress("send", len(indexes), sum(entries[index].size for index in indexes))
-        block: list[bytes] = []
-        length = 0
-        for index in indexes:
-            entry = entries[index]
-            try:
-                for header, data in self._small_file(index, entry) or self._file(index, entry):
-                    block += (header, data)
-                    length += len(header) + len(data)
-                    if length >= BLOCK:
-                        self._channel.raise_reported_error()
-                        self._channel.write(b"".join((LENGTH.pack(length), *block)))
-                        progress.add(0, length)
-                        block, length = [], 0
-            except OSError as error:
-                error.filename = entry.path
-                raise
-            progress.add(1, 0)
-        if block:
-            self._channel.write(b"".join((LENGTH.pack(length), *block)))
-        self._channel.write(LENGTH.pack(0))
-        progress.end()
+    def _assume_checksums(self) -> None:
+        """A file that has not changed since the volume was marked was proved equal then."""
+        marked = origin.time_of_mark() if self._request.since_mark else None
+        if marked is not None:
+            self._index.execute("PRAGMA user_version = 1")
+            self._index.execute(f"UPDATE entries SET content = ? WHERE {_UNKNOWN} AND {CTIME} < ?", (ASSUMED, max(marked, 0).to_bytes(8)))
+        elif self._index.value("PRAGMA user_version"):
+            self._index.execute("UPDATE entries SET content = NULL WHERE content = ?", (ASSUMED,))
+            self._index.execute("PRAGMA user_version = 0")
 
-    def _small_file(self, index: int, entry: Entry) -> Sequence[Frame]:
-        """The usual case, with few system calls. Nothing if the file is large, sparse, or has changed since it was listed."""
-        file = _open(entry.path) if entry.size <= _SMALL else None
-        if file is None:
-            return ()
-        try:
-            data = os.read(file, entry.size + 1)
-            found = os.fstat(file)
-        except IsADirectoryError:
-            return ()
-        finally:
-            os.close(file)
-        if len(data) != entry.size or found.st_mtime_ns // self._rules.granularity * self._rules.granularity != entry.mtime or is_sparse(found):
-            return ()
-        return ((HEADER.pack(COMPLETE, index, 0, len(data), len(data), found.st_mtime_ns), data),)
+    def _compare(self, entries: int) -> tuple[str, list[tuple[bytes, bytes]]]:
+        """Returns the checksum of the whole volume, and the ranges of keys in which the two sides differ."""
+        root = self._index.value("SELECT meta FROM entries WHERE key = ?", ROOT)
+        self._channel.send(root=root, entries=entries)
+        whole, ranges = sha256(root), self._index.ranges()
+        while part := list(islice(ranges, _RANGES)):
+            self._channel.send(ranges=part)
+            whole.update(b"".join([checksum for _, checksum in part]))
+            self._log.watch()
+        return whole.hexdigest(), self._channel.receive()["differing"]
 
-    def _file(self, index: int, entry: Entry) -> Iterator[Frame]:
-        """A file that changes while it is read is left out of the first pass, and ends the last one."""
-        file = _open(entry.path)
-        if file is None:
-            yield self._dropped(index, entry)
-            return
-        try:
-            before = os.fstat(file)
-            if not stat.S_ISREG(before.st_mode):
-                yield self._dropped(index, entry)
-                return
-            size, mtime = before.st_size, before.st_mtime_ns
-            for start, end in _extents(file, size):
-                position = start
-                while position < end and (part := os.pread(file, min(BLOCK, end - position), position)):
-                    yield HEADER.pack(PART, index, position, len(part), size, mtime), part
-                    position += len(part)
-            after = os.fstat(file)
-            if (after.st_size, after.st_mtime_ns) != (size, mtime):
-                yield self._dropped(index, entry)
-            else:
-                yield HEADER.pack(COMPLETE, index, 0, 0, size, mtime), b""
-        finally:
-            os.close(file)
+    def _send_rows(self, ranges: list[tuple[bytes, bytes]]) -> None:
+        query = "SELECT key, kind, size, allocated, meta, content, first FROM entries WHERE key > ? AND key <= ? ORDER BY key"
+        rows = (row for bounds in ranges for row in self._index.execute(query, bounds))
+        while part := list(islice(rows, _ROWS)):
+            self._channel.send(rows=part)
+            self._log.watch()
+        self._channel.send(rows=[])
 
-    def _dropped(self, index: int, entry: Entry) -> Frame:
-        if self._last:
-            raise CopyError(f"{entry.path!r} has changed while it was read. Something still writes to the volume")
-        return HEADER.pack(DROPPED, index, 0, 0, 0, 0), b""
-
-
-def _open(path: str) -> int | None:
-    """None if there is no such file any more. Does not wait for a FIFO that has taken its place."""
-    try:
-        return os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
-    except OSError as error:
-        if error.errno in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENXIO):
-            return None
-        raise
-
-
-def check_space(sizes: Sequence[int], replaced: int, free: int) -> None:
-    """`replaced`: bytes of the old versions. They are deleted soon after the new ones have arrived."""
-    needed = sum(sizes) - max(0, replaced - max([*sizes, _NOT_YET_REPLACED]))
-    if needed > free:
-        raise CopyError(f"The volume of the receiver has {free:,} bytes free, but {needed:,} are needed")
-
-
-def is_sparse(found: os.stat_result) -> bool:
-    return found.st_blocks * 512 < found.st_size
-
-
-def _extents(file: int, size: int) -> Iterator[tuple[int, int]]:
-    """The parts of a file that are not holes."""
-    end = 0
-    while end < size:
-        try:
-            start = os.lseek(file, end, os.SEEK_DATA)
-        except OSError as error:
-            if error.errno == errno.ENXIO:  # a hole up to the end
-                return
-            raise
-        end = min(os.lseek(file, start, os.SEEK_HOLE), size)
-        yield start, end
-
-
-def _changed_path(before: Tree, after: Tree) -> str | None:
-    if before.entries == after.entries and before.inodes == after.inodes:
-        return None
-    old, new = ({entry.path: (entry, tree.inodes.get(entry.path)) for entry in tree.entries} for tree in (before, after))
-    return next(path for path in [*old, *new] if old.get(path) != new.get(path))
+    def _refuse_writer(self, changed: bytes | None) -> None:
+        if changed:
+            raise CopyError(f"{shown(path_of(changed))} has changed during the last pass. Something still writes to the volume", "still-written")

@@ -1,159 +1,178 @@
-"""What a volume contains. All paths are relative to the current folder, which is the root of the volume."""
+"""The names and the metadata of what a volume contains. The current folder is the root of the volume.
+
+A *path* is bytes and begins with `./`. A *key* is a path with a NUL in place of its last slash. Sorted by key, the entries of a folder follow one
+another, and come after the folder itself.
+"""
 
 from __future__ import annotations
 
 import errno
-import hashlib
-import json
 import os
 import stat
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
-from operator import attrgetter
+import struct
 from typing import NamedTuple
 
-#: The receiver's own folder. As long as it exists, the volume holds an unfinished copy.
+from . import disk
+from .errors import CopyError, shown
+
+#: The receiver's own folder. As long as it exists, the volume is half-written.
 WORK = ".portkey-migrate-copy"
+#: What is being deleted, or was created for a test.
+SCRATCH = ".portkey-migrate-scratch"
 #: What copies to this volume have replaced or deleted, in one folder for each.
 KEPT = ".portkey-migrate-kept"
 #: MariaDB takes each folder in its data folder for a database, and `mariadb-dump --all-databases` fails for a name that begins with a dot.
 KEPT_BESIDE_DATABASES = "portkey_migrate_kept"
 #: A file that names the move which has filled this volume.
 FILLED = ".portkey-migrate-filled"
-PART_OF_LIST = 5000  # entries that are encoded together
-_IGNORED = {WORK, KEPT, KEPT_BESIDE_DATABASES, FILLED, "lost+found"}  # in the root folder
+ROOT = b"."
+IGNORED = {b".\0" + name.encode() for name in (WORK, SCRATCH, KEPT, KEPT_BESIDE_DATABASES, FILLED, "lost+found")}
+#: The kinds of entries that are copied: the upper bits of their mode.
+FIFO, FOLDER, FILE, SYMLINK = (kind >> 12 for kind in (stat.S_IFIFO, stat.S_IFDIR, stat.S_IFREG, stat.S_IFLNK))
+SECOND = 10**9
 #: Others belong to the machine (SELinux labels) or cannot be read in a Pod (`trusted.`).
 _ATTRIBUTES = ("user.", "system.posix_acl_", "security.capability")
+#: Mode, owner, group, seconds and nanoseconds of the time, size, and the length of what follows: the text of a symlink, or the attributes.
+HEADER = struct.Struct("!IIIqIQI")
+_LENGTHS = struct.Struct("!HI")  # of the name and of the value of an attribute
+_FAR = SECOND << 40
 
 
-class Entry(NamedTuple):
-    path: str
-    kind: str  # folder, file, symlink, fifo, or hardlink: a further name of an earlier entry
-    mode: int = 0
-    uid: int = 0
-    gid: int = 0
-    mtime: int = 0  # nanoseconds
-    size: int = 0
-    link: str = ""  # the text of a symlink, or the earlier entry of a hard link
-    attributes: Mapping[str, str] = {}  # extended attributes and ACLs
+def path_of(key: bytes) -> bytes:
+    return key.replace(b"\0", b"/")
 
 
-class Inode(NamedTuple):
-    """Changes whenever the file is written, so that a checksum can be kept."""
-
-    device: int
-    number: int
-    ctime: int
+def key_of(path: bytes) -> bytes:
+    return b"\0".join(path.rsplit(b"/", 1))
 
 
-@dataclass
-class Tree:
-    """Folders come before what they contain. Two equal volumes have equal lists."""
+class Times(NamedTuple):
+    """The times that the receiving volume can store, in nanoseconds, so that both sides compare the same."""
 
-    entries: list[Entry] = field(default_factory=list)
-    inodes: dict[str, Inode] = field(default_factory=dict)  # of files
-    allocated: dict[str, int] = field(default_factory=dict)  # the bytes that each file takes on the disk
-    skipped: list[str] = field(default_factory=list)  # sockets and devices
+    step: int = 1  # ext4 with small inodes stores whole seconds
+    earliest: int = -_FAR
+    latest: int = _FAR  # XFS without `bigtime` ends in 2038
+
+    @classmethod
+    def of_volume(cls) -> Times:
+        try:
+            file = os.open(".", os.O_TMPFILE | os.O_WRONLY, 0o600)
+        except OSError:  # NFS has no files without a name
+            root = os.stat(".")
+            disk.remove(SCRATCH.encode())
+            file = os.open(SCRATCH, os.O_CREAT | os.O_WRONLY | os.O_NOFOLLOW, 0o600)
+            try:
+                return cls._of_file(file)
+            finally:
+                os.unlink(SCRATCH)
+                os.utime(".", ns=(root.st_atime_ns, root.st_mtime_ns))
+        return cls._of_file(file)
+
+    @classmethod
+    def _of_file(cls, file: int) -> Times:
+        def stored(time: int) -> int:
+            try:
+                os.utime(file, ns=(time, time))
+            except (OSError, OverflowError):
+                return time
+            return os.fstat(file).st_mtime_ns
+
+        odd = 1_234_567_891_123_456_789
+        found, earliest, latest = stored(odd), stored(-_FAR), stored(_FAR)
+        os.close(file)
+        step = next((step for step in (1, 100, 1000, 10**6, SECOND) if odd // step * step == found), 2 * SECOND)
+        return cls(step, earliest, latest) if earliest < odd < latest else cls(step)
 
 
-class Rules(NamedTuple):
-    """What the receiving volume can store, so that both sides compare the same."""
+class Metadata(NamedTuple):
+    """What has to be equal apart from the contents of a file. It is stored, sent and compared in its packed form."""
 
-    granularity: int = 1  # nanoseconds between two times that differ
-    unsupported: Collection[str] = ()  # names of extended attributes
+    mode: int  # with the kind
+    uid: int
+    gid: int
+    mtime: int  # nanoseconds
+    size: int
+    link: bytes  # the text of a symlink
+    attributes: dict[str, bytes]  # extended attributes and ACLs
+
+    def packed(self) -> bytes:
+        rest = self.link or _packed_attributes(self.attributes)
+        return HEADER.pack(self.mode, self.uid, self.gid, *divmod(self.mtime, SECOND), self.size, len(rest)) + rest
+
+    @classmethod
+    def unpack(cls, packed: bytes) -> Metadata:
+        mode, uid, gid, seconds, nanoseconds, size, _ = HEADER.unpack_from(packed)
+        position, attributes = HEADER.size, {}
+        link = packed[position:] if stat.S_ISLNK(mode) else b""
+        while not link and position < len(packed):
+            name_length, value_length = _LENGTHS.unpack_from(packed, position)
+            value = position + _LENGTHS.size + name_length
+            attributes[os.fsdecode(packed[position + _LENGTHS.size : value])] = packed[value : value + value_length]
+            position = value + value_length
+        return cls(mode, uid, gid, seconds * SECOND + nanoseconds, size, link, attributes)
 
 
-def _attributes(path: str, rules: Rules) -> dict[str, str]:
+def _packed_attributes(attributes: dict[str, bytes]) -> bytes:
+    pairs = sorted((os.fsencode(name), value) for name, value in attributes.items())
+    return b"".join(_LENGTHS.pack(len(name), len(value)) + name + value for name, value in pairs)
+
+
+def _attributes(target: bytes | int) -> dict[str, bytes]:
     try:
-        names = os.listxattr(path)
-        wanted = [name for name in names if name.startswith(_ATTRIBUTES) and name not in rules.unsupported] if names else names
-        return {name: os.getxattr(path, name).decode("latin-1") for name in sorted(wanted)}
+        names = os.listxattr(target)
+        return {name: os.getxattr(target, name) for name in names if name.startswith(_ATTRIBUTES)} if names else {}
     except OSError as error:
-        if error.errno in (errno.ENOTSUP, errno.ENODATA, errno.ENOENT):
+        if error.errno in (errno.ENOTSUP, errno.ENODATA):
             return {}
         raise
 
 
-def _entry(path: str, found: os.stat_result, rules: Rules) -> Entry | None:
-    mode, granularity = found.st_mode, rules.granularity
-    rest = (stat.S_IMODE(mode), found.st_uid, found.st_gid, found.st_mtime_ns // granularity * granularity)
-    if stat.S_ISREG(mode):
-        return Entry(path, "file", *rest, found.st_size, "", _attributes(path, rules))
-    if stat.S_ISDIR(mode):
-        return Entry(path, "folder", *rest, 0, "", _attributes(path, rules))
-    if stat.S_ISLNK(mode):
-        return Entry(path, "symlink", *rest, 0, os.readlink(path))
-    if stat.S_ISFIFO(mode):
-        return Entry(path, "fifo", *rest)
-    return None
+def describe(target: bytes | int, found: os.stat_result, mtime: int) -> bytes:
+    """The packed metadata of a path or an open file."""
+    mode = found.st_mode
+    kind = mode >> 12
+    if kind == SYMLINK and isinstance(target, bytes):
+        rest = os.readlink(target)
+    else:
+        attributes = _attributes(target)
+        rest = _packed_attributes(attributes) if attributes else b""
+    return HEADER.pack(mode, found.st_uid, found.st_gid, mtime // SECOND, mtime % SECOND, found.st_size if kind == FILE else 0, len(rest)) + rest
 
 
-def scan(rules: Rules) -> Tree:
-    """Leaves out what disappears meanwhile."""
-    tree = Tree()
-    root = _entry(".", os.lstat("."), rules)
-    assert root  # noqa: S101 - a folder has an entry
-    tree.entries.append(root)
-    first_names: dict[tuple[int, int], str] = {}
-    folders = [""]
-    while folders:
-        folder = folders.pop()
-        try:
-            with os.scandir(folder or ".") as listing:
-                items = sorted(listing, key=attrgetter("name"))
-        except (FileNotFoundError, NotADirectoryError):
-            continue
-        for item in items:
-            path = f"{folder}/{item.name}" if folder else item.name
-            if path in _IGNORED:
-                continue
-            try:
-                found = item.stat(follow_symlinks=False)
-                entry = _entry(path, found, rules)
-            except FileNotFoundError:
-                continue
-            if entry is None:
-                tree.skipped.append(path)
-                continue
-            if entry.kind == "folder":
-                folders.append(path)
-            elif found.st_nlink > 1 and (first := first_names.setdefault((found.st_dev, found.st_ino), path)) != path:
-                entry = Entry(path, "hardlink", link=first)
-            elif entry.kind == "file":
-                tree.inodes[path] = Inode(found.st_dev, found.st_ino, found.st_ctime_ns)
-                tree.allocated[path] = found.st_blocks * 512
-            tree.entries.append(entry)
-    return tree
+def read_metadata(path: bytes) -> Metadata:
+    found = os.lstat(path)
+    return Metadata.unpack(describe(path, found, found.st_mtime_ns))
 
 
-def digest(entries: Sequence[Entry], checksums: Mapping[str, str]) -> str:
-    """One SHA-256 over all paths, metadata and checksums."""
-    whole = hashlib.sha256()
-    for start in range(0, len(entries), PART_OF_LIST):
-        part = entries[start : start + PART_OF_LIST]
-        whole.update(json.dumps([part, [checksums.get(entry.path) for entry in part]]).encode())
-    return whole.hexdigest()
+def set_metadata(path: bytes, wanted: Metadata) -> list[str]:
+    """Returns the names of the attributes that this volume does not support or permit."""
+    follow = not wanted.link
+    refused = []
+    what = "owner"
+    try:
+        os.chown(path, wanted.uid, wanted.gid, follow_symlinks=follow)
+        if follow:
+            for name in _attributes(path).keys() - wanted.attributes.keys():
+                what = f"attribute {name}"
+                os.removexattr(path, name)
+            what = "mode"
+            os.chmod(path, stat.S_IMODE(wanted.mode))  # after chown, which removes the set-user-ID bit
+        for name, value in wanted.attributes.items():
+            what = f"attribute {name} ({len(value):,} bytes)"
+            if not _set_attribute(path, name, value):
+                refused.append(name)
+        what = "time"
+        os.utime(path, ns=(wanted.mtime, wanted.mtime), follow_symlinks=follow)
+    except OSError as error:
+        raise CopyError(f"The receiver cannot set the {what} of {shown(path)}: {error.strerror}") from error
+    return refused
 
 
-def set_metadata(target: int | str, entry: Entry, mtime: int) -> set[str]:
-    """`target` is a path or an open file. Returns the attributes that this volume cannot store."""
-    follow = entry.kind != "symlink"
-    os.chown(target, entry.uid, entry.gid, follow_symlinks=follow)
-    unsupported = set()
-    if follow:
-        os.chmod(target, entry.mode)  # after chown, which removes the set-user-ID bit
-        for name, value in entry.attributes.items():
-            try:
-                os.setxattr(target, name, value.encode("latin-1"))
-            except OSError as error:
-                if error.errno not in (errno.ENOTSUP, errno.EPERM):
-                    raise
-                unsupported.add(name)
-    os.utime(target, ns=(mtime, mtime), follow_symlinks=follow)
-    return unsupported
-
-
-def remove_other_attributes(path: str, entry: Entry, rules: Rules) -> None:
-    if entry.kind != "symlink":
-        for name in _attributes(path, rules).keys() - entry.attributes.keys():
-            os.removexattr(path, name)
+def _set_attribute(path: bytes, name: str, value: bytes) -> bool:
+    try:
+        os.setxattr(path, name, value)
+    except OSError as error:
+        if error.errno not in (errno.ENOTSUP, errno.EPERM):
+            raise
+        return False
+    return True

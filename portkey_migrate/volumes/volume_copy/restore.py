@@ -1,0 +1,126 @@
+"""Returns the volume of an unfinished copy to the state before it. It can be repeated after a crash at any point."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+import stat
+from typing import Any
+
+from . import disk, unfinished
+from .errors import CopyError, shown
+from .index import INODE, Index
+from .kept import ARRIVED, BLOCKS, Kept, Original, copy, move, release_reserve, summary
+from .log import PassLog
+from .saved_blocks import SavedBlocks
+from .tree import FOLDER, ROOT, WORK, Metadata, Times, path_of, read_metadata, set_metadata
+
+#: Exists from the moment at which the volume has nothing but originals. Those that come back from a copy have new inodes.
+_RETURNING = f"{WORK}/returning"
+
+
+def is_interrupted() -> bool:
+    return os.path.exists(_RETURNING)
+
+
+def restore(state: str, other_place: str | None) -> dict[str, Any]:
+    """Returns the `summary` of the files that had arrived. They are kept, because they may be their last copy."""
+    if not unfinished.is_marked():
+        return {}
+    if os.listdir(WORK) and not os.path.lexists(unfinished.UNTOUCHED):  # its first pass kept nothing, whatever later ones have kept
+        raise CopyError(f"The unfinished copy has not kept the earlier files. To use the volume as it is, delete its folder {WORK}")
+    release_reserve()
+    kept = Kept.load(state, other_place)
+    if kept is None:
+        unfinished.clear(None)
+        return {}
+    with contextlib.closing(kept):
+        if not is_interrupted():
+            _remove_arrivals(kept, Index(state, "restore", Times()))
+            disk.sync_volume()
+            disk.replace_text(_RETURNING, "")
+            disk.sync_names(WORK.encode())
+        for original in kept.originals():
+            _bring_back(kept, original)
+        root = None
+        for original in kept.originals():
+            path, metadata = path_of(original.key), Metadata.unpack(original.meta)
+            if original.first is None and read_metadata(path) != metadata:
+                set_metadata(path, metadata)
+            root = root or metadata
+    disk.sync_volume()
+    unfinished.clear(root)
+    kept.delete_folders()
+    if root is not None:
+        os.utime(ROOT, ns=(root.mtime, root.mtime))
+    return summary([folder + ARRIVED for folder in kept.folders])
+
+
+def _remove_arrivals(kept: Kept, index: Index) -> None:
+    index.scan(PassLog())
+    for key, kind, inode in index.rows(f"kind, {INODE}", "entries", backwards=True):
+        path, listed = path_of(key), kept.listed(key)
+        if kind == FOLDER:
+            if listed is None or not stat.S_ISDIR(Metadata.unpack(listed.meta).mode):
+                disk.remove(path)
+        elif (original := kept.original(key, int.from_bytes(inode))) is None:
+            _keep_arrival(kept, key)
+        elif listed is None or original.key not in (key, listed.first):
+            kept.take(path)
+    index.delete()
+
+
+def _keep_arrival(kept: Kept, key: bytes) -> None:
+    try:
+        move(path_of(key), kept.place(key, ARRIVED))
+    except (FileExistsError, IsADirectoryError, NotADirectoryError):  # an earlier copy of the same move has left another kind there
+        move(path_of(key), kept.place(b".\0" + os.urandom(8).hex().encode(), ARRIVED))
+
+
+def _bring_back(kept: Kept, original: Original) -> None:
+    path, metadata = path_of(original.key), Metadata.unpack(original.meta)
+    if stat.S_ISDIR(metadata.mode):
+        os.makedirs(path, exist_ok=True)
+    elif original.first:
+        _link(kept, path_of(original.first), original)
+    else:
+        _return_file(kept, original)
+        if saved := kept.find(original.key, BLOCKS):
+            blocks = SavedBlocks(saved)
+            _keep_arrived_blocks(kept, original.key, blocks, os.path.getsize(saved))
+            blocks.put_back(path, consume=True)
+
+
+def _return_file(kept: Kept, original: Original) -> None:
+    path, source = path_of(original.key), kept.find(original.key)
+    if source is None and not os.path.lexists(path):
+        raise CopyError(f"{shown(path)} is neither in its place nor in {shown(kept.folders[-1])}")
+    if source is not None and not os.path.lexists(path):
+        try:
+            os.rename(source, path)
+        except OSError as error:
+            if error.errno != errno.EXDEV:
+                raise
+            copy(source, path, Metadata.unpack(original.meta))
+
+
+def _link(kept: Kept, first: bytes, original: Original) -> None:
+    """In the list of an earlier release, the first name can come later."""
+    path = path_of(original.key)
+    if not os.path.lexists(first) and (listed := kept.listed(original.first or b"")):
+        os.makedirs(os.path.dirname(first), exist_ok=True)
+        _return_file(kept, listed)
+    if not os.path.lexists(path) or not os.path.samestat(os.lstat(path), os.lstat(first)):
+        disk.remove(path)
+        os.link(first, path, follow_symlinks=False)
+
+
+def _keep_arrived_blocks(kept: Kept, key: bytes, blocks: SavedBlocks, replaced: int) -> None:
+    """Only if there is room: the volume has to get its own files back in any case."""
+    size = os.path.getsize(path_of(key))
+    if 2 * (replaced + max(size - blocks.size, 0)) < disk.free_bytes(kept.existing_folder()):
+        arrived = SavedBlocks(kept.place(key, ARRIVED + BLOCKS), size)
+        with disk.opened(path_of(key)) as file:
+            arrived.save(file, [*blocks.runs()])
+            arrived.save(file, [(blocks.size, size)])

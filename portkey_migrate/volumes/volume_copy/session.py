@@ -1,0 +1,132 @@
+"""One pass on the side of the receiver. Each round compares the two volumes, plans and applies. A last pass ends with a round that finds nothing."""
+
+from __future__ import annotations
+
+import os
+from hashlib import sha256
+from typing import Any
+
+from . import SOURCE_IS_EMPTY, disk, kept, origin, unfinished
+from .arrivals import Arrivals
+from .changes import Changes
+from .connection import Channel
+from .errors import CopyError
+from .index import END, Index
+from .kept import Kept
+from .log import PassLog
+from .plan import Plan
+from .request import CHECK, LAST, Request
+from .room import Room
+from .tree import ROOT, Metadata
+
+
+class Session:
+    def __init__(self, channel: Channel, index: Index, request: Request, found_mark: str, other_place: str | None) -> None:
+        self._channel, self._index, self._request, self._found_mark, self._other_place = channel, index, request, found_mark, other_place
+        self.log = PassLog(request.id)
+        self._kept: Kept | None = None
+        self._is_checked = False
+
+    @property
+    def keeps(self) -> bool:
+        return not self._request.discard and bool(self._request.keep or self._kept)
+
+    def close(self) -> None:
+        if self._kept is not None:
+            self._kept.close()
+
+    def run(self, root: int) -> dict[str, Any] | None:
+        """Returns the result of a last pass. `root`: the volume, opened before anything was written to it."""
+        self._channel.send(times=tuple(self._index.times))
+        self._kept = Kept.load(self._index.folder, self._other_place)
+        self._index.scan(self.log)
+        self._channel.send(ready=True)
+        while True:
+            source = self._channel.receive()
+            whole, differing = self._compare(source["root"])
+            self._channel.send(differing=differing)
+            if self._request.kind == LAST and not differing:
+                return self._finish(source, whole, root)
+            self._round(source, differing)
+            if self._request.kind != LAST:
+                return None
+
+    def _compare(self, root: bytes) -> tuple[str, list[tuple[bytes, bytes]]]:
+        whole, after = sha256(root), ROOT
+        differing: list[tuple[bytes, bytes]] = []
+        while after != END:
+            for until, theirs in self._channel.receive()["ranges"]:
+                ours = self._index.checksum(after, until)
+                whole.update(ours)
+                if ours != theirs:
+                    differing.append((differing.pop()[0] if differing and differing[-1][1] == after else after, until))
+                after = until
+        return whole.hexdigest(), differing
+
+    def _round(self, source: dict[str, Any], differing: list[tuple[bytes, bytes]]) -> None:
+        index, request = self._index, self._request
+        plan = Plan(index)
+        while rows := self._channel.receive()["rows"]:
+            plan.add(rows)
+        may_rename = not self.keeps or (self._kept.by_inode if self._kept else kept.can_follow_renames(index))
+        plan.complete(differing, untouched_before=unfinished.marked_at(), may_rename=may_rename)
+        example = plan.example()
+        self._refuse_lost_volume(source["entries"], plan)
+        room = Room(index, plan, kept.summary(self._kept.folders[:1]).get("bytes", 0) if request.discard and self._kept else 0)
+        if self.keeps:
+            # Once files are kept, the downtime does not pay for a trial: a full volume ends the pass just as safely.
+            trial = self._channel if self._kept is None or request.kind != LAST else None
+            room.add_kept(self._kept, self._other_place, trial, with_margin=request.kind != LAST)
+        if request.kind != CHECK:
+            self._begin(is_ample=room.is_ample)
+            changes = Changes(index, self._kept, self.log)
+            plan.add_parents()
+            changes.before_contents()
+            Arrivals(self._channel, index, changes).receive(plan)
+            changes.after_contents()
+            if request.kind != LAST:
+                disk.sync_volume()  # so that the last pass does not wait for it
+        self._channel.send(end=True)
+        self._channel.send(room=room.figures(), warnings=self.log.warnings, example=example)
+
+    def _refuse_lost_volume(self, entries: int, plan: Plan) -> None:
+        if self._is_checked or self._request.allow_empty:
+            return
+        if entries == 1 and (own := self._index.value("SELECT count(*) FROM entries") - 1):
+            raise CopyError(f"{SOURCE_IS_EMPTY}, but this volume holds {own} files and folders. Nothing was deleted", "source-is-empty")
+        if self._request.expect is not None:
+            origin.refuse_other_volume(self._request.expect, self._found_mark, plan)
+        self._is_checked = True
+
+    def _begin(self, *, is_ample: bool) -> None:
+        """Nothing has been changed before."""
+        unfinished.mark(keeps=self.keeps)
+        if self._request.discard and self._kept is not None:
+            self._kept.give_up()
+            self._kept = None
+        elif self.keeps:
+            self._kept = self._kept or Kept.begin(self._request.keep, self._index, self._other_place)
+            self._kept.prefers_whole_files = is_ample
+            if self._other_place is not None:
+                self._kept.use(self._other_place)
+        if not self.keeps and os.path.lexists(unfinished.UNTOUCHED):
+            os.rmdir(unfinished.UNTOUCHED)
+            disk.sync_volume()
+
+    def _finish(self, source: dict[str, Any], whole: str, root: int) -> dict[str, Any]:
+        """Only now the volume can be used, also as a source."""
+        request, result = self._request, self._channel.receive()["result"]
+        self._refuse_lost_volume(source["entries"], Plan(self._index))
+        if whole != result["sha256"]:
+            raise CopyError("Both sides found the volumes equal, but computed different checksums of the whole")
+        if request.mark and source["entries"] > 1:  # some programs set up their data only in a folder that is empty
+            origin.write_mark(request.mark)
+        row = Changes(self._index, None, self.log).apply(ROOT, source["root"], None)
+        if row[5] != source["root"]:
+            raise CopyError(f"The top folder has {Metadata.unpack(row[5])} on the receiver, and {Metadata.unpack(source['root'])} on the sender")
+        disk.sync_volume(root)
+        unfinished.clear(Metadata.unpack(source["root"]))
+        # A complete pass is repeated if both sides have lost its result.
+        earlier = [os.fsencode(f"{kept.top_folder(self._index)}/{request.keep}")] if request.keep else []
+        summary = kept.summary(self._kept.folders if self._kept else []) or kept.summary(earlier)
+        return {"room": {"free": disk.free_bytes(), "needed": 0}, **result, **({"kept": summary} if summary else {})}

@@ -141,6 +141,10 @@ def _build(module: Path) -> None:
     def build(folder: Path) -> None:
         arguments = ["-o", str(folder / module.name), tool[1] if tool else "."]
         _run([*command, *arguments], "https://go.dev/doc/install (1.25 or newer)", cwd=module, CGO_ENABLED="0", GOWORK="off")
+        if module.name == "cloudnative-pg":  # its module has the manifest of its release
+            listing = ["go", "list", "-m", "-f", "{{.Dir}} {{.Version}}", "github.com/cloudnative-pg/cloudnative-pg"]
+            source, _, version = subprocess.run(listing, cwd=module, capture_output=True, text=True, check=True).stdout.strip().rpartition(" v")
+            shutil.copyfile(Path(source, "releases", f"cnpg-{version}.yaml"), folder / "release.yaml")
 
     _install_once(_go_folder(module), f"{module.name} from its Go module", build)
 
@@ -174,8 +178,8 @@ def install_all() -> None:
     install_servers()
     _install_once(dependencies_folder(), "the libraries of the wheel", _install_libraries)
     for module in go_modules():
-        # Flux takes longer to build than a sample takes to run, so no sample has a test of it.
-        if module.name != "kustomize-controller" or not os.environ.get("SAMPLE"):
+        # These take longer to build than a sample takes to run, so no sample has a test of them.
+        if module.name not in ("cloudnative-pg", "kustomize-controller") or not os.environ.get("SAMPLE"):
             _build(module)
 
 

@@ -26,7 +26,8 @@ DEBIAN_TOOLS = (
     "sed sha256sum sleep sort sqlite3 stat sync tail tar tee test timeout touch tr true truncate wc xargs"
 )
 MARIADB_TOOLS = "expr hostname mariadb mariadb-dump mariadb-install-db mariadbd my_print_defaults resolveip setpriv"
-POSTGRES_TOOLS = "initdb pg_ctl pg_dump pg_dumpall pg_isready pg_restore postgres psql"
+POSTGRES_LIBRARIES = ("dict_snowball", "libpqwalreceiver", "plpgsql")
+POSTGRES_TOOLS = "initdb pg_basebackup pg_controldata pg_ctl pg_dump pg_dumpall pg_isready pg_restore pg_rewind postgres psql"
 
 _blobs: dict[str, bytes] = {}
 
@@ -130,7 +131,7 @@ def _program_image(name):
 
 def _postgres_image(_name):
     layer, top = Layer(), max(Path("/usr/lib/postgresql").iterdir())
-    layer.copy(*(top / "bin" / tool for tool in POSTGRES_TOOLS.split()), top / "lib/plpgsql.so", top / "lib/dict_snowball.so")
+    layer.copy(*(top / "bin" / tool for tool in POSTGRES_TOOLS.split()), *(top / f"lib/{name}.so" for name in POSTGRES_LIBRARIES))
     layer.copy("/usr/bin/setpriv", "/usr/bin/locale", "/usr/share/zoneinfo/UTC")
     layer.copy_tree("/usr/share/postgresql", "/man/")
     for tool in POSTGRES_TOOLS.split():
@@ -163,12 +164,21 @@ def _mariadb_image(_name):
     return _manifest([_debian(), layer.store()], Cmd=["docker-entrypoint.sh"])
 
 
+def _cloudnative_pg_image(name):
+    """The operator copies its program into each Pod of a cluster."""
+    layer = _root_layer()
+    layer.copy(programs.find(name), to="operator/manager_amd64")
+    layer.add("manager", kind=tarfile.SYMTYPE, link="operator/manager_amd64")
+    return _manifest([layer.store()], WorkingDir="/")
+
+
 RECIPES = {
     "pause": lambda _name: _manifest([_busybox()], Entrypoint=["sleep", "inf"]),
     "busybox": lambda _name: _manifest([_busybox()], Cmd=["sh"]),
     "haproxy": _haproxy_image,
     "postgres": _postgres_image,
     "mariadb": _mariadb_image,
+    "cloudnative-pg": _cloudnative_pg_image,
     **dict.fromkeys(("coredns", "kustomize-controller", "local-path-provisioner", "restic", "traefik"), _program_image),
 }
 

@@ -56,9 +56,6 @@ class Rerouting:
         answers = [Check("source-answers")] if self.inventory.hosts else []
         return [*self._lead_callers_back(), *answers, *self._source.switch_back(self.inventory, closed=True)]
 
-    def after_switch_back(self) -> list[Item]:
-        return []
-
     def beside_target(self) -> list[Item]:
         return []
 

@@ -28,8 +28,9 @@ OUTAGE_STATES = ("quiesced", "transferred", "started")
 
 def _start_target(inventory: AppInventory) -> list[Scale | Suspend]:
     """Checks before every attempt that the source does not write. After a crash an earlier result may be out of date."""
-    # Once the app writes on the target, that copy is the newest. This can be before the route changes: callers on Talos do not need the route.
-    is_switchover = bool(inventory.copied) and (not inventory.hosts or bool(inventory.called))
+    # Users and callers on Talos reach the app as soon as it is ready, so each rollback after this start copies its files back (`CopyVolume`).
+    has_later_switchover = bool(inventory.relays) if inventory.has_relays else bool(inventory.hosts) and not inventory.called
+    is_switchover = bool(inventory.copied) and not has_later_switchover
     return scale("target", inventory, up=True, required_checks=volumes.no_writer(inventory, "source"), switchover=is_switchover)
 
 
@@ -159,7 +160,6 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *volumes.check_one_writer(inventory, "source"),
             *traffic.switch_back(),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
-            *traffic.after_switch_back(),
             *(undo(target.gitops.create_backup(inventory)) if inventory.backups else []),
             *undo(try_dumps(inventory)),
             *undo(_backups(inventory)),

@@ -65,12 +65,8 @@ class Traffic:
         return undo(self._activate_source(undo_effect="routes:source"))
 
     def switch_back(self) -> list[Item]:
-        """After the app has started on K3s, whose users reach it already."""
-        return [*undo(self._close_source()), *([Check("source-answers")] if self.inventory.hosts else [])]
-
-    def after_switch_back(self) -> list[Item]:
-        """For users and callers on Talos. It comes late, so that K3s serves even if Talos does not answer."""
-        return undo(self.before_start())
+        """For users and callers on Talos. Those on K3s reach the app since its start, even if Talos stops answering now."""
+        return [*undo([*self.before_start(), *self._close_source()]), *([Check("source-answers")] if self.inventory.hosts else [])]
 
     # ---- an app that runs on both clusters meanwhile ----
 

@@ -1,0 +1,118 @@
+"""The order in which recipes switch relays: wherever a move or its rollback stops, no connection can circle."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import chain
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate import recipes
+from portkey_migrate.model import App, Volume
+from portkey_migrate.model.relays import BY_RELAYS, Relay, RelayPort
+from portkey_migrate.model.ways import COPY
+from portkey_migrate.steps import Step, items
+from portkey_migrate.steps.items import Undo, step_of
+from portkey_migrate.steps.relay import ActivateRelay, CloseTo, OpenTo, StandByRelay
+from tests.inventories import make_inventory
+
+RELAYS = tuple(Relay("shop", name, {"app": name}, {"app": name}, (RelayPort(8080, "http"),)) for name in ("web", "api", "cache"))
+METHODS = {"stateless": (), "copy": (Volume("shop", "shop", "pvc-1", "1Gi", "local-path", way=COPY),)}
+PREPARED = frozenset({*(("open", "source", relay.name) for relay in RELAYS), *(("active", "target", relay.name) for relay in RELAYS), ("runs", "source")})
+
+
+def recipe(method):
+    """The items from `prepared` on, and those of the rollback to it."""
+    inventory, app = replace(make_inventory("shop", *METHODS[method]), traffic=BY_RELAYS, relays=RELAYS), App("shop", method)
+    forward, back = (part(app, inventory) for part in (recipes.methods()[method].forward, recipes.methods()[method].back))
+    return list(chain.from_iterable(part for state, part in forward.items() if state != "prepared")), back["prepared"]
+
+
+def states(sequence, state=PREPARED):
+    """What is open, is active and runs after each item."""
+    found = [state]
+    for item in (item for item in sequence if isinstance(item, (Step, Undo))):
+        step, (what, _, where) = step_of(item), items.effect_of(item).partition(":")
+        if isinstance(step, (OpenTo, ActivateRelay)):
+            fact = "open" if isinstance(step, OpenTo) else "active", step.side, step.relay.name
+            holds = isinstance(step, (CloseTo, StandByRelay)) == isinstance(item, Undo)
+        elif what in ("starts", "stops"):
+            fact, holds = ("runs", where), what == "starts"
+        else:
+            continue
+        found.append(found[-1] | {fact} if holds else found[-1] - {fact})
+    return found
+
+
+def rollbacks(method):
+    """For a move that has stopped after each of its items: the state, and the items of its rollback."""
+    forward, back = recipe(method)
+    for length in range(len(forward) + 1):
+        begun = [item for item in forward[:length] if isinstance(item, Step)]
+        changes = dict.fromkeys((step.name for step in begun), SimpleNamespace())
+        yield states(begun)[-1], list(recipes.applicable(back, changes, switchover_attempted=any(step.switchover for step in begun)))
+
+
+def all_states(method):
+    return {state for start, back in rollbacks(method) for state in states(back, start)}
+
+
+def assert_no_circle(state):
+    for name in (relay.name for relay in RELAYS):
+        assert not {("open", "source", name), ("open", "target", name)} <= state
+        assert not any({("open", side, name), ("active", side, name)} <= state for side in ("source", "target"))
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_no_connection_can_circle_after_any_step(method):
+    found = all_states(method)
+    assert len(found) > 4 * len(RELAYS)
+    for state in found:
+        assert_no_circle(state)
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_each_rollback_leads_both_clusters_to_k3s(method):
+    assert {states(back, start)[-1] for start, back in rollbacks(method)} == {PREPARED}
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_a_rollback_without_talos_serves_on_k3s_and_does_not_circle_when_talos_returns(method):
+    for start, back in rollbacks(method):
+        steps = [item for item in back if isinstance(item, (Step, Undo))]
+        postponed = [item for item in steps if getattr(step_of(item), "side", "") == "target" or getattr(step_of(item), "needs_target", False)]
+        without_talos = states([item for item in steps if item not in postponed], start)
+        assert ("runs", "source") in without_talos[-1]
+        assert not any(("active", "source", relay.name) in without_talos[-1] for relay in RELAYS)
+        completed = states(postponed, without_talos[-1])
+        assert completed[-1] == PREPARED
+        for state in (*without_talos, *completed):
+            assert_no_circle(state)
+
+
+def test_both_clusters_serve_an_app_without_data_after_any_step():
+    for state in all_states("stateless"):
+        for side, other in (("source", "target"), ("target", "source")):
+            for name in (relay.name for relay in RELAYS):
+                needs = {("open", other, name), ("runs", other)} if ("active", side, name) in state else {("runs", side)}
+                assert needs <= state
+
+
+def test_an_app_with_data_never_runs_beside_a_relay_with_its_labels():
+    """Otherwise its anti-affinity could keep it from starting, and half of its users would get an error."""
+    for state in all_states("copy"):
+        assert not any({("runs", side), ("active", side, relay.name)} <= state for side in ("source", "target") for relay in RELAYS)
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_opening_talos_is_the_switchover(method):
+    switchovers = [item.name for item in recipe(method)[0] if isinstance(item, Step) and item.switchover]
+    assert switchovers == [f"open-to:target/shop/{relay.name}" for relay in RELAYS]
+
+
+def test_an_automatic_rollback_keeps_what_users_of_talos_wrote_before_the_switchover():
+    """The routes and Services of Talos lead to the app as soon as it is ready there."""
+    started = [back for start, back in rollbacks("copy") if ("runs", "target") in start and not any(fact[:2] == ("open", "target") for fact in start)]
+    assert started
+    assert all("copies:source" in map(items.effect_of, back) for back in started)

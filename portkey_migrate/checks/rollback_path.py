@@ -43,12 +43,12 @@ def rollback_is_possible(context: Context) -> CheckResult:
             missing.append(f"ResourceQuota {quota['metadata']['name']} blocks Pod starts and was not created by this move")
     tasks = context.plan.tasks if context.plan is not None else {}
     moved = next((name for name, task in tasks.items() if task.method == MOVE_INGRESS_ADDRESS and context.reached(f"task/{name}", "done")), "")
-    if moved:
+    if moved and not inventory.has_relays:  # a relay on Talos leads users back to K3s
         missing.append("the address that users reach has moved to Talos")
     if not missing and not (claims := claims_have_their_volumes(context)).passes:
         return claims.changed(message=f"claims-have-their-volumes: {claims.message}")
     values = {"value": len(missing), "threshold": 0, "nodes": len(schedulable), "cluster": "source"}
     if missing:
-        fix = "kubectl uncordon NODE" if not schedulable else f"migrate rollback task {moved}" if moved else ""
+        fix = "kubectl uncordon NODE" if not schedulable else f"migrate rollback task {moved}" if moved and not inventory.has_relays else ""
         return block("; ".join(missing), fix, **values)
     return ok(f"{len(schedulable)} node{'' if len(schedulable) == 1 else 's'} can run Pods, {len(wanted)} objects exist", **values)

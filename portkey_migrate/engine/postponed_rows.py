@@ -40,7 +40,7 @@ def needs_talos(row: Row | NewRow, context: Context) -> bool:
     item, ref = items.from_data(row.item), _object(row, context)
     if isinstance(item, Check):
         return "target" in checks.by_id(item.check).reads
-    if isinstance(item, (Step, Undo)) and getattr(items.step_of(item), "needs_target", False):
+    if isinstance(item, (Step, Undo)) and items.step_of(item).needs_target:
         return True
     return (ref is not None and ref.system == "target") or needs_machine(row, context)
 

@@ -199,7 +199,7 @@ class TransitionRunner:
                 "verdict": result.verdict,
                 "why": result.message,
                 "took": took,
-                "attempt": row.attempt,
+                "attempt": min(row.attempt, 1) if isinstance(item, (Step, Undo)) and step_of(item).repeats else row.attempt,  # parts are no retries
             }
         )
         if not result.passes:

@@ -8,14 +8,16 @@ from typing import Any, ClassVar
 
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import calls_name
+from portkey_migrate.cluster.relay_names import ENTRANCE
 from portkey_migrate.kinds import Kind
 from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.kinds.lifecycles.task import TASK
 from portkey_migrate.model import AppInventory, Entry, Plan, Task
-from portkey_migrate.model.tasks import FREE_K3S_DISKS, CopiedObjects
+from portkey_migrate.model.tasks import FREE_K3S_DISKS, ROLLING, CopiedObjects
 from portkey_migrate.platforms import clusters_of
 from portkey_migrate.steps import Step, seed, storage_test
 from portkey_migrate.steps.fence import objects_of_fence
+from portkey_migrate.steps.temporary import objects_of_relays
 
 
 class Tasks(Kind[CopiedObjects]):
@@ -41,7 +43,7 @@ class Tasks(Kind[CopiedObjects]):
         if not isinstance(entry, Task):
             return None
         if entry.method == FREE_K3S_DISKS:
-            return CopiedObjects(tuple(_temporary_objects(entry, context)))
+            return CopiedObjects(tuple(dict.fromkeys(_temporary_objects(entry, context))))
         if entry.method == storage_test.KEEPS_A_WRITE:
             return storage_test.classes_to_test(context)
         return seed.find(entry.method, context)
@@ -52,14 +54,18 @@ class Tasks(Kind[CopiedObjects]):
 
 def _temporary_objects(task: Task, context: Context) -> Iterator[str]:
     """What the moves of apps have left on Talos for a rollback."""
-    for app in task.apps:
-        inventory = context.recorded(f"app/{app}")
-        if isinstance(inventory, AppInventory):
-            ingress = clusters_of(inventory.platforms)[1].ingress
-            probes = [item.ref(replace(context, inventory=inventory)) for item in ingress.probe(inventory) if isinstance(item, Step)]
-            yield from map("/".join, objects_of_fence(inventory))
-            yield from (f"{ref.kind}/{ref.namespace}/{ref.name}" for ref in probes)
-            yield from (f"Service/{one.namespace}/{calls_name(one.name)}" for one in inventory.called)
+    inventories = [inventory for app in task.apps if isinstance(inventory := context.recorded(f"app/{app}"), AppInventory)]
+    for inventory in inventories:
+        yield from map("/".join, objects_of_fence(inventory))
+        if inventory.has_relays:
+            yield from map("/".join, objects_of_relays(inventory))
+            continue
+        ingress = clusters_of(inventory.platforms)[1].ingress
+        probes = [item.ref(replace(context, inventory=inventory)) for item in ingress.probe(inventory) if isinstance(item, Step)]
+        yield from (f"{ref.kind}/{ref.namespace}/{ref.name}" for ref in probes)
+        yield from (f"Service/{one.namespace}/{calls_name(one.name)}" for one in inventory.called)
+    if any(inventory.has_relays and inventory.strategy == ROLLING for inventory in inventories):
+        yield f"Namespace//{ENTRANCE}"
 
 
 KIND = Tasks()

@@ -16,7 +16,7 @@ from typing import Any, ClassVar
 from portkey_migrate.apps.pod_problems import LogExcerpt
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import UnknownName
-from portkey_migrate.model import Change, Fields, Observation, Ref
+from portkey_migrate.model import Change, Fields, Observation, Ref, effects
 from portkey_migrate.model.results import CheckResult, not_yet, ok
 from portkey_migrate.model.stored_values import OtherFieldsError, decode
 from portkey_migrate.model.tasks import OwnCommand
@@ -39,6 +39,7 @@ class Step:
     exclusive: ClassVar[bool] = False  # parallel moves run it one after the other on one object, as they do a shared step
     shared: ClassVar[bool] = False  # several apps can need it: the first one makes the change, the last one undoes it (`engine/shared_steps.py`)
     stays_if_changed: ClassVar[bool] = False  # a rollback leaves its object in place if somebody else has changed it, and does not stop
+    needs_target: ClassVar[bool] = False  # its object is on K3s, but a rollback without Talos postpones it
 
     def __init_subclass__(cls) -> None:
         if cls.kind:
@@ -68,6 +69,11 @@ class Step:
     def batch(self) -> str:
         """Steps that follow each other and have the same batch are all sent before the first one is waited for. "": it runs alone."""
         return ""
+
+    @property
+    def undo_effect(self) -> str:
+        """The same of its undo."""
+        return effects.undone(self.effect)
 
     @property
     def undoes_any_value(self) -> bool:

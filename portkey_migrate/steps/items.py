@@ -8,7 +8,7 @@ from typing import Any
 
 from portkey_migrate import checks, steps
 from portkey_migrate.errors import UnknownName
-from portkey_migrate.model import aliases, effects
+from portkey_migrate.model import aliases
 from portkey_migrate.model.stored_values import OtherFieldsError, decode
 
 
@@ -78,7 +78,7 @@ def effect_of(item: Item) -> str:
     """What the item changes, or confirms, for the users or the data of an app (`model/effects.py`); "": nothing."""
     match item:
         case Undo():
-            return getattr(item.step, "undo_effect", effects.undone(item.step.effect))
+            return item.step.undo_effect
         case Check():
             return checks.by_id(item.check).confirms
         case Confirm() | Question():

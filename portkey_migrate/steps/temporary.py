@@ -7,7 +7,9 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key
+from portkey_migrate.cluster.relay_names import RELAY_PRIORITY, relay_name, to_name
+from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, escape_key
+from portkey_migrate.model.inventory import BY_QUOTA
 from portkey_migrate.steps import Step
 
 #: In place of a kind: a label of a namespace.
@@ -43,3 +45,10 @@ class RemoveTemporary(Step):
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """Nothing can return to K3s any more."""
         return ()
+
+
+def objects_of_relays(inventory: AppInventory) -> list[tuple[str, str, str]]:
+    """Kind, namespace and name of all that the relays of an app have on Talos. The entrance is deleted with its namespace."""
+    names = (("ReplicaSet", relay_name), ("Secret", relay_name), ("Service", to_name))
+    objects = [(kind, relay.namespace, name(relay.name)) for relay in inventory.relays for kind, name in names]
+    return [*objects, *([("PriorityClass", "", RELAY_PRIORITY)] if objects and inventory.fence("target") == BY_QUOTA else [])]

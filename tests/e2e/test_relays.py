@@ -34,6 +34,7 @@ def test_apps_are_reached_through_both_clusters_in_each_state(case):
     for app in ("notes", "blog"):
         case.migrate(f"rollback app {app} --to planned -y")
     for cluster in case.clusters:
-        wait_for("the end of all relays", lambda cluster=cluster: "/pm-" not in cluster.kubectl("get", "all,secrets,namespaces", "-A", "--output=name"))
-    print(case.migrate("history"))
+        wait_for(
+            "the end of all relays", lambda cluster=cluster: "/pm-" not in cluster.kubectl("get", "all,secrets,namespaces", "-A", "--output=name")
+        )
     assert faults == []

@@ -19,12 +19,17 @@ from tests.inventories import make_inventory
 
 RELAYS = tuple(Relay("shop", name, {"app": name}, {"app": name}, (RelayPort(8080, "http"),)) for name in ("web", "api", "cache"))
 METHODS = {"stateless": (), "copy": (Volume("shop", "shop", "pvc-1", "1Gi", "local-path", way=COPY),)}
-PREPARED = frozenset({*(("open", "source", relay.name) for relay in RELAYS), *(("active", "target", relay.name) for relay in RELAYS), ("runs", "source")})
+PREPARED = frozenset(
+    {*(("open", "source", relay.name) for relay in RELAYS), *(("active", "target", relay.name) for relay in RELAYS), ("runs", "source")}
+)
 
 
 def recipe(method):
     """The items from `prepared` on, and those of the rollback to it."""
-    inventory, app = replace(make_inventory("shop", *METHODS[method]), traffic=BY_RELAYS, relays=RELAYS), App("shop", method)
+    inventory, app = (
+        replace(make_inventory("shop", *METHODS[method]), traffic=BY_RELAYS, relays=RELAYS, owned=("Service/shop/web",)),
+        App("shop", method, (), 60.0, 0.0),
+    )
     forward, back = (part(app, inventory) for part in (recipes.methods()[method].forward, recipes.methods()[method].back))
     return list(chain.from_iterable(part for state, part in forward.items() if state != "prepared")), back["prepared"]
 
@@ -81,7 +86,7 @@ def test_each_rollback_leads_both_clusters_to_k3s(method):
 def test_a_rollback_without_talos_serves_on_k3s_and_does_not_circle_when_talos_returns(method):
     for start, back in rollbacks(method):
         steps = [item for item in back if isinstance(item, (Step, Undo))]
-        postponed = [item for item in steps if getattr(step_of(item), "side", "") == "target" or getattr(step_of(item), "needs_target", False)]
+        postponed = [item for item in steps if getattr(step_of(item), "side", "") == "target" or step_of(item).needs_target]
         without_talos = states([item for item in steps if item not in postponed], start)
         assert ("runs", "source") in without_talos[-1]
         assert not any(("active", "source", relay.name) in without_talos[-1] for relay in RELAYS)
@@ -97,6 +102,14 @@ def test_both_clusters_serve_an_app_without_data_after_any_step():
             for name in (relay.name for relay in RELAYS):
                 needs = {("open", other, name), ("runs", other)} if ("active", side, name) in state else {("runs", side)}
                 assert needs <= state
+
+
+def test_an_app_without_data_stops_only_while_its_service_selects_the_relays():
+    forward, _ = recipe("stateless")
+    for side, sequence in (("source", forward), *(("target", back) for start, back in rollbacks("stateless") if ("open", "target", "web") in start)):
+        events = [items.effect_of(item) or item.name.partition("/")[0] for item in sequence]
+        wanted = [f"select-only-relays:{side}", f"stops:{side}", f"restore-selector:{side}"]
+        assert [event for event in events if event in wanted] == wanted
 
 
 def test_an_app_with_data_never_runs_beside_a_relay_with_its_labels():

@@ -24,21 +24,31 @@ ACTIVATE = Change(STEP.ref(None), {"state": STANDBY}, {"state": ACTIVE}, STEP.se
 def merged(old, patch):
     if not isinstance(patch, dict):
         return patch
-    return {key: value for key, value in {**(old or {}), **{key: merged((old or {}).get(key), part) for key, part in patch.items()}}.items() if value is not None}
+    return {
+        key: value
+        for key, value in {**(old or {}), **{key: merged((old or {}).get(key), part) for key, part in patch.items()}}.items()
+        if value is not None
+    }
 
 
 class Cluster:
     """A relay on standby, beside a Pod of its app."""
 
     def __init__(self):
-        self.objects = {"pm-relay-web": unflatten({**relay_replica_set(WEB, STANDBY, "haproxy", "pm-0000-1"), "metadata.uid": "1", "metadata.resourceVersion": "0"})}
+        self.objects = {
+            "pm-relay-web": unflatten(
+                {**relay_replica_set(WEB, STANDBY, "haproxy", "pm-0000-1"), "metadata.uid": "1", "metadata.resourceVersion": "0"}
+            )
+        }
         self.objects["web"] = {"metadata": {"name": "web", "labels": dict(LABELS), "resourceVersion": "0"}}
         self.sent = 0
         self.start_pod("first")
         self.start_pod("second")
 
     def start_pod(self, name):
-        self.objects[name] = merged(copy.deepcopy(self.objects["pm-relay-web"]["spec"]["template"]), {"metadata": {"name": name, "resourceVersion": "0"}})
+        self.objects[name] = merged(
+            copy.deepcopy(self.objects["pm-relay-web"]["spec"]["template"]), {"metadata": {"name": name, "resourceVersion": "0"}}
+        )
 
     def read(self):
         pods = [found for name, found in self.objects.items() if name != "pm-relay-web"]

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from portkey_migrate import platforms
-from portkey_migrate.model import AppInventory
+from portkey_migrate.model import AppInventory, Side
 from portkey_migrate.steps.calls import end_leading_to_source, lead_back_to_source, lead_to_target, prepare_called_services, stop_leading_to_source
 from portkey_migrate.steps.items import Check, Item, undo
 from portkey_migrate.steps.namespace import MakeNamespace
@@ -64,6 +65,9 @@ class Rerouting:
 
     def hand_back(self) -> list[Item]:
         return [*self._source.switch_back(self.inventory, closed=False), *undo(lead_to_target(self.inventory)), *self._lead_callers_back()]
+
+    def around_stop(self, side: Side, stop: Sequence[Item]) -> list[Item]:
+        return [*stop]
 
     def _lead_callers_back(self) -> list[Item]:
         return [*undo(stop_leading_to_source(self.inventory)), *lead_back_to_source(self.inventory)]

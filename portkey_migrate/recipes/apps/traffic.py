@@ -6,6 +6,7 @@ Each method of `Traffic` returns the items for one place of a recipe. After each
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from portkey_migrate.model import AppInventory, Side
@@ -14,6 +15,7 @@ from portkey_migrate.recipes.apps.rerouting import Rerouting
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.entrance import SIDES, prepare_entrances
 from portkey_migrate.steps.items import Check, Item, undo
+from portkey_migrate.steps.last_requests import RestoreSelector, SelectOnlyRelays
 from portkey_migrate.steps.relay import ActivateRelay, CloseTo, MakeRelayPriority, OpenTo, StandByRelay, lead_to_source, prepare_way_to_target
 
 #: Seconds after which kube-proxy and an ingress controller have followed a change. Traefik reloads at most every 2 s (facts/traefik).
@@ -80,7 +82,18 @@ class Traffic:
         return [*self._close_source(settle=_SETTLE), *self._open_target(settle=_SETTLE), *activate]
 
     def hand_back(self) -> list[Item]:
-        return undo([*self.beside_target(), *self.hand_over()])
+        return undo([*self.beside_target(), *self.hand_over(), *self._select_only_relays("source")])
+
+    def around_stop(self, side: Side, stop: Sequence[Item]) -> list[Item]:
+        """`stop`, which ends the Pods on this side, without a request that fails."""
+        before = self._select_only_relays(side)
+        return [*before, *stop, *(RestoreSelector(side, step.namespace, step.service) for step in before)]
+
+    def _select_only_relays(self, side: Side) -> list[SelectOnlyRelays]:
+        objects = (name.split("/", 2) for name in (*self.inventory.owned, *self.inventory.shared))
+        namespaces = {relay.namespace for relay in self.inventory.relays}
+        places = [(namespace, name) for kind, namespace, name in objects if kind == "Service" and namespace in namespaces]
+        return [SelectOnlyRelays(side, *place, _SETTLE if place == places[-1] else 0.0) for place in places]
 
     # ---- one step for each relay ----
 

@@ -19,7 +19,7 @@ from portkey_migrate.model.relays import ACTIVE
 from portkey_migrate.text.quoting import shell_line
 
 if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
+    from portkey_migrate.systems.kube.reader import Reader
 
 KIND = "Relay"
 #: The field of the object, and those that a change sends with it: `Relay.name` and `Relay.labels`.
@@ -27,7 +27,7 @@ STATE, NAME, LABELS = "state", "name", "labels"
 _SWITCHING = "switching"
 
 
-def read(kube: Kube, ref: Ref) -> Observation:
+def read(kube: Reader, ref: Ref) -> Observation:
     """It has the version and the uid of the ReplicaSet."""
     found = kube.raw("ReplicaSet", ref.namespace, ref.name)
     if found is None:

@@ -54,13 +54,15 @@ def to_service(relay: Relay, *, is_open: bool) -> Fields:
     """The only Service to which an entrance connects this relay. A closed one asks for a label that no Pod has."""
     ports = [{"name": f"port-{number}", "port": number, "targetPort": number, "protocol": "TCP"} for number in relay.port_numbers]
     selector = {**relay.selector, **({} if is_open else {CLOSED_LABEL: "true"})}
-    return {"spec": {"selector": selector, "ports": ports, **({"publishNotReadyAddresses": True} if relay.publishes_not_ready else {})}}
+    spec = {"selector": selector, "ports": ports, **({"publishNotReadyAddresses": True} if relay.publishes_not_ready else {})}
+    return {"metadata.labels": {RELAY_LABEL: relay.name}, "spec": spec}
 
 
 def relay_secret(relay: Relay, side: str, addresses: Sequence[str], node_port: int) -> Fields:
     far_side = OTHER_SIDE[side]
     subject = {"service": to_name(relay.name), "namespace": relay.namespace, "side": far_side}
-    return _secret(haproxy.relay_configuration(relay.port_numbers, far_side, addresses, node_port), subject)
+    configuration = haproxy.relay_configuration(relay.port_numbers, far_side, addresses, node_port)
+    return {"metadata.labels": {RELAY_LABEL: relay.name}, **_secret(configuration, subject)}
 
 
 def relay_replica_set(relay: Relay, state: str, image: str, key: str, *, priority_class: str = "", limits_cpu: bool = False) -> Fields:

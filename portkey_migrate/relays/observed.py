@@ -10,7 +10,7 @@ from portkey_migrate.cluster.context import Context, is_finished
 from portkey_migrate.cluster.relay_names import CLOSED_LABEL, ENTRANCE, ENTRANCE_LABEL, RELAY_LABEL
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import escape_key, value_at
-from portkey_migrate.model.relays import Relay
+from portkey_migrate.model.relays import OTHER_SIDE, Relay
 
 #: Of a Service `pm-to-NAME`. It is missing while the Service is open.
 CLOSED_FIELD = f"spec.selector.{escape_key(CLOSED_LABEL)}"
@@ -25,8 +25,8 @@ def entrance_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
 
 
 def entrance_addresses(context: Context, side: str) -> list[str]:
-    """Where the entrance of a side can be until the migration ends. Each machine of K3s may become a node of Talos, with the same address."""
-    nodes = [node for cluster in dict.fromkeys((side, "source")) for node in context.list(cluster, "Node")]
+    """Where the entrance of a side can be until the migration ends. A machine keeps its address when it changes sides."""
+    nodes = [node for cluster in (side, OTHER_SIDE[side]) for node in context.list(cluster, "Node")]
     found = [str(entry["address"]) for node in nodes for entry in value_at(node, "status.addresses") or [] if entry["type"] == "InternalIP"]
     if side == "target" and context.plan is not None:
         found += [str(node.new["ip"]).partition("/")[0] for node in context.plan.nodes.values() if node.new is not None and node.new.get("ip")]

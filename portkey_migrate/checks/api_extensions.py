@@ -7,10 +7,10 @@ from typing import Any
 
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
-from portkey_migrate.checks.callers import leads_to_the_app
 from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.workloads import is_selected
 from portkey_migrate.errors import NotServed
-from portkey_migrate.model import value_at
+from portkey_migrate.model import Ref, value_at
 from portkey_migrate.model.results import CheckResult, block, ok, warn
 from portkey_migrate.text.quoting import listed
 
@@ -56,7 +56,7 @@ def _list(context: Context, kind: str) -> Sequence[Object]:
 
 
 def _is_served_by_the_app(context: Context, service: Object | None) -> bool:
-    return service is not None and leads_to_the_app(context, service["namespace"], service["name"])
+    return service is not None and _leads_to_the_app(context, service["namespace"], service["name"])
 
 
 def _judges_every_pod(webhook: Object) -> bool:
@@ -65,3 +65,10 @@ def _judges_every_pod(webhook: Object) -> bool:
     rules = (rule for rule in webhook.get("rules") or () if rule.get("scope") != "Cluster")
     has_rule = any(all(not values.isdisjoint(rule.get(field) or ()) for field, values in wanted.items()) for rule in rules)
     return has_rule and not is_narrowed and not webhook.get("matchConditions")
+
+
+def _leads_to_the_app(context: Context, namespace: str, service: str) -> bool:
+    """Whether a Service on the source selects Pods of the app."""
+    members = [member for member in inventory_of(context).members if member.namespace == namespace]
+    found = context.get(Ref("source", "Service", namespace, service)).object if members else None
+    return found is not None and any(is_selected(member.kind, context.get(member.ref("source")).object or {}, found) for member in members)

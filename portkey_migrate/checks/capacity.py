@@ -7,7 +7,7 @@ from typing import Any
 
 from portkey_migrate.checks import check
 from portkey_migrate.cluster.context import Context, is_node_ready
-from portkey_migrate.cluster.drained_pods import budgets_of, controller_of, has_to_move, is_blocked, name_of
+from portkey_migrate.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, name_of
 from portkey_migrate.model import Node, value_at
 from portkey_migrate.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.nodes.placement import Place, place
@@ -93,7 +93,7 @@ def drained_pods_come_back(context: Context) -> CheckResult:
             f"no controller creates these Pods again: {', '.join(alone)}", f"kubectl -n {shell_word(namespace)} get pod/{shell_word(name)}", **values
         )
     budgets = [budget for side in sides for budget in context.list(side, "PodDisruptionBudget")] if moving else []
-    restarted = [pod for pod in moving if is_blocked(budgets_of(pod, budgets))]
+    restarted = [pod for pod in moving if is_blocked(budgets_of(pod, budgets)) and not carries_traffic(pod)]
     if restarted:
         why = f"these Pods are restarted, because their disruption budgets forbid every eviction: {', '.join(sorted(map(name_of, restarted)))}"
         windows = _closed_windows(restarted, context.node, context) if not context.key else {}  # a drain that has begun is completed

@@ -7,6 +7,7 @@ from collections.abc import Collection
 from portkey_migrate.checks import check
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import PROXY, is_of_migrate
+from portkey_migrate.cluster.relay_names import is_relay
 from portkey_migrate.model import Plan, Side, value_at
 from portkey_migrate.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
 from portkey_migrate.text.quoting import listed
@@ -69,4 +70,5 @@ def hosts_of(context: Context, side: Side, without: Collection[str] = ()) -> lis
 def _has_endpoints(context: Context, side: Side, namespace: str, service: str) -> bool:
     slices = context.list(side, "EndpointSlice", namespace)
     own = [one for one in slices if value_at(one, r"metadata.labels.kubernetes\.io/service-name") == service]
-    return any(one.get("endpoints") for one in own)
+    relays = {pod["metadata"]["name"] for pod in context.list(side, "Pod", namespace) if is_relay(pod)} if own else set()
+    return any(value_at(endpoint, "targetRef.name") not in relays for one in own for endpoint in one.get("endpoints") or ())

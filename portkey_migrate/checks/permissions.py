@@ -89,6 +89,9 @@ def _sent(context: Context) -> Iterator[Permission]:
             # A delayed duplicate fails only if the object was changed since. For that, `migrate` changes an annotation, which `scale` does not allow.
             yield Permission("patch", side, kind, namespace, without_it="a rollback stops where the reply to a scale request was lost")
             continue
+        if call.verb == "get-log":
+            yield Permission("get", side, kind, namespace, "log")
+            continue
         if call.verb == "annotate":  # a patch that the subresource `scale` does not allow
             yield Permission("patch", side, kind, namespace)
             continue

@@ -6,6 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.cluster.context import is_finished, is_ready
+from portkey_migrate.cluster.names import is_copy_pod
+from portkey_migrate.cluster.relay_names import ENTRANCE_LABEL, is_relay
 from portkey_migrate.model import App, value_at
 
 _STATIC = "kubernetes.io/config.mirror"
@@ -16,7 +18,7 @@ def has_to_move(pod: Mapping[str, Any]) -> bool:
     """Whether a drain has to move this Pod."""
     owner = controller_of(pod)
     static = _STATIC in (value_at(pod, "metadata.annotations") or {})
-    return not static and owner.get("kind") != "DaemonSet" and not is_finished(pod) and not _returns(pod)
+    return not static and owner.get("kind") != "DaemonSet" and not is_finished(pod) and not _returns(pod) and not is_copy_pod(pod)
 
 
 def _returns(pod: Mapping[str, Any]) -> bool:
@@ -33,10 +35,22 @@ def controller_of(pod: Mapping[str, Any]) -> Mapping[str, Any]:
     return next((dict(owner) for owner in value_at(pod, "metadata.ownerReferences") or () if owner.get("controller")), {})
 
 
+def carries_traffic(pod: Mapping[str, Any]) -> bool:
+    """Whether a Pod is a relay or an entrance. Its app runs on the other cluster."""
+    return is_relay(pod) or ENTRANCE_LABEL in (value_at(pod, "metadata.labels") or {})
+
+
+def waits_for_replacement(pod: Mapping[str, Any], neighbours: Iterable[Mapping[str, Any]]) -> bool:
+    """Whether a relay or an entrance has no other ready Pod, because a drain has just evicted that one. `neighbours`: the Pods of its namespace."""
+    owner = controller_of(pod).get("uid")
+    others = [other for other in neighbours if controller_of(other).get("uid") == owner and name_of(other) != name_of(pod) and not is_finished(other)]
+    return is_ready(pod) and bool(others) and not any(map(is_ready, others))
+
+
 def budgets_of(pod: Mapping[str, Any], budgets: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
     """The PodDisruptionBudgets that select a Pod."""
     labels, namespace = value_at(pod, "metadata.labels") or {}, value_at(pod, "metadata.namespace")
-    return [one for one in budgets if one["metadata"]["namespace"] == namespace and _selects(value_at(one, "spec.selector"), labels)]
+    return [one for one in budgets if one["metadata"]["namespace"] == namespace and selects_labels(value_at(one, "spec.selector"), labels)]
 
 
 def is_blocked(budgets: Sequence[Mapping[str, Any]]) -> bool:
@@ -50,7 +64,7 @@ def interrupted_apps(pods: Sequence[Mapping[str, Any]], node: str, apps: Iterabl
     A Pod belongs to the app that its namespace or its workload is named after.
     """
     elsewhere = {controller_of(pod).get("uid") for pod in pods if value_at(pod, "spec.nodeName") != node and is_ready(pod)}
-    moving = [pod for pod in pods if value_at(pod, "spec.nodeName") == node and has_to_move(pod)]
+    moving = [pod for pod in pods if value_at(pod, "spec.nodeName") == node and has_to_move(pod) and not carries_traffic(pod)]
     down = {(_workload(pod), pod["metadata"]["namespace"]) for pod in moving if controller_of(pod).get("uid") not in elsewhere}
     return [app.name for app in apps if any(_belongs_to(app, workload, namespace) for workload, namespace in down)]
 
@@ -78,7 +92,7 @@ def _never_met(budget: Mapping[str, Any]) -> bool:
     return int(status.get("disruptionsAllowed") or 0) == 0 and 0 < expected <= healthy
 
 
-def _selects(selector: Any, labels: Mapping[str, str]) -> bool:
+def selects_labels(selector: Any, labels: Mapping[str, str]) -> bool:
     """Whether a label selector selects these labels. An empty selector selects everything, a missing one nothing (policy/v1)."""
     if selector is None:
         return False

@@ -12,6 +12,9 @@ ENTRANCE_LABEL = "portkey-migrate.io/entrance"  # of the Pods of an entrance
 RELAY_LABEL = "portkey-migrate.io/relay"  # of the Pods of a relay; the value is `Relay.name`
 RELAY_STATE_LABEL = "portkey-migrate.io/relay-state"  # of the same Pods: `active` or `standby`
 CLOSED_LABEL = "portkey-migrate.io/closed"  # no Pod has it, so a Service that asks for it leads nowhere
+#: Of a copy of a Service or a policy on Talos that the move of its own app has not taken over yet.
+STAND_IN_FIELD = r"metadata.annotations.portkey-migrate\.io/stand-in"
+NOT_A_RELAY = {"key": RELAY_LABEL, "operator": "DoesNotExist"}  # for a LabelSelector
 
 
 def relay_name(name: str) -> str:

@@ -22,6 +22,7 @@ from portkey_migrate.discovery.reading import read_assignment, require_all_kinds
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.relays import read_relays
 from portkey_migrate.discovery.secrets import required_secrets
+from portkey_migrate.discovery.stand_ins import called_by_earlier_moves
 from portkey_migrate.discovery.volumes import read_data
 from portkey_migrate.discovery.workloads import Workload, claims_of, members_of, read_workloads
 from portkey_migrate.errors import Blocked
@@ -63,6 +64,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     )
     if os.environ.get("PKM_RELAYS"):
         inventory = replace(inventory, traffic=BY_RELAYS, relays=read_relays(workloads, assignment) if app.strategy == ROLLING else ())
+        inventory = replace(inventory, calls=(), called=called_by_earlier_moves(inventory, context))
     if hosts and not inventory.source_address:
         refuse(app, f"{hosts[0].kind} {hosts[0].ingress} cannot be moved: the source's ingress ({source.ingress.name}) has no address")
     if hosts and not target.ingress.kinds:

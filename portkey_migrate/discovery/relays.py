@@ -1,52 +1,143 @@
-"""The relays of an app: one for each workload that a Service selects. A Service does not have to belong to the app."""
+"""The relays of an app: one for each workload that a Service selects. A Service does not have to belong to the app.
+
+A StatefulSet whose Pods have names of their own gets one for each Pod.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
+from weakref import WeakKeyDictionary
 
+from portkey_migrate.apps.network_policies import pod_keys
+from portkey_migrate.cluster.drained_pods import selects_labels
 from portkey_migrate.cluster.names import own_name
 from portkey_migrate.cluster.workloads import WORKLOADS, containers_of, pod_labels, pod_template_labels
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.objects import ObjectKey
-from portkey_migrate.discovery.workloads import Workload, selects
+from portkey_migrate.discovery.workloads import Workload
 from portkey_migrate.model import value_at
 from portkey_migrate.model.relays import Relay, RelayPort
+
+_POD_NAME, _POD_INDEX = "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"
+_POLICY = "NetworkPolicy"
 
 
 def read_relays(workloads: Sequence[Workload], assignment: Assignment) -> tuple[Relay, ...]:
     """In start order."""
-    return tuple(relay for workload in workloads for relay in relays_of(workload, assignment))
+    selecting = _SELECTING.get(assignment) or _SELECTING.setdefault(assignment, _Selecting(assignment))
+    return tuple(
+        _beside_app(relay, workloads, selecting, assignment) for workload in workloads for relay in _relays_of(workload, selecting, assignment)
+    )
 
 
-def relays_of(workload: Workload, assignment: Assignment) -> list[Relay]:
+def is_other_policy(kind: str) -> bool:
+    """Whether a kind is a policy of a network plugin, such as CiliumNetworkPolicy."""
+    return kind != _POLICY and kind.partition(".")[0].endswith(_POLICY)
+
+
+class _Selecting:
+    """The objects of K3s that select Pods by their labels, read once for all apps."""
+
+    def __init__(self, assignment: Assignment) -> None:
+        self._by_place: dict[tuple[str, str], list[Mapping[str, Any]]] = {}
+        self._policy_keys, self._other_policies = set[str](), ""
+        for key in assignment.index.keys:
+            kind, manifest = _POLICY if is_other_policy(key.kind) else key.kind, assignment.objects[key]
+            if kind in ("Service", "PodDisruptionBudget", _POLICY, "Node"):
+                self._by_place.setdefault((kind, key.namespace), []).append(manifest)
+            if key.kind == _POLICY:
+                self._policy_keys |= pod_keys(manifest)
+            elif kind == _POLICY:
+                self._other_policies += str([manifest.get("spec"), manifest.get("specs")])
+
+    def of_kind(self, kind: str, namespace: str = "") -> Sequence[Mapping[str, Any]]:
+        return self._by_place.get((kind, namespace), ())
+
+    def is_in_a_policy(self, label: str) -> bool:
+        """Each network plugin has its own form of selectors, so their text is searched."""
+        return label in self._policy_keys or label in self._other_policies
+
+
+_SELECTING: WeakKeyDictionary[Assignment, _Selecting] = WeakKeyDictionary()
+
+
+def _relays_of(workload: Workload, selecting: _Selecting, assignment: Assignment) -> Iterator[Relay]:
     """Nothing here depends on the app of the workload, so each move that needs a relay comes to the same one."""
-    services = [service for service in _services_in(workload.namespace, assignment) if selects(service, workload)]
-    ports = _ports(_pods(workload, assignment), services)
-    if not services or not ports:
-        return []
     created = {key: value for labels in workload.created_labels for key, value in labels.items()}
-    # Other labels, such as a version, can change with an upgrade. Those of the Services keep a neighbour with similar labels out.
-    selector = {
-        **pod_labels(workload.kind, workload.object),
-        **{key: value for service in services for key, value in service["spec"]["selector"].items()},
-    }
-    return [
-        Relay(
+    labels, in_namespace = {**created, **pod_template_labels(workload.kind, workload.object)}, selecting.of_kind("Service", workload.namespace)
+    name = workload.name if workload.kind == "Deployment" else f"{workload.name}/{workload.kind}"
+    pods = _named_pods(workload, labels, in_namespace)
+    for pod, own in pods.items() or [("", {})]:
+        services = [service for service in in_namespace if _selects(service, {**labels, **own})]
+        if not services or not (ports := _ports(_pods(workload, assignment), services)):
+            continue
+        selected = {key: value for service in services for key, value in service["spec"]["selector"].items()}
+        headless = [service for service in services if pod and _gives_names(service, workload)]
+        yield Relay(
             workload.namespace,
-            own_name(workload.name if workload.kind == "Deployment" else f"{workload.name}/{workload.kind}"),
-            labels={**created, **pod_template_labels(workload.kind, workload.object)},
-            selector=selector,
+            own_name(f"{pod}/Pod" if len(pods) > 1 else name),
+            # With any other label, an operator could take it for a member.
+            labels={key: value for key, value in {**labels, **own}.items() if key in selected or selecting.is_in_a_policy(key)},
+            # Other labels, such as a version, can change with an upgrade. Those of the Services keep a neighbour with similar labels out.
+            selector={**pod_labels(workload.kind, workload.object), **selected, **({_POD_NAME: pod} if len(pods) > 1 else {})},
             ports=ports,
-            publishes_not_ready=all(service["spec"].get("publishNotReadyAddresses") for service in services),
+            publishes_not_ready=all(service["spec"].get("publishNotReadyAddresses") for service in headless or services),
+            replicas=1 if len(pods) > 1 or len(selecting.of_kind("Node")) == 1 else Relay.replicas,
+            hostname=pod if headless else "",
+            subdomain=headless[0]["metadata"]["name"] if headless else "",
+            has_policies=bool(selecting.of_kind(_POLICY, workload.namespace)),
         )
-    ]
 
 
-def _services_in(namespace: str, assignment: Assignment) -> Iterator[Mapping[str, Any]]:
-    for key in assignment.index.of_kind("Service"):
-        if key.namespace == namespace and key not in assignment.index.made_by_migrate:
-            yield assignment.objects[key]
+def _named_pods(workload: Workload, labels: Mapping[str, str], services: Sequence[Mapping[str, Any]]) -> dict[str, dict[str, str]]:
+    """The Pods of a StatefulSet with the labels of each, if callers can tell them apart: by their names in DNS, or by a Service for one of them."""
+    if workload.kind != "StatefulSet":
+        return {}
+    first = int(value_at(workload.object, "spec.ordinals.start") or 0)
+    pods = {f"{workload.name}-{n}": {_POD_NAME: f"{workload.name}-{n}", _POD_INDEX: str(n)} for n in range(first, first + workload.member.replicas)}
+    for_one = any(_selects(service, {**labels, **own}) and not _selects(service, labels) for service in services for own in pods.values())
+    return pods if for_one or any(_gives_names(service, workload) and _selects(service, labels) for service in services) else {}
+
+
+def _gives_names(service: Mapping[str, Any], workload: Workload) -> bool:
+    return value_at(service, "spec.clusterIP") == "None" and service["metadata"]["name"] == value_at(workload.object, "spec.serviceName")
+
+
+def _selects(service: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
+    selector = value_at(service, "spec.selector") if value_at(service, "spec.type") != "ExternalName" else None
+    return bool(selector) and selector.items() <= labels.items()
+
+
+def _beside_app(relay: Relay, workloads: Sequence[Workload], selecting: _Selecting, assignment: Assignment) -> Relay:
+    """The relay with the budgets and the rules for the scheduler that take it for its app. A budget of several apps stays as it is."""
+    budgets = (
+        budget for budget in selecting.of_kind("PodDisruptionBudget", relay.namespace) if assignment.places[ObjectKey.of(budget)].assignment == "app"
+    )
+    specs = [_pods(workload, assignment) for workload in workloads if workload.namespace == relay.namespace]
+    avoided = {is_required for spec in specs for term, is_required in _avoided(spec) if _matches(term, relay.labels)}
+    # Policies do not know a relay on standby, so a mere preference is not worth the calls that they would refuse.
+    is_bridged = True in avoided or (bool(avoided) and not any(map(selecting.is_in_a_policy, relay.labels)) and not relay.has_policies)
+    services = (service for service in selecting.of_kind("Service", relay.namespace) if is_bridged and _selects(service, relay.labels))
+    return replace(
+        relay,
+        budgets=tuple(budget["metadata"]["name"] for budget in budgets if selects_labels(value_at(budget, "spec.selector"), relay.labels)),
+        bridged_services=tuple(service["metadata"]["name"] for service in services),
+    )
+
+
+def _avoided(pods: Mapping[str, Any]) -> Iterator[tuple[Mapping[str, Any], bool]]:
+    """The terms that keep Pods apart from others, and whether each is required."""
+    apart = value_at(pods, "affinity.podAntiAffinity") or {}
+    yield from ((term, True) for term in apart.get("requiredDuringSchedulingIgnoredDuringExecution") or ())
+    yield from ((term["podAffinityTerm"], False) for term in apart.get("preferredDuringSchedulingIgnoredDuringExecution") or ())
+    yield from ((term, term.get("whenUnsatisfiable") == "DoNotSchedule") for term in pods.get("topologySpreadConstraints") or ())
+
+
+def _matches(term: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
+    """`matchLabelKeys` asks for further labels of the new Pod, usually for `pod-template-hash`."""
+    return selects_labels(term.get("labelSelector"), labels) and all(key in labels for key in term.get("matchLabelKeys") or ())
 
 
 def _pods(workload: Workload, assignment: Assignment) -> Mapping[str, Any]:

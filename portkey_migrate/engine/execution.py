@@ -104,7 +104,8 @@ class Execution:
         to_state = life.prepared if further or life.is_past_prepared(subject.state) else life.first
         started_rows = self.subjects.started_rows(subject, to_state)
         others = self.subjects.shared_steps.rows_of_others(subject, to_state)
-        rows, _ = rollback_rows(method, self.subjects.entry(subject), self.subjects.inventory(subject), to_state, started_rows, others)
+        stand_ins = self.subjects.shared_steps.stand_ins_to_remove(subject, to_state)
+        rows, _ = rollback_rows(method, self.subjects.entry(subject), self.subjects.inventory(subject), to_state, started_rows, others, stand_ins)
         changes = {row.name: row.change for _, row in started_rows if row.change is not None}
         command = f"migrate rollback {subject.id}" + (f" --to {to_state}" if to_state == life.first else "")
         written = [ownership.row_for_runbook(self.subjects.journal, row) for row in rows]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from portkey_migrate.discovery.stand_ins import with_stand_ins
 from portkey_migrate.engine.estimates import fill_in
 from portkey_migrate.errors import MigrateError
 from portkey_migrate.model import Change, products, split_path
@@ -58,7 +59,7 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
     lines: list[Line] = []
     down = False
     for state, items in method.forward(entry, context.subject_inventory).items():
-        for item in items if not life.reached(subject.state, state) else ():
+        for item in with_stand_ins(items, context) if not life.reached(subject.state, state) else ():
             n = len(lines) + 1
             if isinstance(item, Step):
                 step = _step(item, context)

@@ -17,6 +17,7 @@ from portkey_migrate.model import Entry, Inventory, stored_values
 from portkey_migrate.recipes import Method
 from portkey_migrate.steps import Step, items
 from portkey_migrate.steps.items import Item, Recipe, Undo
+from portkey_migrate.steps.stand_ins import is_stand_in
 
 #: The fields of a method that are data. A rollback reads its checks, texts and estimates from them.
 _SETTINGS = tuple(field.name for field in fields(Method) if not str(field.type).startswith("Callable"))
@@ -54,7 +55,7 @@ class RollbackRecipe:
     def unknown_undos(self, state: str, rows: Iterable[Row]) -> list[Row]:
         """The rows with a recorded undo that a rollback to `state` neither undoes nor declares as skipped."""
         known = {*self.undone.get(state, ()), *self.skipped.get(state, ())}
-        return [row for row in rows if row.name not in known and row.undo]
+        return [row for row in rows if row.name not in known and row.undo and not is_stand_in(row.item)]
 
     def following(self, earlier: RollbackRecipe, started_rows: Callable[[str], Iterable[Row]]) -> RollbackRecipe:
         """This recipe for a move that began with another one. The earlier rollback to a state stays if this one does not know all that was done."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
 
 from portkey_migrate import recipes
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
@@ -10,7 +11,9 @@ from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.model import Entry, Inventory, Ref
 from portkey_migrate.recipes import Method
 from portkey_migrate.steps import Step, items
-from portkey_migrate.steps.items import Undo
+from portkey_migrate.steps.items import Item, Undo
+from portkey_migrate.steps.namespace import MakeNamespace, delete_namespace
+from portkey_migrate.steps.stand_ins import RemoveStandIns
 
 
 def is_switchover(row: Row | NewRow) -> bool:
@@ -55,21 +58,43 @@ def rollback_rows(
     to_state: str,
     started_rows: Sequence[tuple[Transition, Row]],
     rows_of_others: Mapping[str, Sequence[Row]] | None = None,
+    stand_ins: Sequence[Row] = (),
 ) -> tuple[list[NewRow], int | None]:
     """The rows of a rollback to `to_state`, without steps that were never begun, and the first transition that it undoes.
 
-    `rows_of_others`: by shared step, the rows of other moves that have made its change.
+    `rows_of_others`: by shared step, the rows of other moves that have made its change. `stand_ins`: the rows of any move that this rollback
+    undoes because it is the last one.
     """
-    rows, others = {row.name: row for _, row in started_rows}, rows_of_others or {}
+    rows, others = {row.name: row for _, row in started_rows}, _with_stand_ins(rows_of_others or {}, stand_ins, started_rows)
     changes = {name: row.change for name, made in others.items() for row in made if row.change is not None}
     changes |= {name: row.change for name, row in rows.items() if row.change is not None}
     out: list[NewRow] = []
-    for item in recipes.applicable(method.back(entry, inventory)[to_state], changes, switchover_attempted=switchover_attempted(rows.values())):
+    back = _with_removal(method.back(entry, inventory)[to_state], stand_ins)
+    for item in recipes.applicable(back, changes, switchover_attempted=switchover_attempted(rows.values())):
         if isinstance(item, Undo):
             out += _undos_of(item, [*_rows_of(item.step.name, started_rows), *others.get(item.step.name, ())])
         else:
             out.append(NewRow(item.name, items.to_data(item)))
     return out, min((transition.id for transition, _ in started_rows), default=None)
+
+
+def _with_stand_ins(
+    rows_of_others: Mapping[str, Sequence[Row]], stand_ins: Sequence[Row], started_rows: Sequence[tuple[Transition, Row]]
+) -> Mapping[str, Sequence[Row]]:
+    known = {(row.transition, row.n) for row in chain((row for _, row in started_rows), *rows_of_others.values())}
+    out = {name: [*rows] for name, rows in rows_of_others.items()}
+    for row in (row for row in stand_ins if (row.transition, row.n) not in known):
+        out.setdefault(row.name, []).append(row)
+    return out
+
+
+def _with_removal(back: Sequence[Item], stand_ins: Sequence[Row]) -> list[Item]:
+    """Puts the undos of the stand-ins in the place of `RemoveStandIns`. The recipe itself deletes the namespaces of its own app."""
+    own = {item.step.name for item in back if isinstance(item, Undo)}
+    steps = {row.name: step for row in stand_ins if row.name not in own and isinstance(step := items.from_data(row.item), Step)}.values()
+    removal = items.undo(step for step in steps if not isinstance(step, MakeNamespace))
+    removal += [item for step in steps if isinstance(step, MakeNamespace) for item in delete_namespace(step.namespace)]
+    return [part for item in back for part in (removal if isinstance(item, RemoveStandIns) else [item])]
 
 
 def _rows_of(step: str, started_rows: Sequence[tuple[Transition, Row]]) -> list[Row]:

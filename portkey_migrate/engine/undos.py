@@ -13,8 +13,8 @@ from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 def rows_of_rollback(subjects: Subjects, subject: Subject, to_state: str) -> tuple[list[NewRow], int | None]:
     """The rows of a rollback to this state, and the first transition that it undoes."""
     method, inventory = subjects.method(subject), subjects.inventory(subject)
-    others = subjects.shared_steps.rows_of_others(subject, to_state)
-    return rollback_rows(method, subjects.entry(subject), inventory, to_state, _rows_to_undo(subjects, subject, to_state), others)
+    others, stand_ins = subjects.shared_steps.rows_of_others(subject, to_state), subjects.shared_steps.stand_ins_to_remove(subject, to_state)
+    return rollback_rows(method, subjects.entry(subject), inventory, to_state, _rows_to_undo(subjects, subject, to_state), others, stand_ins)
 
 
 def refuse_rollback_that_skips(subjects: Subjects, subject: Subject, to_states: Sequence[str]) -> None:

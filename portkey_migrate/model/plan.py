@@ -100,6 +100,7 @@ class App:
     count: Mapping[str, CountedLines] = field(default_factory=dict)  # what has to be complete on the target → where it is listed
     leave_behind: tuple[str, ...] = ()  # folders of K3s' nodes that the app does not need on the target
     installed: bool = False  # the target has the app already, stopped
+    called: bool = True  # other apps may call it, so Talos gets a stand-in while it is planned
     usb: tuple[str, ...] = ()  # the node that gets a USB device, and its resource mapping in Proxmox
     while_stopped: Mapping[str, str] = field(default_factory=dict)  # `talos` or `k3s` → what a person does before the app starts there
     where: str = ""  # file:line of its entry, for messages

@@ -29,13 +29,16 @@ class Relay:
 
     namespace: str
     name: str  # ends the names of its objects
-    labels: Mapping[str, str]  # all labels of the workload's Pods
+    labels: Mapping[str, str]  # those of the workload's Pods that a Service or a policy selects
     selector: Mapping[str, str]  # finds these Pods, also after an upgrade of the app
     ports: tuple[RelayPort, ...]
     publishes_not_ready: bool = False  # all Services of the workload also lead to Pods that are not ready
     replicas: int = 2
     hostname: str = ""  # with `subdomain`: the DNS name of the Pod for which it stands
     subdomain: str = ""
+    has_policies: bool = False  # its namespace has NetworkPolicies
+    budgets: tuple[str, ...] = ()  # the PodDisruptionBudgets of its app that select its labels
+    bridged_services: tuple[str, ...] = ()  # its Services, if the scheduler keeps the app away from its labels; else ()
 
     @property
     def port_numbers(self) -> list[int]:

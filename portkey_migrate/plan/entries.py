@@ -455,6 +455,7 @@ class AppEntry(Entry):
         default_factory=list, description="Shares to which other workloads write too, each as SERVER:/PATH. They go on writing while the app moves."
     )
     installed: bool = Field(default=False, description="The target has the app already, stopped. `migrate` only stops it on K3s and starts it there.")
+    called: bool = Field(default=True, description="Whether other apps may call it. If not, Talos gets no relay for it before its own move.")
     window: OutageWindow | None = Field(None, description="When a downtime may begin.")
     tell: Text | None = Field(None, description="What users of the app should know.")
     silent_node: Literal["ask", "blocklist"] = Field(

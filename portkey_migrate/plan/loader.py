@@ -247,6 +247,7 @@ class _Loader:
             },
             concurrent_shares=tuple(entry.concurrent_shares),
             installed=entry.installed,
+            called=entry.called,
             usb=(entry.usb.node, entry.usb.mapping) if entry.usb is not None else (),
             while_stopped={str(where): text for where, text in entry.while_stopped.items()},
             needs=order.read_needs(f"app/{name}", needs, doc, loc, self.faults),

@@ -9,6 +9,7 @@ from typing import Any, ClassVar
 from portkey_migrate.apps.images import running_digests
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import ACCOUNT_TOKEN, ARGOCD, MADE_BY_FIELD
+from portkey_migrate.cluster.relay_names import STAND_IN_FIELD
 from portkey_migrate.cluster.workloads import WORKLOADS
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, contains, escape_key, matches, split_path, value_at
@@ -47,6 +48,8 @@ class CopyObject(Step):
         """The content is sent and not compared, because the API server of another version can add fields to it."""
         if observed.object is None:
             return {MADE_BY_FIELD: context.key, **self._stopped}
+        if value_at(observed.object, STAND_IN_FIELD):
+            return {STAND_IN_FIELD: None}  # the same patch sends the whole content
         is_ours = bool(value_at(observed.object, MADE_BY_FIELD))
         if rule_of(self.object_kind).target_may_differ or (is_ours and context.uses("target", ARGOCD) and context.other_users(self.ref(context))):
             return {}  # in the second case, Argo CD has given it the values in Git

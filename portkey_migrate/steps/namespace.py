@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import Any, ClassVar
 
+from portkey_migrate.apps.network_policies import namespace_keys
 from portkey_migrate.apps.pod_security import ENFORCE, needs_privileged
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import FENCE, MADE_BY_FIELD, WITHOUT_HELPER_PODS, lineage_of, quota_key
@@ -14,17 +15,19 @@ from portkey_migrate.errors import Blocked, Unreachable
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, escape_key, split_path, value_at
 from portkey_migrate.model.results import CheckResult, not_yet, ok
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.items import Item, Undo
 from portkey_migrate.volumes.volume_place import with_claims
 
 #: Labels and annotations that decide which Pods may run. Others are specific to a cluster and are not copied.
 _CARRIED = ("pod-security.kubernetes.io/", "volsync.backube/")
+_NOT_SELECTED = (*_CARRIED, "kubernetes.io/metadata.name", "portkey-migrate.io/")  # Talos gets them in other ways
 #: A quota accepts names of resources up to this length.
 _LONGEST = 63
 
 
 @dataclass(frozen=True)
 class MakeNamespace(Step):
-    """Creates the namespace on the target, with the source's Pod security labels, and the profile that the app's Pods need."""
+    """Creates the namespace on the target, with the labels for Pod security and NetworkPolicies, and the profile that the app's Pods need."""
 
     kind: ClassVar[str] = "namespace"
     shared: ClassVar[bool] = True
@@ -40,11 +43,13 @@ class MakeNamespace(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         enforce = f"metadata.labels.{escape_key(ENFORCE)}"
-        if observed.object is not None:
-            # Another app can have created it without the profile of this one.
-            return {enforce: "privileged"} if self._needs_privileged(context) else {}
         original = context.get(Ref("source", "Namespace", "", self.namespace)).object or {}
-        out: dict[str, object] = {MADE_BY_FIELD: context.key}
+        selected = _selected_labels(original, context)
+        if observed.object is not None:
+            missing = {path: value for path, value in selected.items() if value_at(observed.object, path) is None}
+            # Another app can have created it without the profile of this one.
+            return {**missing, enforce: "privileged"} if self._needs_privileged(context) else missing
+        out: dict[str, object] = {MADE_BY_FIELD: context.key, **selected}
         for part in ("labels", "annotations"):
             for key, value in original.get("metadata", {}).get(part, {}).items():
                 if key.startswith(_CARRIED):
@@ -57,6 +62,13 @@ class MakeNamespace(Step):
         members = [member for member in (context.inventory.members if context.inventory is not None else ()) if member.namespace == self.namespace]
         specs = (pod_spec(member.kind, context.get(member.ref("source")).object) for member in members)
         return any(needs_privileged({**spec, "volumes": with_claims(spec.get("volumes") or (), self.namespace, context.inventory)}) for spec in specs)
+
+
+def _selected_labels(namespace: Mapping[str, Any], context: Context) -> Fields:
+    """The labels by which a policy of K3s admits the namespace. Others could switch on a program of Talos, such as a service mesh."""
+    labels = {key: value for key, value in (value_at(namespace, "metadata.labels") or {}).items() if not key.startswith(_NOT_SELECTED)}
+    keys = {key for policy in context.list("source", "NetworkPolicy") for key in namespace_keys(policy)} if labels else set()
+    return {f"metadata.labels.{escape_key(key)}": value for key, value in labels.items() if key in keys}
 
 
 @dataclass(frozen=True)
@@ -142,6 +154,11 @@ class ReopenNamespace(Step):
         if change.is_noop or change.compare(context.get(change.ref)) == "after":
             return ok("new objects are allowed")
         return not_yet("the quota is not deleted yet", watch=Ref("target", "ResourceQuota", self.namespace, ""))
+
+
+def delete_namespace(namespace: str) -> list[Item]:
+    """Deletes a namespace that a move has created on the target, unless somebody else uses it."""
+    return [CloseNamespace(namespace), Undo(MakeNamespace(namespace), only_if=("namespace-is-empty",)), ReopenNamespace(namespace)]
 
 
 @dataclass(frozen=True)

@@ -26,7 +26,9 @@ from portkey_migrate.systems.kube.relay import KIND, LABELS, NAME, STATE
 
 
 @dataclass(frozen=True)
-class _OfRelay(Step):
+class OfRelay(Step):
+    """A step for one relay on one side."""
+
     side: Side
     relay: Relay
 
@@ -37,34 +39,39 @@ class _OfRelay(Step):
     def data(self) -> dict[str, Any]:
         return {"kind": self.kind, "args": asdict(self)}
 
-    def _object(self, kind: str) -> Ref:
+    def object_ref(self, kind: str) -> Ref:
         return Ref(self.side, kind, self.relay.namespace, (to_name if kind == "Service" else relay_name)(self.relay.name))
+
+    def _seconds_left(self, seconds: float, change: Change, context: Context) -> float:
+        """Of a time that begins when the change is first verified."""
+        now = context.clock.monotonic()
+        return float(seconds - (now - context.observations.setdefault(f"{self.name} {change.after} {context.key}", now)))
 
 
 # ---- while the app is prepared ----
 
 
 @dataclass(frozen=True)
-class MakeToService(_OfRelay, MakeOnce):
+class MakeToService(OfRelay, MakeOnce):
     """Creates the Service through which the entrance reaches a workload. It is open on K3s, and closed on Talos."""
 
     kind: ClassVar[str] = "to-service"
 
     def ref(self, context: Context) -> Ref:
-        return self._object("Service")
+        return self.object_ref("Service")
 
     def sent_only(self, context: Context) -> Fields:
         return objects.to_service(self.relay, is_open=self.side == "source")
 
 
 @dataclass(frozen=True)
-class MakeRelaySecret(_OfRelay, MakeOnce):
+class MakeRelaySecret(OfRelay, MakeOnce):
     """Creates the certificate and the configuration of a relay."""
 
     kind: ClassVar[str] = "relay-secret"
 
     def ref(self, context: Context) -> Ref:
-        return self._object("Secret")
+        return self.object_ref("Secret")
 
     def sent_only(self, context: Context) -> Fields:
         far_side = OTHER_SIDE[self.side]
@@ -89,13 +96,13 @@ class MakeRelayPriority(MakeOnce):
 
 
 @dataclass(frozen=True)
-class MakeRelay(_OfRelay, MakeOnce):
+class MakeRelay(OfRelay, MakeOnce):
     """Starts the Pods of a relay, active on Talos and on standby on K3s. The check `relays-are-ready` waits for them."""
 
     kind: ClassVar[str] = "relay"
 
     def ref(self, context: Context) -> Ref:
-        return self._object("ReplicaSet")
+        return self.object_ref("ReplicaSet")
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         lists = [("list", Ref(self.side, kind, self.relay.namespace, "")) for kind in ("Pod", "ResourceQuota")]
@@ -128,7 +135,7 @@ class MakeRelay(_OfRelay, MakeOnce):
 
 
 @dataclass(frozen=True)
-class _Switch(_OfRelay):
+class _Switch(OfRelay):
     stays_if_changed: ClassVar[bool] = True  # only a deleted object stays, see `undoes_any_value`
     #: Seconds that it waits afterwards. No object shows when each kube-proxy and ingress controller has followed a change.
     settle: float = 0.0
@@ -146,8 +153,7 @@ class _Switch(_OfRelay):
         return observed
 
     def _settled(self, change: Change, context: Context, result: CheckResult) -> CheckResult:
-        now = context.clock.monotonic()
-        left = self.settle - (now - context.observations.setdefault(f"{self.name} {change.after} {context.key}", now))
+        left = self._seconds_left(self.settle, change, context)
         return result if left <= 0 else not_yet(result.message, waits_for="all nodes and ingress controllers to follow", **{RETRY_AFTER: left})
 
 
@@ -163,7 +169,7 @@ class OpenTo(_Switch):
         return self.side == "target"
 
     def ref(self, context: Context) -> Ref:
-        return self._object("Service")
+        return self.object_ref("Service")
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {CLOSED_FIELD: self.closed}
@@ -194,10 +200,10 @@ class ActivateRelay(_Switch):
     states: ClassVar[tuple[str, str]] = (STANDBY, ACTIVE)
 
     def ref(self, context: Context) -> Ref:
-        return self._object(KIND)
+        return self.object_ref(KIND)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        pods, replica_set = Ref(self.side, "Pod", self.relay.namespace, ""), self._object("ReplicaSet")
+        pods, replica_set = Ref(self.side, "Pod", self.relay.namespace, ""), self.object_ref("ReplicaSet")
         return [("get", replica_set), ("patch", replica_set), ("list", pods), ("patch", pods)]
 
     def desired(self, observed: Observation, context: Context) -> Fields:
@@ -216,7 +222,7 @@ class ActivateRelay(_Switch):
         if state == STANDBY:
             return self._settled(change, context, ok("on standby"))
         if ready := sum(map(is_ready, relay_pods(context, self.side, self.relay))):
-            return self._settled(change, context, ok(f"active, with {ready} of {self.relay.replicas} Pods ready"))
+            return self._settled(change, context, ok(f"active, with {ready} of its Pods ready"))
         problem = "active, but no Pod of the relay is ready"
         if context.rolling_back:
             return warn(f"{problem}: users and callers on Talos do not reach the app", f"kubectl get pods -n {self.relay.namespace}")

@@ -51,4 +51,6 @@ def objects_of_relays(inventory: AppInventory) -> list[tuple[str, str, str]]:
     """Kind, namespace and name of all that the relays of an app have on Talos. The entrance is deleted with its namespace."""
     names = (("ReplicaSet", relay_name), ("Secret", relay_name), ("Service", to_name))
     objects = [(kind, relay.namespace, name(relay.name)) for relay in inventory.relays for kind, name in names]
+    guarded = (relay for relay in inventory.relays if relay.has_policies)
+    objects += [("NetworkPolicy", relay.namespace, name(relay.name)) for relay in guarded for name in (relay_name, to_name)]
     return [*objects, *([("PriorityClass", "", RELAY_PRIORITY)] if objects and inventory.fence("target") == BY_QUOTA else [])]

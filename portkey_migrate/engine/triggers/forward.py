@@ -11,6 +11,7 @@ from portkey_migrate import kinds
 from portkey_migrate.checks import CheckDefinition
 from portkey_migrate.cluster.computed_once import computed_once
 from portkey_migrate.cluster.context import Context
+from portkey_migrate.discovery.stand_ins import with_stand_ins
 from portkey_migrate.engine.entry_checks import checks_of, failure_of, run_check
 from portkey_migrate.engine.execution import STEP_FAILURES, Execution
 from portkey_migrate.engine.rollback_recipes import row_names
@@ -133,7 +134,8 @@ class Advance(_Forward):
         self.preconditions.refuse_move_without_operator(self.subject, self.context.subject_inventory, self._recipe, ahead)
 
     def record(self) -> None:
-        subject, method, inventory, part = self.subject, self.method, self.context.subject_inventory, self._recipe[self.dest]
+        subject, method, inventory = self.subject, self.method, self.context.subject_inventory
+        part = with_stand_ins(self._recipe[self.dest], self.context)
         rows = [NewRow(name, items.to_data(item)) for name, item in zip(row_names(part), part, strict=True)]
         self.transition = self.subjects.journal.begin(
             subject.id,

@@ -57,6 +57,12 @@ class Rerouting:
         answers = [Check("source-answers")] if self.inventory.hosts else []
         return [*self._lead_callers_back(), *answers, *self._source.switch_back(self.inventory, closed=True)]
 
+    def make_room_on_target(self) -> list[Item]:
+        return []
+
+    def make_room_on_source(self) -> list[Item]:
+        return []
+
     def beside_target(self) -> list[Item]:
         return []
 

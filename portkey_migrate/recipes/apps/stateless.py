@@ -8,7 +8,7 @@ from __future__ import annotations
 from portkey_migrate import platforms
 from portkey_migrate.model import App, AppInventory
 from portkey_migrate.recipes import APP_NEXT, Guarantee, Method
-from portkey_migrate.recipes.apps import arrival
+from portkey_migrate.recipes.apps import arrival, callers
 from portkey_migrate.recipes.apps.stop_and_start import delete_namespaces, prepare_namespaces
 from portkey_migrate.recipes.apps.traffic import traffic_of
 from portkey_migrate.steps.fence import always_fenced, open_fence, release_fence
@@ -24,16 +24,19 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
     return {
         "prepared": [
             *prepare_namespaces(inventory),
+            *callers.before_objects(inventory),
             *copy_secrets(inventory),
             *target.gitops.create_app(inventory),
             *scale("target", inventory, up=False),
             Check("node-selectors-match"),
             Check("target-admits-the-pods"),
             *traffic.prepare(stops=False),
+            *callers.after_relays(inventory),
             *([Check("target-ingress-answers")] if inventory.hosts else []),
         ],
         "started": [
             *open_fence("target", always_fenced(inventory)),
+            *traffic.make_room_on_target(),
             *scale("target", serving, up=True),
             *traffic.beside_target(),
             *([Check("app-answers-on-target")] if inventory.hosts else []),
@@ -50,14 +53,15 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
         ],
         "protected": [
-            *scale("source", inventory, up=False),
+            *traffic.around_stop("source", scale("source", inventory, up=False)),
             # Until now, the Pods on K3s may have given the answers.
             *([Check("app-answers-publicly")] if inventory.relays and inventory.hosts else []),
             *arrival.carry_last_runs("target", inventory),
             *scale("target", cron_jobs, up=True),
+            *callers.after_move(inventory),
             *arrival.give_to_helm(inventory),
         ],
-        "committed": [*release_fence(inventory), *target.gitops.resume(inventory)],
+        "committed": [*release_fence(inventory), *target.gitops.resume(inventory), *callers.commit(inventory)],
     }
 
 
@@ -70,21 +74,25 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *target.gitops.pause(inventory),
             *target.gitops.check_paused(),
             *undo(release_fence(inventory)),
+            *callers.before_rollback(inventory),
+            *traffic.make_room_on_source(),
             *undo(scale("source", serving, up=False)),
             *([Check("source-answers")] if inventory.hosts else []),
             *traffic.hand_back(),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
             *undo(open_fence("target", always_fenced(inventory))),
-            *undo(scale("target", inventory, up=True)),
+            *traffic.around_stop("target", undo(scale("target", inventory, up=True))),
             *arrival.carry_last_runs("source", inventory),
             *undo(scale("source", cron_jobs, up=False)),
             *undo(source.gitops.pause(inventory)),
         ],
         "planned": [
+            *undo(callers.after_relays(inventory)),
             *traffic.remove(stops=False),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
             *undo(target.gitops.create_app(inventory)),
             *undo(copy_secrets(inventory)),
+            *callers.after_objects(inventory),
             *delete_namespaces(inventory),
         ],
     }

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from portkey_migrate import platforms
 from portkey_migrate.model import App, AppInventory
-from portkey_migrate.recipes.apps import arrival, volumes
+from portkey_migrate.recipes.apps import arrival, callers, volumes
 from portkey_migrate.recipes.apps.traffic import traffic_of
 from portkey_migrate.steps.command import SnapshotFiles
 from portkey_migrate.steps.database import DumpDatabase, TryDump
 from portkey_migrate.steps.fence import close_fence, open_fence, prepare_fence, release_fence
-from portkey_migrate.steps.items import Check, Confirm, Item, Question, Recipe, Undo, undo
-from portkey_migrate.steps.namespace import CloseNamespace, MakeNamespace, ReopenNamespace, copy_secrets
+from portkey_migrate.steps.items import Check, Confirm, Item, Question, Recipe, undo
+from portkey_migrate.steps.namespace import MakeNamespace, copy_secrets, delete_namespace
 from portkey_migrate.steps.traffic import note_on_client_addresses
 from portkey_migrate.steps.usb import MapUsbDevice
 from portkey_migrate.steps.volsync import SafetyBackup
@@ -75,12 +75,14 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "prepared": [
             *prepare_namespaces(inventory),
             *prepare_fence("source", inventory, closed=False),  # now, so that the downtime needs only a patch to close it
+            *callers.before_objects(inventory),
             *([] if inventory.installed else _create(inventory)),
             *scale("target", inventory, up=False),
             Check("node-selectors-match"),
             Check("target-admits-the-pods"),
             *(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             *traffic.prepare(stops=True),
+            *callers.after_relays(inventory),
             *([Check("target-ingress-answers")] if inventory.hosts else []),
             *volumes.copy(inventory, "source", "first"),
         ],
@@ -127,6 +129,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
         ],
         "protected": [
+            *callers.after_move(inventory),
             *arrival.give_to_helm(inventory),
             *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
         ],
@@ -134,6 +137,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *release_fence(inventory),
             *([] if inventory.installed else volumes.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])),
             *volumes.check_one_writer(inventory, "target"),
+            *callers.commit(inventory),
         ],
     }
 
@@ -144,6 +148,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
         "prepared": [
             *([] if inventory.installed else _pause_target_again(inventory)),
             *undo(release_fence(inventory)),
+            *callers.before_rollback(inventory),
             *volumes.copy(inventory, "target", "again"),
             *traffic.close(),
             *undo(open_fence("target", inventory)),
@@ -169,12 +174,14 @@ def back(app: App, inventory: AppInventory) -> Recipe:
         ],
         "planned": [
             *volumes.end_copies(inventory, "first"),
+            *undo(callers.after_relays(inventory)),
             *traffic.remove(stops=True),
             *undo(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
             *([] if inventory.installed else _delete(inventory)),
             *undo(prepare_fence("source", inventory, closed=False)),
             *([] if inventory.installed else undo(target.gitops.pause(inventory))),
+            *callers.after_objects(inventory),
             *delete_namespaces(inventory),
         ],
     }
@@ -231,10 +238,6 @@ def prepare_namespaces(inventory: AppInventory) -> list[Item]:
 def delete_namespaces(inventory: AppInventory) -> list[Item]:
     """Deletes the fence on the target, and each namespace that a move has created there, unless somebody else uses it."""
     fence, namespaces = undo(prepare_fence("target", inventory, closed=True)), reversed(inventory.target_namespaces)
-    deletions = [
-        item
-        for namespace in namespaces
-        for item in (CloseNamespace(namespace), Undo(MakeNamespace(namespace), only_if=("namespace-is-empty",)), ReopenNamespace(namespace))
-    ]
+    deletions = [item for namespace in namespaces for item in delete_namespace(namespace)]
     # The fence of an earlier release is the quota that also closes the namespace.
     return [*fence, *deletions] if inventory.own_name else [*deletions, *fence]

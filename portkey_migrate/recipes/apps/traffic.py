@@ -10,13 +10,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from portkey_migrate.model import AppInventory, Side
-from portkey_migrate.model.inventory import BY_QUOTA
 from portkey_migrate.recipes.apps.rerouting import Rerouting
 from portkey_migrate.steps import Step
-from portkey_migrate.steps.entrance import SIDES, prepare_entrances
+from portkey_migrate.steps.beside_relays import BridgeToRelay, EndBridge
 from portkey_migrate.steps.items import Check, Item, undo
 from portkey_migrate.steps.last_requests import RestoreSelector, SelectOnlyRelays
-from portkey_migrate.steps.relay import ActivateRelay, CloseTo, MakeRelayPriority, OpenTo, StandByRelay, lead_to_source, prepare_way_to_target
+from portkey_migrate.steps.relay import ActivateRelay, CloseTo, OfRelay, OpenTo, StandByRelay, lead_to_source, prepare_way_to_target
+from portkey_migrate.steps.relay_policies import admit_relay
 
 #: Seconds after which kube-proxy and an ingress controller have followed a change. Traefik reloads at most every 2 s (facts/traefik).
 _SETTLE = 3.0
@@ -38,13 +38,11 @@ class Traffic:
         return undo(self._objects())
 
     def _objects(self) -> list[Step]:
-        relays = self.inventory.relays
-        if not relays:
-            return []
+        """`callers.py` has created the entrances."""
         return [
-            *prepare_entrances(),
-            *(MakeRelayPriority(side) for side in SIDES if self.inventory.fence(side) == BY_QUOTA),
-            *(step for relay in relays for step in (*prepare_way_to_target(relay), *lead_to_source(relay))),
+            step
+            for relay in self.inventory.relays
+            for step in (*admit_relay("source", relay), *prepare_way_to_target(relay), *admit_relay("target", relay), *lead_to_source(relay))
         ]
 
     # ---- an app that stops ----
@@ -72,9 +70,17 @@ class Traffic:
 
     # ---- an app that runs on both clusters meanwhile ----
 
+    def make_room_on_target(self) -> list[Item]:
+        """Before an app starts that the scheduler keeps away from its own labels. A bridge leads its Services to the relays meanwhile."""
+        return [*self._bridges("target"), *_bridged(self._stand_by_target())]
+
+    def make_room_on_source(self) -> list[Item]:
+        return [*self._bridges("source"), *undo(_bridged(self._activate_source(effect="routes:target", undo_effect="routes:source")))]
+
     def beside_target(self) -> list[Item]:
         """After the app has started on Talos, which then serves its own users and callers."""
-        return [*self._stand_by_target(settle=_SETTLE)]
+        steps = self._stand_by_target(settle=_SETTLE)
+        return [*(step for step in steps if step not in _bridged(steps)), *self._end_bridges("target")]
 
     def hand_over(self) -> list[Item]:
         """Each cluster serves itself while no relay is active, so both can be closed for a moment."""
@@ -82,7 +88,18 @@ class Traffic:
         return [*self._close_source(settle=_SETTLE), *self._open_target(settle=_SETTLE), *activate]
 
     def hand_back(self) -> list[Item]:
-        return undo([*self.beside_target(), *self.hand_over(), *self._select_only_relays("source")])
+        early = {item.name for item in self.make_room_on_source()}
+        forward = [*self._bridges("target"), *self._stand_by_target(settle=_SETTLE), *self.hand_over(), *self._select_only_relays("source")]
+        items = [item for item in undo(forward) if item.name not in early]
+        selectors = len(self._select_only_relays("source"))
+        return [*items[:selectors], *self._end_bridges("source"), *items[selectors:]]
+
+    def _bridges(self, side: Side) -> list[BridgeToRelay]:
+        return [BridgeToRelay(side, relay, service) for relay in self.inventory.relays for service in relay.bridged_services]
+
+    def _end_bridges(self, side: Side) -> list[Step]:
+        bridges = self._bridges(side)
+        return [EndBridge(side, bridge.relay, bridge.service, _SETTLE if bridge == bridges[-1] else 0.0) for bridge in bridges]
 
     def around_stop(self, side: Side, stop: Sequence[Item]) -> list[Item]:
         """`stop`, which ends the Pods on this side, without a request that fails."""
@@ -113,6 +130,10 @@ class Traffic:
         """Only the last step waits, and the first one, whose undo is the last."""
         relays = self.inventory.relays
         return [step(side, relay, settle if relay in (relays[0], relays[-1]) else 0.0, effect, undo_effect) for relay in relays]
+
+
+def _bridged(steps: Sequence[Step]) -> list[Step]:
+    return [step for step in steps if isinstance(step, OfRelay) and step.relay.bridged_services]
 
 
 def traffic_of(inventory: AppInventory) -> Traffic | Rerouting:

@@ -2,6 +2,7 @@
 
 As with `kubectl drain`, Pods of DaemonSets, static Pods and finished ones stay. An eviction respects PodDisruptionBudgets, a DELETE does not
 (facts/kubernetes#drains-and-disruption-budgets). So a Pod is only deleted if its budget can never be met, and by a step of its own.
+The second Pod of a relay or an entrance moves only when the first is ready again.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
-from portkey_migrate.cluster.drained_pods import budgets_of, has_to_move, is_blocked, name_of
+from portkey_migrate.cluster.drained_pods import budgets_of, carries_traffic, has_to_move, is_blocked, name_of, waits_for_replacement
 from portkey_migrate.errors import Conflict
 from portkey_migrate.model import Change, Observation
 
@@ -29,15 +30,18 @@ def read(kube: Reader, node: str) -> Observation:
     blocked = sorted(name for name, pod in staying.items() if is_blocked(budgets_of(pod, budgets)))
     ending = sorted(name_of(one) for one in pods if name_of(one) not in staying)
     uids = {name: one["metadata"]["uid"] for name, one in staying.items()}
-    return Observation({PODS: sorted(set(staying) - set(blocked)), BLOCKED: blocked, ENDING: ending, "uids": uids})
+    carrying = {name: pod for name, pod in staying.items() if carries_traffic(pod)}
+    everywhere = kube.list("Pod")[0] if carrying else ()
+    held = sorted(name for name, pod in carrying.items() if waits_for_replacement(pod, everywhere))
+    return Observation({PODS: sorted(set(staying) - set(blocked)), BLOCKED: blocked, ENDING: ending, "held": held, "uids": uids})
 
 
 def request(change: Change, seen: Observation, refused: Mapping[str, int]) -> tuple[str, str, str, dict[str, Any]]:
     """The request that moves the next Pod: its name, the method, the path and the body. `refused`: how often each Pod was refused before."""
     restart = BLOCKED in (change.after or {})
-    waiting = (seen.object or {}).get(BLOCKED if restart else PODS) or ()
+    waiting = {*((seen.object or {}).get(BLOCKED if restart else PODS) or ())}.difference((seen.object or {}).get("held") or ())
     if not waiting:
-        raise Conflict(f"{change.ref}: no Pod is left")
+        raise Conflict(f"{change.ref}: no Pod can move now")
     name = min(waiting, key=lambda one: (refused.get(one, 0), one))  # one Pod that has to wait does not stop the others
     namespace, _, pod = name.partition("/")
     options = {"preconditions": {"uid": (seen.object or {})["uids"][name]}}

@@ -1,0 +1,41 @@
+"""What NetworkPolicies say about a Pod, as far as relays need it (facts/kubernetes#network-policies)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+from portkey_migrate.cluster.drained_pods import selects_labels
+from portkey_migrate.model import value_at
+
+Manifest = Mapping[str, Any]
+
+
+def applies_to(policy: Manifest, labels: Mapping[str, str]) -> bool:
+    """Whether a policy selects a Pod of its namespace."""
+    return selects_labels(value_at(policy, "spec.podSelector") or {}, labels)
+
+
+def restricts_callers(policies: Iterable[Manifest], labels: Mapping[str, str]) -> bool:
+    """Whether a Pod accepts only the connections that a policy allows. `policies`: those of its namespace."""
+    return any(applies_to(policy, labels) and "Ingress" in (value_at(policy, "spec.policyTypes") or ["Ingress"]) for policy in policies)
+
+
+def pod_keys(policy: Manifest) -> set[str]:
+    """The keys of the Pod labels that a policy looks at."""
+    return {*selector_keys(value_at(policy, "spec.podSelector")), *(key for peer in _peers(policy) for key in selector_keys(peer.get("podSelector")))}
+
+
+def namespace_keys(policy: Manifest) -> set[str]:
+    """The keys of the namespace labels that a policy looks at."""
+    return {key for peer in _peers(policy) for key in selector_keys(peer.get("namespaceSelector"))}
+
+
+def selector_keys(selector: Manifest | None) -> set[str]:
+    """The keys that a LabelSelector looks at."""
+    return {*(value_at(selector, "matchLabels") or {}), *(term["key"] for term in value_at(selector, "matchExpressions") or ())}
+
+
+def _peers(policy: Manifest) -> Iterator[Manifest]:
+    for rules, side in (("spec.ingress", "from"), ("spec.egress", "to")):
+        yield from (peer for rule in value_at(policy, rules) or () for peer in (rule or {}).get(side) or ())

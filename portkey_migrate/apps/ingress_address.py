@@ -29,6 +29,13 @@ def moving_address(context: Context) -> str:
     return found
 
 
+def controller_address(context: Context, side: Side, product: str) -> str:
+    """The address of the ingress controller that the plan names. For ingress-nginx, the plan can also name its Service. "": it has none."""
+    if product == "ingress-nginx" and side in context.systems and (named := context.get(service_of(context, side)).object) is not None:
+        return next(iter(published_addresses(named)), "")
+    return address_of(context, side, product)
+
+
 def address_of(context: Context, side: Side, product: str) -> str:
     """The address of an ingress controller, whatever the namespace of its Service. "": it has none."""
     if side not in context.systems:

@@ -31,9 +31,13 @@ def pods_of(context: Context, side: str) -> list[Mapping[str, Any]]:
     return [pod for member in inventory_of(context).members for pod in context.pods(member.ref(side))]
 
 
-@check(scenario="ingress-shared", reads=("source",), sources="facts/ingress-nginx#which-ingress-wins")
+@check(
+    real_case="test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot_finish",
+    reads=("source",),
+    sources="facts/kubernetes#discovery",
+)
 def app_is_as_planned(context: Context) -> CheckResult:
-    """The source has the app as planned: each member once, and for each Ingress one host and one Service that selects its Pods."""
+    """The source has the app as planned: each member once, and nothing that its method cannot move."""
     if context.app is None:
         return unknown("the plan does not name this app")
     try:
@@ -43,7 +47,7 @@ def app_is_as_planned(context: Context) -> CheckResult:
     if not isinstance(inventory, AppInventory):
         return unknown("the app cannot be read from the source")
     members = ", ".join(f"{m.kind} {m.name}" for m in inventory.members)
-    hosts = ", ".join(f"{host.name} by {host.kind} {host.ingress}" for host in inventory.hosts) or "no Ingress"
+    hosts = ", ".join(dict.fromkeys(f"{host.name} by {host.kind.partition('.')[0]} {host.ingress}" for host in inventory.hosts)) or "no route"
     values = {"value": members, "threshold": ", ".join(context.app.members) or context.app.name, "cluster": "source"}
     return ok(f"{members} in {', '.join(inventory.namespaces)}; {hosts}; {products(inventory.platforms)}", **values)
 

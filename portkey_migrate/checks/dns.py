@@ -1,25 +1,30 @@
-"""Checks of external-dns, which writes the DNS records of a cluster's Ingresses."""
+"""Checks of external-dns, which writes the DNS records of a cluster's routes and Services."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Any
 
+from portkey_migrate.apps.route_addresses import readable
+from portkey_migrate.apps.routes import ANY_HOST, ROUTE_KINDS, rules_of
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import is_on
 from portkey_migrate.model import escape_key, value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.results import CheckResult, block, ok, warn
 from portkey_migrate.text.quoting import listed
 
 _EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"
+_HOST_NAME = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/hostname')}"
+_NO_REGISTRY = "any, because of --registry=noop"
 _OWNER, _POLICY, _REGISTRY = "--txt-owner-id", "--policy", "--registry"
 
 
 @check(scenario="external-dns-deletes", sources="facts/external-dns#owners-and-policies")
 def dns_names_are_kept(context: Context) -> CheckResult:
-    """If the app is an external-dns that deletes records of its owner, the target has an Ingress for each host of the source."""
+    """If the app is an external-dns that deletes records of its owner, the target has a route for each host of the source."""
     policies, is_created = [], True
     for member in inventory_of(context).members:
         on_source, on_target = (_arguments(context.get(member.ref(side)).object or {}) for side in ("source", "target"))
@@ -39,13 +44,23 @@ def dns_names_are_kept(context: Context) -> CheckResult:
         fix = "move the other apps first, or give it the policy upsert-only or another txtOwnerId on the target"
         result = block if is_created else warn  # GitOps can create it with other arguments. The check runs again before it starts
         return result(f"on the target, external-dns would delete the DNS records of {listed(missing)}", fix, **values)
-    return ok("the target has an Ingress for each host of the source", **values)
+    return ok("the target has a route for each host of the source", **values)
 
 
 def _hosts(context: Context, side: str) -> set[str]:
     """The hosts for which the external-dns of a cluster has records."""
-    found = [one for one in context.list(side, "Ingress") if str(value_at(one, _EXCLUDE)) != "true"]
-    return {str(rule["host"]) for one in found for rule in value_at(one, "spec.rules") or [] if rule.get("host")}
+    objects = {ObjectKey(kind, *_place(found)): found for kind in (*ROUTE_KINDS, "Service") for found in readable(context, side, kind) or ()}
+    published = [key for key, found in objects.items() if str(value_at(found, _EXCLUDE)) != "true"]
+    of_routes = {rule.host for key in published if key.kind != "Service" for rule in rules_of(key, objects)}
+    return (of_routes | {name for key in published for name in _annotated_names(objects[key])}) - {ANY_HOST}
+
+
+def _place(manifest: Mapping[str, Any]) -> tuple[str, str]:
+    return manifest["metadata"]["namespace"], manifest["metadata"]["name"]
+
+
+def _annotated_names(manifest: Mapping[str, Any] | None) -> list[str]:
+    return [name.strip() for name in str(value_at(manifest, _HOST_NAME) or "").split(",") if name.strip()]
 
 
 @check(scenario="dns-two-owners", sources="facts/external-dns#two-clusters-with-one-owner")
@@ -53,23 +68,23 @@ def dns_has_one_owner(context: Context) -> CheckResult:
     """The external-dns of only one cluster owns the host's DNS records. Two owners would overwrite each other."""
     source, target = _owners(context, "source"), _owners(context, "target")
     values: dict[str, Any] = {"source": ", ".join(sorted(source)) or "none", "target": ", ".join(sorted(target)) or "none"}
-    both = sorted(source & target)
+    both = sorted(source if _NO_REGISTRY in target else target if _NO_REGISTRY in source else source & target)
     values |= {"value": len(both), "threshold": 0, "cluster": "both"}
     if both and not _excluded(context):
         return block(
             f"external-dns uses the same owner id on both clusters: {', '.join(both)}",
-            "commit to the target: turn external-dns off, set another txtOwnerId, or exclude the app's Ingress with the annotation",
+            "commit to the target: turn external-dns off, set another txtOwnerId, or exclude the app's routes with the annotation",
             **values,
         )
     if both:
-        return ok(f"both clusters use the owner id {', '.join(both)}, but the target's Ingress is excluded", **values)
+        return ok(f"both clusters use the owner id {', '.join(both)}, but the app's routes on the target are excluded", **values)
     return ok(f"owner id on the source: {values['source']}; on the target: {values['target']}", **values)
 
 
 def _owners(context: Context, side: str) -> set[str]:
-    """The owner id of each external-dns that runs."""
+    """The owner id of each external-dns that runs. Without a registry, it takes every record for its own."""
     running = (_arguments(one) for one in context.list(side, "Deployment") if is_on(one))
-    return {_owner(arguments) for arguments in running if arguments is not None}
+    return {_NO_REGISTRY if _flag(arguments, _REGISTRY) == "noop" else _owner(arguments) for arguments in running if arguments is not None}
 
 
 def _owner(arguments: list[str]) -> str:
@@ -93,6 +108,11 @@ def _flag(args: list[str], name: str) -> str:
 
 
 def _excluded(context: Context) -> bool:
-    """Whether the app's Ingresses exist on the target and are excluded from external-dns."""
-    found = [context.get(host.ref("target")).object for host in inventory_of(context).hosts]
-    return all(str(value_at(ingress or {}, _EXCLUDE)) == "true" for ingress in found)
+    """Whether the routes of the app, and its Services that name a host, exist on the target and are excluded from external-dns."""
+    inventory = inventory_of(context)
+    named = [port.service_ref("target") for port in inventory.open_ports if _annotated_names(context.get(port.service_ref("source")).object)]
+    for ref in dict.fromkeys([*(host.ref("target") for host in inventory.hosts), *named]):
+        copies = (found for found in readable(context, "target", ref.kind) or () if _place(found) == (ref.namespace, ref.name))
+        if str(value_at(next(copies, None), _EXCLUDE)) != "true":
+            return False
+    return True

@@ -8,6 +8,8 @@ from typing import NamedTuple
 from portkey_migrate.apps.calls import READ
 from portkey_migrate.apps.neighbours import TEMPLATES
 from portkey_migrate.apps.node_liveness import LEASE_NAMESPACE
+from portkey_migrate.apps.route_addresses import GATEWAY, GATEWAY_CLASS
+from portkey_migrate.apps.routes import GATEWAY_ROUTES
 from portkey_migrate.checks import check, shares, storage
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.checks.namespace import RUNS
@@ -19,7 +21,7 @@ from portkey_migrate.nodes.vm_privileges import missing, paths_of, privileges_fo
 
 SIDES = ("source", "target")
 # Kinds that checks and steps only read. Without these permissions, a move would stop halfway.
-_OF_THE_CLUSTER = ("Node", "Deployment", "Ingress")
+_OF_THE_CLUSTER = ("Node", "Deployment", "DaemonSet", "Service", "Ingress", "IngressClass")
 _OF_THE_SOURCE = ("Pod", "Service", "EndpointSlice", "Secret", "StatefulSet", "ResourceQuota")
 _OF_STORAGE = ("PersistentVolume", "StorageClass", "VolumeAttachment", "Job")
 #: For the conversion of a machine: what a drain moves, and what would be lost with the disk.
@@ -118,6 +120,8 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
     for side in SIDES:
         yield Permission("get", side, "Namespace")
         yield from (Permission("list", side, kind) for kind in _OF_THE_CLUSTER)
+        if any(host.kind in GATEWAY_ROUTES for host in inventory.hosts):
+            yield from (Permission("list", side, kind) for kind in (GATEWAY, GATEWAY_CLASS, "EndpointSlice"))
         if inventory.volumes or inventory.shares:
             yield from (Permission("list", side, kind) for kind in _OF_STORAGE)
             yield Permission("list", side, "Lease", LEASE_NAMESPACE)

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
+from portkey_migrate.apps.routes import ROUTE_KINDS
 from portkey_migrate.cluster.names import ARGOCD
 from portkey_migrate.discovery.deployers import DEPLOYER_KINDS, Deployers
 from portkey_migrate.discovery.grouping import Grouping
@@ -18,7 +19,6 @@ from portkey_migrate.discovery.objects import ClusterObjects, ObjectKey
 from portkey_migrate.discovery.ownership import LEFT_BEHIND, NOBODY, PLATFORM, Ownership
 from portkey_migrate.discovery.platform_parts import platform_workloads
 from portkey_migrate.discovery.references import References
-from portkey_migrate.discovery.routes import ROUTE_KINDS
 from portkey_migrate.discovery.selection import Problem, Selecting, Selection
 from portkey_migrate.model import Plan, value_at
 from portkey_migrate.steps.object_rules import is_untouched_account

@@ -9,10 +9,8 @@ from portkey_migrate.apps.calls import find_calls
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.objects import ObjectKey
-from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.workloads import Workload, selects
 from portkey_migrate.model import App, CalledService, value_at
-from portkey_migrate.text.quoting import shell_line
 
 
 class _Calls(NamedTuple):
@@ -33,7 +31,6 @@ def read_calls(
     called = {key: _names(found.callers.get(key, set()) - own) for key in selected}
     for key in selected:
         if value_at(assignment.objects[key], "spec.type") == "LoadBalancer":
-            _refuse_local_traffic(app, key, assignment.objects[key])
             called[key].append("clients of its address")
     # A Service that moves with the app leads to the same place from Talos, also if it has no selector.
     others = {service for caller in own for service in found.services.get(caller, ())}.difference(services)
@@ -62,14 +59,6 @@ def _find(assignment: Assignment) -> _Calls:
 
 def _names(callers: Iterable[ObjectKey]) -> list[str]:
     return [f"{caller.kind} {caller.namespace}/{caller.name}" for caller in callers]
-
-
-def _refuse_local_traffic(app: App, key: ObjectKey, service: Mapping[str, Any]) -> None:
-    """See facts/kubernetes#connections-between-clusters."""
-    if value_at(service, "spec.externalTrafficPolicy") == "Local":
-        patch = '{"spec": {"externalTrafficPolicy": "Cluster"}}'
-        fix = shell_line(["kubectl", "--namespace", key.namespace, "patch", "service", key.name, "--patch", patch])
-        refuse(app, f"Service {key.name} has externalTrafficPolicy Local, so the nodes of K3s could not forward its clients to Talos", fix)
 
 
 def _called_service(service: Mapping[str, Any], callers: Sequence[str]) -> CalledService:

@@ -7,12 +7,12 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
+from portkey_migrate.apps.routes import ANY_HOST, ROUTE_KINDS, rules_of
 from portkey_migrate.discovery.deployers import Deployers
 from portkey_migrate.discovery.object_index import CLAIM, CONTROLLERS, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.platform_parts import image_name
 from portkey_migrate.discovery.references import References
-from portkey_migrate.discovery.routes import ANY_HOST, ROUTE_KINDS, entrances
 from portkey_migrate.discovery.ways import Ways
 from portkey_migrate.model import value_at
 from portkey_migrate.model.ways import REMOUNT
@@ -47,7 +47,7 @@ class Grouping:
     def apps(self) -> dict[str, list[ObjectKey]]:
         """The workloads of each app, by a name that is valid in a plan."""
         self._join_by((self._deployers.installation_of(key), key) for key in self._groups)
-        self._join_by((place, key) for key in self._groups for place in (*self._data(key), *self._entrances(key)))
+        self._join_by((place, key) for key in self._groups for place in (*self._data(key), *self._ways_in(key)))
         self._join_stores()
         self._join_labels()
         self._join_sources()
@@ -89,12 +89,12 @@ class Grouping:
                 yield claim
         yield from (("folder", key.namespace, folder) for pods in self._index.workloads[key] for folder in data_folders(pods.spec))
 
-    def _entrances(self, key: ObjectKey) -> Iterator[Hashable]:
-        """The Services, routes and hosts of a workload. Each is switched as a whole."""
+    def _ways_in(self, key: ObjectKey) -> Iterator[Hashable]:
+        """The Services, routes and hosts of a workload. Workloads behind the same one are parts of one app."""
         yield from (service for service in self._references.companions[key] if service.kind == "Service")
         for route in self._routes[key]:
             yield route
-            yield from (("host", key.namespace, rule.host) for rule in entrances(route, self._index.objects[route]) if ANY_HOST not in rule.host)
+            yield from (("host", key.namespace, rule.host) for rule in rules_of(route, self._index.objects) if ANY_HOST not in rule.host)
 
     def _routes_of(self, key: ObjectKey) -> list[ObjectKey]:
         companions = self._references.companions

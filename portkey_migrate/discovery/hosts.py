@@ -1,95 +1,94 @@
-"""The host names of an app, with the routes and Services that lead to its Pods. A route that cannot be forwarded to Talos refuses its app."""
+"""The hosts, paths and ports at which routes of any kind lead users to an app, and the address that serves each on both clusters."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import partial
 
 from portkey_migrate import platforms
+from portkey_migrate.apps.route_addresses import route_servers
+from portkey_migrate.apps.routes import ANY_HOST, ROUTE_KINDS, Backend, RouteRule, protocol_of, rules_of, tls_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import is_off
 from portkey_migrate.discovery.assignment import Assignment
-from portkey_migrate.discovery.object_index import short_kind
 from portkey_migrate.discovery.objects import ObjectKey
-from portkey_migrate.discovery.refusal import refuse
-from portkey_migrate.discovery.routes import ROUTE_KINDS, entrances
 from portkey_migrate.discovery.workloads import Workload, selects
-from portkey_migrate.model import App, Host
-from portkey_migrate.platforms import routes
-from portkey_migrate.platforms.routes import Route, Rule
+from portkey_migrate.model import App, Host, value_at
+from portkey_migrate.model.inventory import HTTP
 
 
-def read_hosts(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context, ingress: platforms.Ingress) -> tuple[Host, ...]:
-    """The hosts of all routes of an app."""
-    assigned, hosts = assignment.apps[app.name], list[Host]()
-    # An operator can create a route for the app. cert-manager also creates one, for a Pod of its own.
-    created = [key for key in assigned.created if key.kind in ROUTE_KINDS and _leads_to(key, workloads, assignment)]
+def read_hosts(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context) -> tuple[Host, ...]:
+    """One entry for each route, host, path and port. The rules of a shared route that lead to other apps are left out."""
+    assigned = assignment.apps[app.name]
     order = {namespace: n for n, namespace in enumerate(assigned.namespaces)}
-    routes_by_host = context.remembered("routes by host", lambda: _routes_by_host(assignment))
+    # An operator can create a route for the app. cert-manager also creates one, for a Pod of its own.
+    created = [key for key in assigned.created if key.kind in ROUTE_KINDS]
+    hosts: dict[tuple[object, ...], tuple[Host, RouteRule]] = {}
     for key in sorted([*assigned.routes, *created], key=lambda key: (order.get(key.namespace, len(order)), key)):
-        _refuse_other_kind(app, key, ingress)
-        route = routes.read(key.kind, assignment.objects[key])
-        hosts += _hosts_of(app, route, workloads, assignment)
-        for host in route.hosts:
-            if other := next((other for other in routes_by_host.get(host, ()) if other != key), None):
-                refuse(app, f"host {host} of {key.kind} {key.name} is also served by {short_kind(other)} {other.namespace}/{other.name}")
-        if problem := ingress.problem(key.kind, assignment.objects[key], context):
-            refuse(app, problem)
-    return tuple(hosts)
+        for rule in sorted(rules_of(key, assignment.objects), key=lambda rule: rule.is_conditional):
+            served = [(backend, selected) for backend in rule.backends if (selected := _behind(backend, workloads, assignment))]
+            if not served and key not in assigned.owned:
+                continue
+            backend, selected = served[0] if served else (None, [])
+            is_asked = any(not is_off(workload.member) for workload in selected) or not rule.backends
+            for host in _at_listeners(key, rule, assignment, context):
+                place = (key, host.name, host.route_path, host.served_by, host.public_port, backend and backend.service)
+                hosts.setdefault(place, (_with_service(host if is_asked else replace(host, path=""), backend, assignment), rule))
+    return tuple(replace(host, path=_path_to_ask(app, host, rule, list(hosts.values()))) for host, rule in hosts.values())
 
 
-def _routes_by_host(assignment: Assignment) -> dict[str, list[ObjectKey]]:
-    """The routes of K3s, without those of `migrate` and those that the plan leaves behind."""
-    found: dict[str, list[ObjectKey]] = {}
-    for key in assignment.index.of_kind(*ROUTE_KINDS):
-        if assignment.places[key].assignment != "left-behind":
-            for host in {entrance.host for entrance in entrances(key, assignment.objects[key])}:
-                found.setdefault(host, []).append(key)
-    return found
+def _behind(backend: Backend, workloads: Sequence[Workload], assignment: Assignment) -> list[Workload]:
+    service = assignment.objects.get(backend.service)
+    return [workload for workload in workloads if service is not None and workload.namespace == backend.namespace and selects(service, workload)]
 
 
-def _leads_to(route: ObjectKey, workloads: Sequence[Workload], assignment: Assignment) -> bool:
-    backends = {backend.service for entrance in entrances(route, assignment.objects[route]) for backend in entrance.backends}
-    return any(selects(assignment.objects.get(key, {}), one) for key in backends for one in workloads if one.namespace == key.namespace)
+def _at_listeners(key: ObjectKey, rule: RouteRule, assignment: Assignment, context: Context) -> Iterator[Host]:
+    """The hosts of a rule, still without a Service."""
+    source, target = route_servers(context, "source", partial(assignment.index.list, "source")), route_servers(context, "target")
+    route, protocol = assignment.objects[key], protocol_of(key.kind)
+    for listener in source.listeners(key, route, rule.host):
+        served_by = "" if key.kind == "Ingress" and listener.served_by == _replaced_class(context) else listener.served_by
+        secret = tls_of(key.kind, route, rule.host)[1]
+        host = Host(
+            name=listener.host,
+            path=rule.example_path if protocol == HTTP and listener.port and (rule.backends or rule.host != ANY_HOST) else "",
+            namespace=key.namespace,
+            ingress=key.name,
+            service="",
+            port=0,
+            tls_secret=secret,
+            kind=key.kind,
+            https=listener.uses_tls and not secret,
+            route_path=rule.path,
+            protocol=protocol,
+            served_by=served_by,
+            source_address=source.address(listener.served_by, route),
+            target_address=target.address(served_by),
+        )
+        yield host if host.public_port == listener.port else replace(host, listener_port=listener.port)
 
 
-def _refuse_other_kind(app: App, route: ObjectKey, ingress: platforms.Ingress) -> None:
-    if route.kind not in ingress.kinds:
-        why = f"`migrate` forwards only {' and '.join(ingress.kinds)} objects of {ingress.name}"
-        why = why if ingress.kinds else "the plan names no ingress controller for K3s"
-        fix = f"to move the app without this route: phases/apps.yaml: leave-behind: [{route}]"
-        refuse(app, f"{short_kind(route)} {route.name} cannot be moved: {why}", fix)
+def _replaced_class(context: Context) -> str:
+    """The IngressClass of the controller that the plan names for K3s, if it names another one for Talos. Its Ingresses change their class."""
+    source, target = (cluster.ingress.ingress_class for cluster in platforms.clusters_of(context.plan.platforms if context.plan is not None else {}))
+    return f"IngressClass//{source}" if source and target and source != target else ""
 
 
-def _hosts_of(app: App, route: Route, workloads: Sequence[Workload], assignment: Assignment) -> list[Host]:
-    """The hosts of a route. They are switched together, so all must lead to this app, and in the same way."""
-    if not route.rules or any(routes.ANY in rule.host for rule in route.rules):
-        refuse(app, f"{route.kind} {route.name} serves {', '.join(route.hosts) or 'no host'}; only complete host names are supported")
-    hosts = []
-    for rule in route.rules:
-        service, port, found = _backend(app, route, rule, assignment)
-        selected = [workload for workload in workloads if workload.namespace == route.namespace and selects(found, workload)]
-        if not selected:
-            names = ", ".join(workload.name for workload in workloads)
-            fix = f"to move the app without this route: phases/apps.yaml: leave-behind: [{ObjectKey(route.kind, route.namespace, route.name)}]"
-            refuse(app, f"{route.kind} {route.name}: Service {service} selects no Pod of the app's members ({names})", fix)
-        path = "" if all(is_off(workload.member) for workload in selected) else app.path_of(rule.host)
-        hosts.append(Host(rule.host, path, route.namespace, route.name, service, port, rule.tls_secret, route.kind, route.https))
-    if len({host.public_port for host in hosts}) > 1:
-        refuse(app, f"{route.kind} {route.name} has a certificate for only some of its hosts", "give all of them one, or split it")
-    return hosts
+def _with_service(host: Host, backend: Backend | None, assignment: Assignment) -> Host:
+    """A route to a port that its Service lacks leads nowhere, so it is not asked."""
+    if backend is None:
+        return host
+    ports = value_at(assignment.objects[backend.service], "spec.ports") or []
+    number = next((int(port["port"]) for port in ports if backend.port in (str(port["port"]), port.get("name"))), 0)
+    namespace = "" if backend.namespace == host.namespace else backend.namespace
+    return replace(host, service=backend.name, port=number, service_namespace=namespace, path=host.path if number else "")
 
 
-def _backend(app: App, route: Route, rule: Rule, assignment: Assignment) -> tuple[str, int, Mapping[str, Any]]:
-    """The name and port of the Service of a host, and the Service."""
-    if len(rule.backends) != 1 or not next(iter(rule.backends))[0]:
-        refuse(app, f"{route.kind} {route.name} has {len(rule.backends)} backends for {rule.host}; only one Service is supported")
-    ((name, port),) = rule.backends
-    service = assignment.objects.get(ObjectKey("Service", route.namespace, name))
-    if service is None:
-        refuse(app, f"{route.kind} {route.name} uses Service {name}, which does not exist")
-    ports = service["spec"].get("ports") or []
-    number = next((int(offered["port"]) for offered in ports if port in (str(offered["port"]), offered.get("name"))), None)
-    if number is None:
-        refuse(app, f"{route.kind} {route.name}: Service {name} has no port {port}")
-    return name, number, service
+def _path_to_ask(app: App, host: Host, rule: RouteRule, hosts: Sequence[tuple[Host, RouteRule]]) -> str:
+    """The path that the plan names, for the rule with the longest path that serves it. Each other rule is asked for its own path."""
+    planned = app.path_of(host.name)
+    if not planned or not host.path:
+        return ""
+    longest = max((len(other_rule.path) for other, other_rule in hosts if other.name == host.name and other_rule.serves(planned)), default=0)
+    return planned if rule.serves(planned) and len(rule.path) == longest else host.path

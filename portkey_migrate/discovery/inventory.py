@@ -18,6 +18,8 @@ from portkey_migrate.discovery.arrival import with_arrival
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.calls import read_calls
 from portkey_migrate.discovery.hosts import read_hosts
+from portkey_migrate.discovery.network_needs import read_network_needs
+from portkey_migrate.discovery.open_ports import read_open_ports
 from portkey_migrate.discovery.reading import read_assignment, require_all_kinds
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.relays import read_relays
@@ -41,7 +43,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         refuse(app, f"its objects are not known: {error.what}", error.why)
     assignment = read_assignment(context, app)
     assigned, workloads = assignment.apps[app.name], read_workloads(app, assignment)
-    hosts = read_hosts(app, assignment, workloads, context, source.ingress)
+    hosts = read_hosts(app, assignment, workloads, context)
     called, calls = read_calls(app, assignment, workloads, context)
     tls = {(host.namespace, host.tls_secret) for host in hosts}
     secrets = {(one.namespace, name) for one in workloads for name in required_secrets(one, assignment)}
@@ -60,15 +62,14 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         deployed_by=tuple(str(key) for key in assigned.deployed_by if key.kind in source.gitops.deployer_kinds),
         owned=tuple(map(str, assigned.owned)),
         shared=tuple(map(str, assigned.shared)),
+        open_ports=read_open_ports(app, assignment, workloads, context),
+        network_needs=read_network_needs(assigned, assignment, context),
+        route_namespaces=_other_namespaces(assigned, assignment),
         **read_data(app, assignment, workloads, context, data),
     )
     if os.environ.get("PKM_RELAYS"):
         inventory = replace(inventory, traffic=BY_RELAYS, relays=read_relays(workloads, assignment) if app.strategy == ROLLING else ())
         inventory = replace(inventory, calls=(), called=called_by_earlier_moves(inventory, context))
-    if hosts and not inventory.source_address:
-        refuse(app, f"{hosts[0].kind} {hosts[0].ingress} cannot be moved: the source's ingress ({source.ingress.name}) has no address")
-    if hosts and not target.ingress.kinds:
-        refuse(app, f"{hosts[0].kind} {hosts[0].ingress} cannot be moved: the plan says that Talos has no ingress controller that `migrate` knows")
     _refuse_unmoved_claims(app, assigned, workloads, inventory)
     _refuse_equal_names(app, inventory)
     inventory = replace(inventory, databases=_running_databases(inventory))
@@ -91,6 +92,16 @@ def _applications(app: App, assignment: Assignment) -> tuple[str, ...]:
     return tuple(dict.fromkeys([*named, *deploying])) or (() if is_beside_argo_cd else (app.name,))
 
 
+def _other_namespaces(assigned: AssignedApp, assignment: Assignment) -> tuple[str, ...]:
+    """Those in which its routes are, and what they name, such as a Middleware that many apps use."""
+    found, waiting = set(assigned.routes), list(assigned.routes)
+    while waiting:
+        needed = {key for key in assignment.companions_of(waiting.pop()) if assigned.name in assignment.places[key].apps} - found
+        found |= needed
+        waiting += needed
+    return tuple(sorted({key.namespace for key in found} - {"", *assigned.namespaces}))
+
+
 def _refuse_unmoved_claims(app: App, assigned: AssignedApp, workloads: Sequence[Workload], inventory: AppInventory) -> None:
     """A claim that a workload without data mounts is left to the check `app-keeps-no-data`."""
     known = {(volume.namespace, volume.claim) for volume in inventory.volumes}
@@ -102,12 +113,10 @@ def _refuse_unmoved_claims(app: App, assigned: AssignedApp, workloads: Sequence[
 
 
 def _refuse_equal_names(app: App, inventory: AppInventory) -> None:
-    """The steps for routes and backups have no namespace in their names, so a rollback could undo only one of two."""
-    routes = [(route.kind, route.name) for route in inventory.routes] if inventory.strategy == ROLLING else []
-    backups = [("ReplicationSource", backup.partition("/")[2]) for backup in inventory.backups]
-    for (kind, name), count in Counter([*routes, *backups]).items():
+    """The steps for backups have no namespace in their names, so a rollback could undo only one of two."""
+    for name, count in Counter(backup.partition("/")[2] for backup in inventory.backups).items():
         if count > 1:
-            refuse(app, f"it has {kind} {name} in {count} namespaces, which is not supported", "rename all but one of them")
+            refuse(app, f"it has ReplicationSource {name} in {count} namespaces, which is not supported", "rename all but one of them")
 
 
 def _running_databases(inventory: AppInventory) -> tuple[Database, ...]:

@@ -3,40 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.cluster.shared_context import OBJECTS_OF
-from portkey_migrate.model import Ref
-from portkey_migrate.model.kind_names import kind_name_of
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.systems.kube.all_objects import INCOMPLETE
 
 if TYPE_CHECKING:
     from portkey_migrate.cluster.context import Context
     from portkey_migrate.ports import System
 
+__all__ = ["ClusterObjects", "Manifest", "ObjectKey", "read_cluster", "read_objects"]
+
 Manifest = Mapping[str, Any]
-
-
-class ObjectKey(NamedTuple):
-    """Identifies an object within a cluster. As text it is `KIND/namespace/name`, as in a recorded inventory."""
-
-    kind: str  # as `model.kind_name` gives it
-    namespace: str  # "" for a cluster-wide object
-    name: str
-
-    @classmethod
-    def of(cls, manifest: Manifest) -> ObjectKey:
-        return cls(kind_name_of(manifest), str(manifest["metadata"].get("namespace") or ""), str(manifest["metadata"]["name"]))
-
-    @classmethod
-    def parse(cls, text: str) -> ObjectKey:
-        return cls(*text.split("/", 2))
-
-    def ref(self, side: str) -> Ref:
-        return Ref(side, *self)
-
-    def __str__(self) -> str:
-        return "/".join(self)
 
 
 class ClusterObjects:

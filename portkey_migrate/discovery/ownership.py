@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 
+from portkey_migrate.apps.routes import ROUTE_KINDS, other_backends, rules_of
 from portkey_migrate.discovery.deployers import DEPLOYER_KINDS, INSTANCE, Deployers
 from portkey_migrate.discovery.object_index import CLAIM, ObjectIndex, is_common_namespace, labels_of, prefixes, short_kind
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.platform_parts import PROMETHEUS, is_platform_object
 from portkey_migrate.discovery.references import POD_SELECTORS, References
-from portkey_migrate.discovery.routes import ROUTE_KINDS, entrances, has_other_backends
 from portkey_migrate.model import value_at
 
 #: Users that are no apps. The name of an app cannot contain a colon.
@@ -96,7 +96,7 @@ class Ownership:
             earlier = set(self.users)
             for key, users in [(key, self._guess(key)) for key in keys if key not in earlier]:
                 # The platform of Talos would not bring such a route, so its hosts would end with K3s.
-                leads_elsewhere = key.kind in ROUTE_KINDS and has_other_backends(index.objects[key])
+                leads_elsewhere = key.kind in ROUTE_KINDS and bool(other_backends(index.objects[key]))
                 for user in set(users) - {PLATFORM} if leads_elsewhere else users:
                     self._spread(user, [key], earlier)
 
@@ -109,7 +109,7 @@ class Ownership:
         if _acts_on_namespace(key, manifest):
             return neighbours or {PLATFORM}
         source = self._deployers.source_of(key)
-        backends = [backend.service for rule in entrances(key, manifest) for backend in rule.backends] if key.kind in ROUTE_KINDS else []
+        backends = [backend.service for rule in rules_of(key, self._index.objects) for backend in rule.backends] if key.kind in ROUTE_KINDS else []
         is_forwarded = any(service in self._index.made_by_migrate for service in backends)
         if backends and not is_forwarded and any(service in self._index.objects for service in backends):
             return ()  # its Service leads to no workload

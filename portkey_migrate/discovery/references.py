@@ -12,11 +12,12 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.apps.calls import config_maps_of
+from portkey_migrate.apps.routes import GATEWAY_API, OF_TRAEFIK, ROUTE_KINDS, TRAEFIK_GROUPS, other_backends, parts_of, rules_of
 from portkey_migrate.cluster.workloads import containers_of
 from portkey_migrate.discovery.object_index import CLAIM, LabelIndex, Object, ObjectIndex, annotations_of, labels_of, short_kind
 from portkey_migrate.discovery.objects import ObjectKey
-from portkey_migrate.discovery.routes import ROUTE_KINDS, entrances
 from portkey_migrate.model import value_at
+from portkey_migrate.model.kind_names import kind_name
 
 #: Kinds that select Pods of their namespace, with the path of their LabelSelector.
 POD_SELECTORS = {
@@ -42,7 +43,15 @@ _FIELDS = {
     "certificate": "Secret",
     "secretkey": "Secret",
     "configmapkey": "ConfigMap",
+    "options": "TLSOption",
+    "store": "TLSStore",
 }
+#: Annotations that name objects, with the kind of each.
+_NAMED_FOR_NGINX = {
+    **dict.fromkeys(("auth-secret", "auth-tls-secret", "proxy-ssl-secret"), "Secret"),
+    **dict.fromkeys(("auth-proxy-set-headers", "custom-headers"), "ConfigMap"),
+}
+_NAMED_FOR_TRAEFIK = {"router.middlewares": "Middleware", "router.tls.options": "TLSOption", "service.serverstransport": "ServersTransport"}
 #: Fields of custom resources that can hold anything, or that name what many apps attach to.
 _NOT_SEARCHED = frozenset({"values", "valuesObject", "parentRefs", "dependsOn", "backendRefs", "services"})
 #: Where the source of a volume, such as `secret`, `csi` or `flexVolume`, names a Secret.
@@ -75,6 +84,8 @@ class References:
             "ServiceAccount": self._account,
             "PersistentVolume": self._volume,
             "StatefulSet": self._stateful_set,
+            f"ReferenceGrant.{GATEWAY_API}": self._grant,
+            **{f"TraefikService.{group}": self._traefik_service for group in TRAEFIK_GROUPS},
             **dict.fromkeys(ROUTE_KINDS, self._route),
         }
         for key in index.keys:
@@ -132,6 +143,8 @@ class References:
             self._link(key, self._index.find(kind, namespace or key.namespace, name))
 
     def _service(self, key: ObjectKey, service: Object) -> None:
+        if annotations := annotations_of(service):
+            self._annotations_of_route(key, annotations)
         if selector := value_at(service, "spec.selector"):
             for workload in self._index.pod_labels.select(key.namespace, {"matchLabels": selector}):
                 self._link(workload, key)
@@ -164,29 +177,52 @@ class References:
                 self._link(workload, claim)
 
     def _route(self, key: ObjectKey, route: Object) -> None:
-        for entrance in entrances(key, route):
-            for backend in entrance.backends:
+        for rule in rules_of(key, self._index.objects):
+            for backend in rule.backends:
                 # A route to another computer is no part of the apps beside it, although they can call its Service.
                 if value_at(self._index.objects.get(backend.service), "spec.selector") or backend.service in self._index.owners:
                     self._link(backend.service, key)
-        for kind, name, namespace in _named_objects(route.get("spec")):
-            if kind.lower() != "service":
+        for backend in other_backends(route):
+            self._needs(key, backend["kind"], backend.get("name"), backend.get("namespace") or "")
+        rules = value_at(route, "spec.rules") or []
+        filters = [backend.get("filters") for rule in rules for backend in rule.get("backendRefs") or []]
+        variant = "TCP" if short_kind(key) == "IngressRouteTCP" else ""
+        for kind, name, namespace in _named_objects([route.get("spec"), filters]):
+            if kind == "middleware":
+                self._needs_of_traefik(key, f"Middleware{variant}", name, namespace)
+            elif kind.lower() != "service":
                 self._needs(key, kind, name, namespace)
-        for rule in value_at(route, "spec.routes") or []:
-            for service in rule.get("services") or []:
-                self._needs(key, "ServersTransport", service.get("serversTransport"))
+        for service in (service for rule in value_at(route, "spec.routes") or [] for service in rule.get("services") or []):
+            self._needs_of_traefik(key, f"ServersTransport{variant}", service.get("serversTransport") or "", service.get("namespace") or "")
         self._annotations_of_route(key, annotations_of(route))
 
     def _annotations_of_route(self, key: ObjectKey, annotations: Mapping[str, str]) -> None:
         self._needs(key, "Issuer", annotations.get("cert-manager.io/issuer"))
-        for annotation in ("auth-secret", "auth-tls-secret", "proxy-ssl-secret"):
+        for annotation, kind in _NAMED_FOR_NGINX.items():
             namespace, _, name = annotations.get(f"nginx.ingress.kubernetes.io/{annotation}", "").rpartition("/")
-            self._needs(key, "Secret", name, namespace)
-        for middleware in annotations.get("traefik.ingress.kubernetes.io/router.middlewares", "").split(","):
-            # Traefik joins the namespace and the name with a dash, which both can contain.
-            words = middleware.strip().partition("@")[0].split("-")
-            for cut in range(1, len(words)):
-                self._needs(key, "Middleware", "-".join(words[cut:]), "-".join(words[:cut]))
+            self._needs(key, kind, name, namespace)
+        for annotation, kind in _NAMED_FOR_TRAEFIK.items():
+            for name in annotations.get(f"{OF_TRAEFIK}{annotation}", "").split(","):
+                self._needs_of_traefik(key, kind, name.strip())
+
+    def _needs_of_traefik(self, key: ObjectKey, kind: str, name: str, namespace: str = "") -> None:
+        """In `NAMESPACE-NAME@kubernetescrd`, both parts can contain dashes."""
+        self._needs(key, kind, name, namespace)
+        words = name.removesuffix("@kubernetescrd").split("-") if name.endswith("@kubernetescrd") else []
+        for cut in range(1, len(words)):
+            self._needs(key, kind, "-".join(words[cut:]), "-".join(words[:cut]))
+
+    def _grant(self, key: ObjectKey, grant: Object) -> None:
+        """A ReferenceGrant goes with each object that it allows to refer to its namespace."""
+        for allowed in value_at(grant, "spec.from") or []:
+            for user in self._index.of_kind(kind_name(allowed.get("group") or "", str(allowed.get("kind")))):
+                if user.namespace == allowed.get("namespace") and key.namespace in _namespaces_in(self._index.objects[user].get("spec")):
+                    self._link(user, key)
+
+    def _traefik_service(self, key: ObjectKey, service: Object) -> None:
+        for part in parts_of(service):
+            if part.get("kind") == "TraefikService":
+                self._needs(key, "TraefikService", part["name"], part.get("namespace") or "")
 
     def _any_kind(self, key: ObjectKey, manifest: Object) -> None:
         """Reads an object by the conventions for the names of fields, so that a kind needs no rule of its own."""
@@ -202,6 +238,8 @@ class References:
         if kind in _MAKES_A_SECRET:
             self._link(ObjectKey("Secret", key.namespace, str(value_at(manifest, _MAKES_A_SECRET[kind]) or key.name)), key)
         for named_kind, name, namespace in _named_objects(manifest.get("spec")):
+            if named_kind == "middleware":
+                self._needs_of_traefik(key, "Middleware", name, namespace)
             target = index.find(named_kind, namespace or key.namespace, name)
             if target is None or (key.kind == "HelmRelease" and target.namespace != key.namespace):
                 continue
@@ -256,6 +294,14 @@ def _named_objects(value: Any, field: str = "") -> Iterator[tuple[str, str, str]
         for inner, item in value.items():
             if inner not in _NOT_SEARCHED and inner not in ("name", "namespace"):
                 yield from _named_objects(item, inner)
+
+
+def _namespaces_in(value: Any) -> set[str]:
+    """The namespaces that the references in a spec name."""
+    if isinstance(value, Mapping):
+        own = {value["namespace"]} if isinstance(value.get("namespace"), str) else set()
+        return own | _namespaces_in([item for field, item in value.items() if field != "parentRefs"])
+    return set().union(*map(_namespaces_in, value)) if isinstance(value, list) else set()
 
 
 def _kind_in(field: str) -> str:

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from ipaddress import IPv4Address, IPv4Network, ip_address
+from collections.abc import Iterator
+from ipaddress import IPv4Network
 
+from portkey_migrate.apps.address_pools import LOAD_BALANCERS, Range, address_range, ranges_of
+from portkey_migrate.apps.ingress_address import published_addresses
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.home import Home
-from portkey_migrate.model import value_at
 
 _SIZE = 10  # addresses of the range
 _LAST = 250  # the last address of a network that is proposed
-Range = tuple[IPv4Address, IPv4Address]
 
 
 def free_range(home: Home) -> tuple[str, str] | None:
@@ -19,7 +19,7 @@ def free_range(home: Home) -> tuple[str, str] | None:
 
     What else is in the network cannot be known, so the plan asks.
     """
-    machines = [address for one in home.machines if (address := _ipv4(one.address))]
+    machines = [first for machine in home.machines for first, _ in address_range([machine.address])]
     if not machines:
         return None
     used = [*((one, one) for one in machines), *_used(home.source)]
@@ -39,27 +39,6 @@ def gives_addresses(contents: Contents) -> bool:
 def _used(contents: Contents) -> Iterator[Range]:
     """The addresses of Services, and the ranges from which MetalLB and Cilium take them."""
     for service in contents.all("Service"):
-        yield from _range([str(place.get("ip", "")) for place in value_at(service, "status.loadBalancer.ingress") or []])
-    for pool in contents.all("IPAddressPool"):
-        for text in value_at(pool, "spec.addresses") or []:
-            yield from _range(str(text).split("-"))
-    for pool in contents.all("CiliumLoadBalancerIPPool"):
-        for block in value_at(pool, "spec.blocks") or []:
-            yield from _range(
-                [block["cidr"]] if block.get("cidr") else [str(block.get("start", "")), str(block.get("stop") or block.get("start", ""))]
-            )
-
-
-def _range(texts: Sequence[str]) -> Iterator[Range]:
-    """From the first to the last address. A text is an address or a network. IPv6 does not count."""
-    networks = [IPv4Network(text.strip(), strict=False) for text in texts if _ipv4(text.partition("/")[0].strip())]
-    if networks:
-        yield networks[0].network_address, networks[-1].broadcast_address
-
-
-def _ipv4(text: str) -> IPv4Address | None:
-    try:
-        found = ip_address(text)
-    except ValueError:
-        return None
-    return found if isinstance(found, IPv4Address) else None
+        yield from address_range(published_addresses(service))
+    for pool in contents.all(*(product.pool_kind for product in LOAD_BALANCERS)):
+        yield from ranges_of(pool)

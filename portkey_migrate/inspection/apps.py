@@ -6,11 +6,11 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from portkey_migrate.apps.routes import Backend, rules_of
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.mounts import Mount, pod_specs, volume_of
 from portkey_migrate.discovery.object_index import labels_of
 from portkey_migrate.discovery.objects import ObjectKey
-from portkey_migrate.discovery.routes import Backend, entrances
 from portkey_migrate.discovery.selection import Selecting
 from portkey_migrate.model import Selector, value_at
 from portkey_migrate.plan.secrets import hide
@@ -35,7 +35,7 @@ class Claim:
 
 
 @dataclass(frozen=True)
-class Entrance:
+class FoundHost:
     """A host name."""
 
     name: str
@@ -52,7 +52,7 @@ class FoundApp:
     claims: tuple[Claim, ...]
     shares: tuple[str, ...]  # that its Pods mount without a claim
     folders: tuple[str, ...]  # of its nodes, without those for devices
-    hosts: tuple[Entrance, ...]
+    hosts: tuple[FoundHost, ...]
     calls: tuple[str, ...]  # other apps
     nodes: tuple[str, ...]  # a node selector: the only nodes that can run it; (): any
     addresses: tuple[str, ...]  # of its Services of type LoadBalancer
@@ -104,12 +104,12 @@ def _claims(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount]) -
             yield Claim(key.namespace, key.name, mount.storage, mount.size, mount.node, deletes, backed_up, mount.way)
 
 
-def _hosts(app: AssignedApp, assignment: Assignment) -> Iterator[Entrance]:
+def _hosts(app: AssignedApp, assignment: Assignment) -> Iterator[FoundHost]:
     """The host names that lead to the app. The shortest path of a host says which Service answers there."""
-    rules = [rule for route in app.routes for rule in entrances(route, assignment.objects[route])]
+    rules = [rule for route in app.routes for rule in rules_of(route, assignment.objects)]
     first = {rule.host: rule for rule in sorted(rules, key=lambda rule: (not rule.backends, len(rule.path)), reverse=True)}
     for host in dict.fromkeys(rule.host for rule in rules):
-        yield Entrance(host, _probed_path(app, assignment, first[host].backends[0]) if first[host].backends else "/")
+        yield FoundHost(host, _probed_path(app, assignment, first[host].backends[0]) if first[host].backends else "/")
 
 
 def _probed_path(app: AssignedApp, assignment: Assignment, backend: Backend) -> str | None:

@@ -6,10 +6,10 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from portkey_migrate.apps.routes import ANY_HOST
 from portkey_migrate.cluster.names import ARGOCD
 from portkey_migrate.discovery.custom_kinds import proposed_kinds
 from portkey_migrate.discovery.object_index import CLAIM
-from portkey_migrate.discovery.routes import ANY_HOST
 from portkey_migrate.inspection import installs
 from portkey_migrate.inspection.addresses import free_range
 from portkey_migrate.inspection.applications import for_talos

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.apps.routes import ROUTE_KINDS, rules_of
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.mounts import list_mounts
 from portkey_migrate.discovery.objects import ObjectKey
-from portkey_migrate.discovery.routes import ROUTE_KINDS, entrances
 from portkey_migrate.model import Plan
 from portkey_migrate.model.kind_names import group_and_kind
 
@@ -51,8 +51,8 @@ def _hosts(assignment: Assignment) -> list[dict[str, Any]]:
     hosts = []
     for key in assignment.index.of_kind(*ROUTE_KINDS):
         apps = assignment.places[key].apps
-        for entrance in entrances(key, assignment.objects[key]):
-            services = (assignment.places.get(backend.service) for backend in entrance.backends)
+        for rule in rules_of(key, assignment.objects):
+            services = (assignment.places.get(backend.service) for backend in rule.backends)
             served = sorted({app for service in services if service for app in service.apps if app in apps}) or list(apps)
-            hosts.append({"host": entrance.host, "path": entrance.path, "apps": served, "route": str(key)})
+            hosts.append({"host": rule.host, "path": rule.path, "apps": served, "route": str(key)})
     return sorted(hosts, key=lambda host: (host["host"], host["path"], host["route"]))

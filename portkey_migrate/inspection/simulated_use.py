@@ -5,19 +5,18 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
+from portkey_migrate.apps.routes import ANY_HOST, entry_points_of, rules_of, tls_of
 from portkey_migrate.cluster.names import ARGOCD, CEPH_RBD, FLUX
 from portkey_migrate.cluster.workloads import claims_of_pods, is_on
 from portkey_migrate.discovery.assignment import AssignedApp
 from portkey_migrate.discovery.object_index import CLAIM, labels_of
 from portkey_migrate.discovery.objects import ObjectKey
-from portkey_migrate.discovery.routes import ANY_HOST, entrances
 from portkey_migrate.inspection.apps import FoundApp
 from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.simulated_objects import Manifest, SimulatedObjects
 from portkey_migrate.model import value_at
 from portkey_migrate.model.ways import COPY, REBIND
 from portkey_migrate.nodes.placement import quantity
-from portkey_migrate.platforms import routes
 
 #: The kind of what deploys an app → `deployed` in the lab.
 _DEPLOYED = {"Application": ARGOCD, "HelmRelease": "helm-release", "Kustomization": FLUX}
@@ -89,8 +88,9 @@ class SimulatedUse:
         return [key for key in keys if key.kind not in _NOT_TAKEN and labels_of(self._assignment.objects[key]).get("owner") != "helm"]
 
     def _manifests(self, keys: Sequence[ObjectKey], app: AssignedApp) -> list[Manifest]:
-        read = (routes.read(key.kind, self._assignment.objects[key]) for key in app.routes)
-        certificates = {ObjectKey("Secret", route.namespace, rule.tls_secret) for route in read for rule in route.rules}
+        objects = self._assignment.objects
+        rules = ((route, rule) for route in app.routes for rule in rules_of(route, objects))
+        certificates = {ObjectKey("Secret", route.namespace, tls_of(route.kind, objects[route], rule.host)[1]) for route, rule in rules}
         return [self.objects.manifest(key, app.name) | ({"type": "kubernetes.io/tls"} if key in certificates else {}) for key in keys]
 
     def _deployed(self, app: AssignedApp) -> str:
@@ -120,13 +120,14 @@ class SimulatedUse:
         """Users ask each host that speaks HTTP and leads to a running workload."""
         paths = {host.name: host.path for host in found.hosts if host.path is not None and ANY_HOST not in host.name}
         for key in app.routes:
-            route = routes.read(key.kind, self._assignment.objects[key])
-            is_plain = key.kind == "IngressRoute" and not route.https and not any(rule.tls_secret for rule in route.rules)
-            for entrance in entrances(key, self._assignment.objects[key]):
-                serving = [workload for backend in entrance.backends for workload in self._behind(backend.service, app)]
-                if serving and (path := paths.pop(entrance.host, None)) is not None:
+            route = self._assignment.objects[key]
+            is_plain = key.kind == "IngressRoute" and "web" in (entry_points_of(route) or ["web"]) and not value_at(route, "spec.tls.secretName")
+            for rule in sorted(rules_of(key, self._assignment.objects), key=lambda rule: len(rule.path)):
+                serving = [workload for backend in rule.backends for workload in self._behind(backend.service, app)]
+                if serving and rule.example_path and (path := paths.pop(rule.host, None)) is not None:
+                    path = path if rule.serves(path) else rule.example_path
                     users = {"period": 1.0, "path": path, "writes": all(map(self._keeps_writes, serving)), "port": 80 if is_plain else 443}
-                    yield {"host": entrance.host, "port": 0, "users": users}
+                    yield {"host": rule.host, "port": 0, "users": users}
 
     def _behind(self, service: ObjectKey, app: AssignedApp) -> list[ObjectKey]:
         return [workload for workload in self._running(app) if service in self._assignment.companions_of(workload)]

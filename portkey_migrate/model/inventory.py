@@ -50,7 +50,7 @@ class Host:
     path: str  # shows whether the app works (`http:` in the plan, or `route_path`); "": it cannot be asked by HTTP here
     namespace: str  # of the route
     ingress: str  # the name of the route
-    service: str  # "": the route answers by itself, as a redirect does
+    service: str  # "": no Pod of the app answers, as with a redirect
     port: int  # of the Service
     tls_secret: str  # in the route's namespace; "": the route has no certificate of its own
     kind: str = "Ingress"  # of the route
@@ -58,14 +58,14 @@ class Host:
     route_path: str = "/"  # the path that the route serves
     protocol: str = HTTP  # HTTP, TCP or UDP
     service_namespace: str = ""  # "": that of the route
-    served_by: str = ""  # "KIND/namespace/name" of its IngressClass or Gateway; "": the ingress controller that the plan names
+    served_by: str = ""  # "KIND/namespace/name" of its IngressClass or Gateway, or `traefik`; "": the controller that the plan names
     source_address: str = ""  # at which that controller serves on the source; "": unknown, or an earlier release began the move
     target_address: str = ""  # the same on the target, when the move began
     listener_port: int = 0  # on which that controller serves it; 0: the usual one of HTTP or HTTPS
 
     @property
     def uses_tls(self) -> bool:
-        return bool(self.tls_secret or self.https)
+        return self.https or (bool(self.tls_secret) and self.listener_port != 80)  # noqa: PLR2004 (the port of HTTP)
 
     @property
     def public_port(self) -> int:
@@ -100,6 +100,16 @@ class OpenPort:
 
     def service_ref(self, side: str) -> Ref:
         return Ref(side, "Service", self.namespace, self.service)
+
+
+@dataclass(frozen=True)
+class NetworkNeeds:
+    """What an app needs of the network of K3s, and neither a relay nor Talos gives it."""
+
+    udp_services: tuple[str, ...] = ()  # "namespace/name" of its Services with a port that is not TCP
+    udp_calls: tuple[str, ...] = ()  # the same for the Services of other apps that its settings name
+    cluster_ips: Mapping[str, str] = field(default_factory=dict)  # that it names or fixes → "namespace/name" of their Service
+    pod_networks: tuple[str, ...] = ()  # the private networks that its settings name, if Pods of K3s are in one of them
 
 
 @dataclass(frozen=True)
@@ -189,12 +199,13 @@ class AppInventory:
     versions: tuple[tuple[str, str], ...] = ()  # "KIND/namespace/name" and `version_of` of each object, to notice a later change
     helm_objects: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects that `helm upgrade` changes
     open_ports: tuple[OpenPort, ...] = ()
+    network_needs: NetworkNeeds = NetworkNeeds()
+    route_namespaces: tuple[str, ...] = ()  # that have no member, but a route of the app or an object that it needs
 
     def address_of(self, host: Host, side: str) -> str:
         """The address at which a cluster served a host when the move began; "" if it is unknown."""
-        if host.served_by:
-            return host.source_address if side == "source" else host.target_address
-        return self.source_address if side == "source" else self.target_address
+        own, planned = (host.source_address, self.source_address) if side == "source" else (host.target_address, self.target_address)
+        return own or ("" if host.served_by else planned)
 
     traffic: str = BY_ROUTES  # how users and callers reach it on the other cluster
     relays: tuple[Relay, ...] = ()  # (): no Service selects it, or the clusters never run together
@@ -224,8 +235,9 @@ class AppInventory:
 
     @property
     def target_namespaces(self) -> tuple[str, ...]:
-        """Its namespaces, and those of the Services that it calls: a move creates them on the target."""
-        return tuple(dict.fromkeys((*(() if self.installed else self.namespaces), *(service.namespace for service in self.calls))))
+        """Its namespaces, those of its routes, and those of the Services that it calls: a move creates them on the target."""
+        own = () if self.installed else (*self.namespaces, *self.route_namespaces)
+        return tuple(dict.fromkeys((*own, *(service.namespace for service in self.calls))))
 
     def way_of(self, volume: Volume) -> str:
         """The way of a volume. Earlier releases recorded one for all volumes of an app, as the storage of the source."""

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.ingress_address import controller_address
 from portkey_migrate.cluster.context import Context, PlannedCall
 from portkey_migrate.cluster.names import ARGOCD
 from portkey_migrate.errors import UnknownName
@@ -71,15 +72,10 @@ class Ingress(Product):
     """An ingress controller. Users reach that of the source. After the switchover, it forwards them to that of the target."""
 
     ingress_class: ClassVar[str]  # the IngressClass of its Ingresses
-    kinds: ClassVar[tuple[str, ...]] = ("Ingress",)  # the kinds of objects with which an app can name its hosts
 
     def address(self, context: Context) -> str:
         """The address on which it serves; "" if it has none."""
-        raise NotImplementedError
-
-    def problem(self, kind: str, route: Mapping[str, Any], context: Context) -> str:
-        """Why it cannot forward an object of `kinds` to the other cluster; "" if it can."""
-        return ""
+        return controller_address(context, self.side, self.name)
 
     def prepare_forwarding(self, inventory: AppInventory) -> list[Item]:
         """Creates Services that point to the ingress of the other cluster."""

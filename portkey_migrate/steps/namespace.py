@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 
 from portkey_migrate.apps.network_policies import namespace_keys
 from portkey_migrate.apps.pod_security import ENFORCE, needs_privileged
+from portkey_migrate.apps.route_addresses import GATEWAY, readable
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import FENCE, MADE_BY_FIELD, WITHOUT_HELPER_PODS, lineage_of, quota_key
 from portkey_migrate.cluster.workloads import pod_spec
@@ -65,9 +66,13 @@ class MakeNamespace(Step):
 
 
 def _selected_labels(namespace: Mapping[str, Any], context: Context) -> Fields:
-    """The labels by which a policy of K3s admits the namespace. Others could switch on a program of Talos, such as a service mesh."""
+    """The labels by which a policy or a Gateway of K3s admits the namespace. Others could switch on a program of Talos, such as a service mesh."""
     labels = {key: value for key, value in (value_at(namespace, "metadata.labels") or {}).items() if not key.startswith(_NOT_SELECTED)}
     keys = {key for policy in context.list("source", "NetworkPolicy") for key in namespace_keys(policy)} if labels else set()
+    gateways = readable(context, "source", GATEWAY) if labels else ()
+    listeners = (listener for gateway in gateways or () for listener in value_at(gateway, "spec.listeners") or ())
+    for selector in (value_at(listener, "allowedRoutes.namespaces.selector") or {} for listener in listeners):
+        keys |= {*(selector.get("matchLabels") or ()), *(term["key"] for term in selector.get("matchExpressions") or ())}
     return {f"metadata.labels.{escape_key(key)}": value for key, value in labels.items() if key in keys}
 
 

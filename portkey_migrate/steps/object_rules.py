@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from portkey_migrate.apps.routes import GATEWAY_API, ROUTE_KINDS, TRAEFIK_GROUPS
 from portkey_migrate.cluster.workloads import REPLICAS, WORKLOADS
 from portkey_migrate.model import Fields, escape_key, flatten, value_at
 
@@ -19,11 +20,18 @@ _OF_THE_SOURCE = (
 )
 #: Fields of a Service that a cluster sets, or that ask for an address of its network.
 _ADDRESSES = ("clusterIP", "clusterIPs", "healthCheckNodePort", "ipFamilies", "ipFamilyPolicy", "externalIPs", "loadBalancerIP", "loadBalancerClass")
+#: What routes name, or what allows their references. They only configure an ingress controller.
+_OF_ROUTES = (
+    *("ServersTransport", "Middleware", "ServersTransport.traefik.containo.us", "Middleware.traefik.containo.us"),
+    *(f"{kind}.{group}" for kind in ("ServersTransportTCP", "MiddlewareTCP", "TLSOption", "TraefikService") for group in TRAEFIK_GROUPS),
+    *(f"{kind}.{GATEWAY_API}" for kind in ("ReferenceGrant", "BackendTLSPolicy")),
+)
 #: An object is created after those that it needs. Kinds that are not named come in place of `*`.
 _ORDER = (
     *("PriorityClass", "LimitRange", "ServiceAccount", "ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding", "ConfigMap", "Secret"),
     *("Service", "Endpoints", "EndpointSlice", *WORKLOADS, "HorizontalPodAutoscaler", "PodDisruptionBudget", "NetworkPolicy", "*"),
-    *("Middleware", "Ingress", "IngressRoute", "ResourceQuota", "HelmRelease", "Kustomization"),
+    # A route leads to the running app as soon as it exists, so whatever protects it comes first.
+    *(*_OF_ROUTES, *ROUTE_KINDS, "ResourceQuota", "HelmRelease", "Kustomization"),
     # Their server does not run yet, so they would refuse the objects above.
     *("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"),
 )
@@ -82,6 +90,7 @@ _CHART_SOURCES = {"HelmRepository": "HelmRepository", "GitRepository": "GitRepos
 _DEFAULT = Rule()
 _RULES: Mapping[str, Rule] = {
     **{kind: Rule(stopped=workload.stopped) for kind, workload in WORKLOADS.items()},
+    **dict.fromkeys((*_OF_ROUTES, *ROUTE_KINDS), _DEFAULT),
     # Other steps create them.
     **dict.fromkeys(("Namespace", "PersistentVolume", "PersistentVolumeClaim", "ReplicationSource"), Rule(is_copied=False)),
     # A copy would run a second time, or restore a backup over the data.

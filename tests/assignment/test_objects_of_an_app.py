@@ -2,8 +2,8 @@
 
 import pytest
 
+from portkey_migrate.apps.routes import rules_of
 from portkey_migrate.discovery.objects import ObjectKey
-from portkey_migrate.discovery.routes import entrances
 from tests.assignment.manifests import claim, ingress, manifest, place_of, proposed, service, website, workload
 
 ACCOUNT = [{"kind": "ServiceAccount", "namespace": "default", "name": "robot"}]
@@ -151,7 +151,7 @@ def test_backup_that_runs_is_no_workload_and_its_cache_is_not_moved():
 @pytest.mark.parametrize("name", ["front", "public"])
 def test_routes_of_traefik_and_the_gateway_api_are_read_alike(name):
     route = next(found for found in OF_THE_WIKI if found["metadata"]["name"] == name)
-    assert entrances(ObjectKey.of(route), route) == [("a.example", "/a", (("default", "wiki", "80"),))]
+    assert [rule[:3] for rule in rules_of(ObjectKey.of(route), {ObjectKey.of(route): route})] == [("a.example", "/a", (("default", "wiki", "80"),))]
 
 
 @pytest.mark.parametrize(

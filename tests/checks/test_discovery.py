@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
@@ -10,17 +9,22 @@ import pytest
 
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.errors import Blocked, NotServed
-from portkey_migrate.model import App, Member
+from portkey_migrate.model import App, AppInventory, Member
 
 from .conftest import APP, HOST, INVENTORY, Clusters, make_object
 
 DEPLOYMENT, INGRESS, SERVICE = ("Deployment", "speedtest", "speedtest"), ("Ingress", "speedtest", "speedtest"), ("Service", "speedtest", "speedtest")
 
 
+def _as_recorded_by_hand(inventory: AppInventory) -> AppInventory:
+    return replace(inventory, owned=(), versions=(), hosts=tuple(replace(host, source_address="", target_address="") for host in inventory.hosts))
+
+
 def test_inventory_is_read_from_the_source(clusters: Clusters) -> None:
     """It contains members, host, Service, Secrets and both addresses."""
     found = read_inventory(APP, clusters.context(), "none")
-    assert replace(found, owned=(), versions=()) == INVENTORY
+    assert _as_recorded_by_hand(found) == INVENTORY
+    assert (found.hosts[0].source_address, found.hosts[0].target_address) == (INVENTORY.source_address, INVENTORY.target_address)
     assert {"Deployment/speedtest/speedtest", "Ingress/speedtest/speedtest", "Secret/speedtest/keys"} <= set(found.owned)
 
 
@@ -36,7 +40,7 @@ def test_namespace_comes_from_the_argo_cd_application(clusters: Clusters) -> Non
 def test_source_without_argo_cd_can_be_planned(clusters: Clusters) -> None:
     """The namespace is then the name of the app. The checks report the missing API."""
     clusters.source.unserved = {"Application"}
-    assert replace(read_inventory(APP, clusters.context(), "none"), owned=(), versions=()) == INVENTORY
+    assert _as_recorded_by_hand(read_inventory(APP, clusters.context(), "none")) == INVENTORY
 
 
 def test_app_with_data_is_rejected_if_the_volsync_api_is_missing(clusters: Clusters) -> None:
@@ -92,19 +96,6 @@ def _rules(c: Clusters) -> Any:
     return c.source.objects[INGRESS]["spec"]["rules"]
 
 
-def _second_backend(c: Clusters) -> None:
-    _rules(c)[0]["http"]["paths"].append({"path": "/x", "backend": {"service": {"name": "other", "port": {"number": 1}}}})
-
-
-def _rewritten_path(c: Clusters) -> None:
-    c.source.objects[INGRESS]["metadata"]["annotations"] = {"nginx.ingress.kubernetes.io/rewrite-target": "/$2"}
-
-
-def _second_host_of_another_app(c: Clusters) -> None:
-    c.source.put(make_object("Service", "other", spec={"selector": {"app": "other"}, "ports": [{"port": 1}]}))
-    _rules(c).append({"host": "b.example.org", "http": {"paths": [{"backend": {"service": {"name": "other", "port": {"number": 1}}}}]}})
-
-
 def test_ingress_can_serve_several_hosts(clusters: Clusters) -> None:
     _rules(clusters).append({**_rules(clusters)[0], "host": "b.example.org"})
     clusters.source.objects[INGRESS]["spec"]["tls"].append({"hosts": ["b.example.org"], "secretName": "b-tls"})
@@ -116,36 +107,11 @@ def test_ingress_can_serve_several_hosts(clusters: Clusters) -> None:
     assert [route.name for route in found.routes] == ["speedtest"]
 
 
-@pytest.mark.parametrize(
-    ("fault", "message"),
-    [
-        (lambda c: c.source.objects.pop(DEPLOYMENT), "namespace speedtest has no workload named speedtest"),
-        (lambda c: c.source.put(make_object("Ingress", "second", spec={})), "Ingress second serves no host"),
-        (lambda c: _rules(c).append({"host": "b.example.org"}), "has 0 backends for b.example.org"),
-        (lambda c: _rules(c).append({**_rules(c)[0], "host": "b.example.org"}), "has a certificate for only some of its hosts"),
-        (_second_host_of_another_app, "Service other selects no Pod of the app's members"),
-        (lambda c: _rules(c)[0].update({"host": "*.example.org"}), r"serves \*\.example\.org"),
-        (_second_backend, "has 2 backends"),
-        (_rewritten_path, "annotation rewrite-target of Ingress speedtest"),
-        (lambda c: c.source.objects.pop(SERVICE), "uses Service speedtest, which does not exist"),
-        (lambda c: c.source.objects[SERVICE]["spec"].update({"ports": [{"port": 9}]}), "has no port http"),
-        (
-            lambda c: c.source.put(make_object("Ingress", "o", "other", spec={"rules": [{"host": HOST}]})),
-            "is also served by Ingress other/o",
-        ),
-        (lambda c: c.source.objects.pop(("Service", "ingress-nginx", "ingress-nginx-controller")), "has no address"),
-        (
-            lambda c: c.source.objects[SERVICE]["spec"].update({"type": "LoadBalancer", "externalTrafficPolicy": "Local"}),
-            "could not forward its clients to Talos",
-        ),
-    ],
-)
-def test_app_that_cannot_be_moved_completely_is_rejected(clusters: Clusters, fault: Callable[[Clusters], Any], message: str) -> None:
-    fault(clusters)
-    with pytest.raises(Blocked, match=message) as caught:
+def test_app_without_its_workload_is_rejected(clusters: Clusters) -> None:
+    clusters.source.objects.pop(DEPLOYMENT)
+    with pytest.raises(Blocked, match="namespace speedtest has no workload named speedtest") as caught:
         read_inventory(APP, clusters.context(), "none")
-    assert caught.value.data["check"] == "app-is-as-planned"
-    assert caught.value.exit == 3
+    assert (caught.value.data["check"], caught.value.exit) == ("app-is-as-planned", 3)
 
 
 def test_app_without_an_ingress_is_accepted(clusters: Clusters) -> None:
@@ -154,10 +120,9 @@ def test_app_without_an_ingress_is_accepted(clusters: Clusters) -> None:
 
 
 def test_ingress_of_another_workload_is_left_out(clusters: Clusters) -> None:
-    """One that leads to no workload is not ignored."""
+    """One that leads to no workload moves with the app beside it, and is not asked."""
     clusters.source.objects[SERVICE]["spec"]["selector"] = {"app": "x"}
-    with pytest.raises(Blocked, match=r"selects no Pod of the app.s members"):
-        read_inventory(APP, clusters.context(), "none")
+    assert [(host.service, host.path) for host in read_inventory(APP, clusters.context(), "none").hosts] == [("", "")]
     template = {"metadata": {"labels": {"app": "x"}}, "spec": {"containers": [{"name": "c"}]}}
     clusters.source.put(make_object("Deployment", "x", spec={"template": template}))
     assert read_inventory(APP, clusters.context(), "none").hosts == ()

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.discovery.inventory import _refuse_equal_names, read_inventory
+from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.discovery.reading import unassigned_objects
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, Cluster, Plan, Selector
@@ -47,7 +47,6 @@ def selecting(*names):
 @pytest.mark.parametrize(
     ("objects", "app", "message"),
     [
-        (http_route(), SPEEDTEST, "HTTPRoute web cannot be moved"),
         (database(), selecting("Cluster/db"), "Cluster.db.example.org speedtest/db is run by an operator"),
         ([*database(), make_object("Secret", "keys", owner=("Cluster", "db"))], SPEEDTEST, "its Secret keys comes from the operator of Cluster"),
         ([make_object("Pod", "alone", spec={"containers": [{"name": "c"}]})], selecting("Pod/alone"), "Pod speedtest/alone belongs to no Deployment"),
@@ -62,18 +61,10 @@ def test_only_its_own_app_is_refused(clusters, objects, app, message):
     assert [member.name for member in read_inventory(NEIGHBOUR, context, "none").members] == ["neighbour"]
 
 
-def test_routes_of_one_name_in_two_namespaces_refuse_the_app(clusters):
-    inventory = read_inventory(SPEEDTEST, context_of(clusters), "none")
-    twin = replace(inventory.hosts[0], namespace="west")
-    with pytest.raises(Blocked, match="it has Ingress speedtest in 2 namespaces"):
-        _refuse_equal_names(SPEEDTEST, replace(inventory, hosts=(*inventory.hosts, twin)))
-
-
-def test_route_can_be_left_behind_as_the_refusal_says(clusters):
+def test_route_moves_with_its_app_unless_the_plan_leaves_it_behind(clusters):
     clusters.source.put(*http_route())
-    with pytest.raises(Blocked) as refusal:
-        read_inventory(SPEEDTEST, context_of(clusters), "none")
-    app = replace(SPEEDTEST, objects_left_behind=(refusal.value.why.partition("[")[2].rstrip("]"),))
+    assert len(read_inventory(SPEEDTEST, context_of(clusters), "none").routes) == 2
+    app = replace(SPEEDTEST, objects_left_behind=("HTTPRoute.gateway.networking.k8s.io/speedtest/web",))
     assert [route.kind for route in read_inventory(app, context_of(clusters, app), "none").routes] == ["Ingress"]
 
 

@@ -8,7 +8,6 @@ import pytest
 from portkey_migrate import checks, recipes
 from portkey_migrate.cluster.workloads import ON_NO_NODE, STOPPED_LABEL
 from portkey_migrate.discovery.inventory import read_inventory
-from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Member, Selector, Volume
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.volume import Retain
@@ -109,10 +108,8 @@ def test_only_workloads_of_one_name_get_longer_step_names(clusters):
     assert len(set(names)) == len(names)
 
 
-def test_only_an_app_with_a_route_needs_an_ingress_controller(clusters):
+def test_app_without_a_route_needs_no_ingress_controller(clusters):
     del clusters.source.objects["Service", "ingress-nginx", "ingress-nginx-controller"]
-    with pytest.raises(Blocked, match="Ingress speedtest cannot be moved"):
-        read_inventory(WHOLE, clusters.context(), "none")
     del clusters.source.objects[INGRESS]
     inventory = read_inventory(WHOLE, clusters.context(), "none")
     without = replace(inventory, platforms={side: {"ingress": "none"} for side in ("source", "target")})

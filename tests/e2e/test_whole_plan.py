@@ -12,7 +12,7 @@ ANSWERS = {
     "installer": "factory.talos.dev/metal-installer/abc:v1.12.3",
     "restic": "rest:http://192.168.1.1:8000/a",
 }
-SERVICE = "/api/v1/namespaces/notes/services/notes"
+UNLISTED_KIND = {"apiVersion": "traefik.io/v1alpha1", "kind": "TLSStore", "metadata": {"namespace": "notes", "name": "notes"}, "spec": {}}
 WEBHOOK = {
     "apiVersion": "admissionregistration.k8s.io/v1",
     "kind": "ValidatingWebhookConfiguration",
@@ -45,13 +45,11 @@ def test_no_machine_is_converted_for_a_plan_that_cannot_finish(case, tmp_path_fa
     def blocked():
         return {(result["subject"], result["check"]) for result in alone.json("preflight")["checks"] if result["verdict"] == "block"}
 
-    source.patch(
-        SERVICE, {"spec": {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "ports": [{"name": "http", "port": 80, "targetPort": 8080}]}}
-    )
+    source.kubectl("create", "--filename=-", stdin=json.dumps(UNLISTED_KIND))
     assert blocked() == {("app/notes", "app-is-as-planned"), ("K3s", "data-on-machines-is-in-the-plan")}  # the claim of a refused app stays
-    assert "an app that cannot move: notes: Service notes has externalTrafficPolicy Local" in begin()
+    assert "an app that cannot move: notes: the plan does not say whether to copy TLSStore" in begin()
 
-    source.patch(SERVICE, {"spec": {"type": "ClusterIP", "externalTrafficPolicy": None}})
+    source.kubectl("delete", "tlsstore", "notes", "--namespace=notes")
     source.kubectl("create", "namespace", "later")
     source.kubectl("create", "deployment", "later", "--namespace=later", "--image=registry.example/later:1", "--replicas=0")
     wait_for("the app to answer again", lambda: blocked() == {("K3s", "everything-is-assigned")})

@@ -9,7 +9,7 @@ app:
     gitops-pause-is-tolerated hosts-answer-before-the-move image-names-are-plain nothing-else-mounts-the-volume permissions-suffice
     same-ceph secret-generator-is-quiet secrets-are-equal secrets-are-there source-is-serving statefulsets-keep-their-claims
     storage-drivers-are-on-target target-gitops-is-paused target-nodes-are-ready tls-secret-is-there vm-snapshot-exists vm-snapshot-is-fresh
-    node-selectors-match api-server-works-without-the-app
+    node-selectors-match api-server-works-without-the-app addresses-can-move
   advance prepared quiesced: >-
     is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open backup-is-fresh
     backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
@@ -18,7 +18,7 @@ app:
     only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained
-    node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app
+    node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
   advance started routed: >-
     backup-is-fresh backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
@@ -26,7 +26,7 @@ app:
     only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained
-    node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app
+    node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
   advance routed protected: permissions-suffice restic-has-one-writer rollback-is-possible target-gitops-is-paused target-repository-is-its-own
   advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer dns-has-one-owner permissions-suffice rollback-is-possible
   advance committed reclaimed: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer

@@ -1,6 +1,5 @@
 """Layouts that are common in home clusters. `migrate init` plans each one, and each app then moves or is refused by the name of its obstacle."""
 
-from contextlib import nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -35,27 +34,27 @@ MOVES = {
     "daemonset-app": {"tunnel": "singleton"},
     "exporter-as-database": {"recipes": "copy"},
     "flux-with-volsync": {"budget": "copy"},
+    "gateway-api": {"wiki": "stateless"},
+    "host-with-two-services": {"chat": "stateless"},
     "image-by-tag": {"diary": "handover"},
     "nas-share-is-copied": {"video": "copy"},
     "no-ingress-controller": {"dns": "stateless"},
     "one-kustomization-for-all": {"notes": "stateless", "todo": "stateless"},
     "platform-as-app": {},
+    "preflight-before-talos": {"page": "stateless"},
     "prometheus-history": {},
+    "rewrite-target": {"site": "stateless"},
+    "route-without-host": {"sso": "stateless"},
     "shared-namespace": {"books": "stateless", "films": "stateless"},
     "shared-nfs-folder": {"music": "shared", "tagger": "shared"},
+    "traffic-policy-local": {"torrent": "stateless"},
+    "two-ingress-controllers": {"blog": "stateless"},
     "unknown-storage-driver": {"feeds": "copy"},
     "warning-is-cut-off": {"old": "stateless"},
 }
 #: The app that cannot move, and how its refusal begins.
 REFUSALS = {
     "cloudnative-pg": ("shop", "Cluster.postgresql.cnpg.io shop/db is run by an operator"),
-    "gateway-api": ("wiki", "HTTPRoute wiki cannot be moved"),
-    "host-with-two-services": ("chat", "Ingress chat has 2 backends"),
-    "preflight-before-talos": ("page", "Service page has externalTrafficPolicy Local"),
-    "rewrite-target": ("site", "the annotation rewrite-target of Ingress site"),
-    "route-without-host": ("sso", "IngressRoute outpost serves *"),
-    "traffic-policy-local": ("torrent", "Service torrent has externalTrafficPolicy Local"),
-    "two-ingress-controllers": ("blog", "Ingress blog cannot be moved: K3s has several controllers"),
 }
 
 
@@ -141,12 +140,11 @@ def test_each_volume_has_its_way(name, ways, tmp_path):
     assert Case(name, tmp_path).ways() == ways
 
 
-@pytest.mark.parametrize(("address", "is_refused"), [("192.168.1.201", False), ("192.168.1.202", True)])
-def test_ingress_moves_only_with_the_controller_that_forwards(address, is_refused, tmp_path):
-    case = Case("two-ingress-controllers", tmp_path)
+@pytest.mark.parametrize("address", ["192.168.1.201", "192.168.1.202"])
+def test_ingress_is_asked_at_the_controller_that_serves_it(address, tmp_path):
+    case = Case("two-ingress-controllers", tmp_path, [manifest("IngressClass//internal", {"controller": "k8s.io/internal"})])
     case.objects.get(ObjectKey("Ingress", "blog", "blog"))["status"] = {"loadBalancer": {"ingress": [{"ip": address}]}}
-    with pytest.raises(Blocked, match="several controllers") if is_refused else nullcontext():
-        assert case.inventory("blog").source_address == address
+    assert [host.source_address for host in case.inventory("blog").hosts] == [address]
 
 
 def test_plan_does_not_offer_to_give_up_the_database_of_an_app(tmp_path):

@@ -21,10 +21,14 @@ STATES = ("planned", "prepared", "quiesced", "transferred", "started", "routed",
 
 #: Before anything is created on Talos.
 PREPARATION = (
+    "addresses-can-move",
     "api-server-works-without-the-app",
     "app-is-as-planned",
     "app-is-not-on-the-target",
     "app-keeps-no-data",
+    "app-needs-no-cluster-ip",
+    "app-needs-no-peer-address",
+    "app-needs-no-udp-relay",
     "backup-is-fresh",
     "backup-keeps-three",
     "callers-still-reach-the-app",
@@ -42,10 +46,12 @@ PREPARATION = (
     "hosts-answer-before-the-move",
     "image-names-are-plain",
     "kinds-are-served",
+    "node-ports-are-free",
     "node-selectors-match",
     "nothing-else-mounts-the-volume",
     "permissions-suffice",
     "relays-fit",
+    "routes-are-served",
     "same-ceph",
     "secret-generator-is-quiet",
     "secrets-are-equal",
@@ -54,6 +60,7 @@ PREPARATION = (
     "stand-in-is-current",
     "statefulsets-keep-their-claims",
     "storage-drivers-are-on-target",
+    "target-enforces-policies",
     "target-gitops-is-paused",
     "target-nodes-are-ready",
     "tls-secret-is-there",
@@ -62,6 +69,7 @@ PREPARATION = (
 )
 #: Before users can notice the move. Days can have passed since the preparation, so many of its checks run again.
 CUTOVER = (
+    "addresses-can-move",
     "api-server-works-without-the-app",
     "backup-is-fresh",
     "backup-is-real",

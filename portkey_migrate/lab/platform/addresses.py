@@ -49,9 +49,10 @@ class MetalLB(ServiceAddresses):
     kinds = frozenset({"Service", "IPAddressPool"})
     annotations = ("metallb.io/loadBalancerIPs", "metallb.universe.tf/loadBalancerIPs")
 
-    def _pool(self, world: Simulation) -> Iterator[str]:
+    def _pool(self, world: Simulation, service: Object, *, is_requested: bool) -> Iterator[str]:
+        del service
         for pool in self.list(world, "IPAddressPool"):
-            for block in items_at(pool, "spec", "addresses"):
+            for block in items_at(pool, "spec", "addresses") if is_requested or pool["spec"].get("autoAssign", True) else ():
                 first, _, last = block.partition("-")
                 if last:
                     start, end = ipaddress.ip_address(first.strip()), ipaddress.ip_address(last.strip())

@@ -103,16 +103,20 @@ class ServiceAddresses(Controller):
             wanted = [address for address in text.split(",") if address]
             if has and (not wanted or set(wanted) == set(has)):
                 continue
-            free = [address for address in self._pool(world) if address not in used or address in has]
+            free = [address for address in self._pool(world, service, is_requested=bool(wanted)) if address not in used or address in has]
             new = [address for address in wanted if address in free] if wanted else free[:1]
             if new and new != has:
                 used |= {*new}
                 self.patch(world, service, {"status": {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"} for address in new]}}})
         return None
 
-    def _pool(self, world: Simulation) -> Iterator[str]:
+    def _pool(self, world: Simulation, service: Object, *, is_requested: bool) -> Iterator[str]:
+        """The addresses that a Service may get. Of a selector, only the terms with `In` for its name and its namespace are read."""
+        del is_requested
+        labels = {f"io.kubernetes.service.{key}": service["metadata"][key] for key in ("namespace", "name")}
         for pool in self.list(world, "CiliumLoadBalancerIPPool"):
-            for block in items_at(pool, "spec", "blocks"):
+            terms = items_at(pool, "spec", "serviceSelector", "matchExpressions")
+            for block in items_at(pool, "spec", "blocks") if all(labels.get(term["key"]) in term["values"] for term in terms) else ():
                 if "cidr" in block:
                     yield from map(str, ipaddress.ip_network(block["cidr"], strict=False))
                 elif "start" in block:

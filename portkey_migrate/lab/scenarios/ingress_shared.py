@@ -1,4 +1,4 @@
-"""The app's Ingress has a second host without a certificate. One route cannot forward both with HTTPS and without it."""
+"""The app's Ingress has a second host without a certificate. It moves as it is, and both hosts answer as before."""
 
 from typing import Any
 
@@ -16,4 +16,6 @@ def apply(world: Simulation, app: str) -> None:
     commit_change(world, "source", app, with_second_host)
 
 
-SCENARIO = Scenario("ingress-shared", "Only one of two hosts of the app's Ingress on the source has a certificate.", apply, needs=("host",))
+SCENARIO = Scenario(
+    "ingress-shared", "Only one of two hosts of the app's Ingress on the source has a certificate.", apply, needs=("host",), passes=True
+)

@@ -1,4 +1,4 @@
-"""A Service of the app has an address of its own, which clients outside the clusters use. It gets another one on the target.
+"""A Service of the app has a node port, which clients outside the clusters use at the address of a node of the source.
 
 See facts/kubernetes#connections-between-clusters.
 """
@@ -11,9 +11,9 @@ from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
 
 def apply(world: Simulation, app: str) -> None:
     found = world.store.list("source", "Service", app)[0]["spec"]
-    spec = {"type": "LoadBalancer", "selector": found["selector"], "ports": [{"name": "lan", "port": 7000, "protocol": "TCP"}]}
+    spec = {"type": "NodePort", "selector": found["selector"], "ports": [{"name": "lan", "port": 7000, "protocol": "TCP"}]}
     service = {"kind": "Service", "metadata": {"name": "lan", "namespace": app}, "spec": spec}
     world.store.create("source", "Service", with_server_defaults(world, "source", service), INITIAL_WRITER)
 
 
-SCENARIO = Scenario("service-with-address", "A Service of the app has an address of its own.", apply, needs=("service",))
+SCENARIO = Scenario("service-with-address", "A Service of the app has a node port.", apply, needs=("service",))

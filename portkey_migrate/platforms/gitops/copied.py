@@ -40,15 +40,22 @@ def refuse_unlisted_kinds(inventory: AppInventory, context: Context) -> None:
         raise Blocked(f"the plan does not say whether to copy {listed(unlisted)}, which may act outside the cluster", why=fix)
 
 
+def changing_class(inventory: AppInventory) -> list[Ref]:
+    """The Ingresses that get the class of another controller, because the plan names that one for Talos."""
+    source, target = (cluster.ingress.ingress_class for cluster in clusters_of(inventory.platforms))
+    hosts = inventory.hosts if source and target and source != target else ()
+    return list(dict.fromkeys(host.ref("source") for host in hosts if host.kind == "Ingress" and not host.served_by))
+
+
 def copy_objects(inventory: AppInventory) -> list[Item]:
     """One step for each of `inventory.objects`."""
-    source, target = (cluster.ingress.ingress_class for cluster in clusters_of(inventory.platforms))
+    changing, new_class = changing_class(inventory), clusters_of(inventory.platforms)[1].ingress.ingress_class
     steps: list[Item] = []
     for kind, namespace, name in (text.split("/", 2) for text in inventory.objects):
         if kind == "Secret":
             steps.append(CopyLabelledSecret(namespace, name))
         else:
-            steps.append(CopyObject(kind, namespace, name, target if kind == "Ingress" and source != target else ""))
+            steps.append(CopyObject(kind, namespace, name, new_class if Ref("source", kind, namespace, name) in changing else ""))
     return steps
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
-from portkey_migrate.model import AppInventory
+from portkey_migrate.model import AppInventory, value_at
 from portkey_migrate.platforms import GitOps, clusters_of
-from portkey_migrate.platforms.gitops.copied import copy_objects, objects_to_copy, refuse_unlisted_kinds
+from portkey_migrate.platforms.gitops.copied import changing_class, copy_objects, objects_to_copy, refuse_unlisted_kinds
 from portkey_migrate.steps.copied_backup import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.steps.items import Item
 
@@ -42,10 +42,9 @@ class NoGitOps(GitOps):
 
 def _refuse_other_ingress(inventory: AppInventory, context: Context) -> None:
     """An Ingress can be given another class, if it uses nothing that only one controller understands."""
-    source, target = (one.ingress for one in clusters_of(inventory.platforms))
-    for host in inventory.hosts if source.ingress_class != target.ingress_class else ():
-        if host.kind not in target.kinds:
-            raise Blocked(f"{host.kind} {host.ingress} is for {source.name}, and the target has {target.name}", why="replace it with an Ingress")
-        annotations = (context.get(host.ref("source")).object or {}).get("metadata", {}).get("annotations") or {}
+    source, target = (cluster.ingress for cluster in clusters_of(inventory.platforms))
+    for ingress in changing_class(inventory):
+        annotations = value_at(context.get(ingress).object, "metadata.annotations") or {}
         if own := sorted(key for key in annotations if key.startswith(_OF_A_CONTROLLER)):
-            raise Blocked(f"Ingress {host.ingress} has the annotation {own[0]} for {source.name}, and the target has {target.name}")
+            what = f"Ingress {ingress.name} has the annotation {own[0]} for {source.name}, and the target has {target.name}"
+            raise Blocked(what, why=f"remove the annotation, or install {source.name} on Talos and name it in phases/migration.yaml")

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
 
-from portkey_migrate.apps.ingress_address import address_of, addresses, controller_services, published_addresses, service_of
+from portkey_migrate.apps.ingress_address import service_of
 from portkey_migrate.cluster.context import Context, PlannedCall
-from portkey_migrate.cluster.names import nginx_annotation
-from portkey_migrate.model import AppInventory, value_at
+from portkey_migrate.model import AppInventory
 from portkey_migrate.platforms import Ingress
 from portkey_migrate.steps.items import Check, Item, Undo
 from portkey_migrate.steps.traffic import ClosedService, CloseRoute, ProbeIngress, ProxyEndpoints, ProxyService, Route
@@ -19,31 +17,6 @@ class IngressNginx(Ingress):
 
     name = "ingress-nginx"
     ingress_class = "nginx"
-
-    def address(self, context: Context) -> str:
-        if self.side not in context.systems:
-            return ""
-        if context.get(service_of(context, self.side)).object is None:
-            return address_of(context, self.side, self.name)
-        return next(iter(addresses(context, self.side)), "")
-
-    def problem(self, kind: str, route: Mapping[str, Any], context: Context) -> str:
-        name = f"{kind} {route['metadata']['name']}"
-        if value_at(route, nginx_annotation("rewrite-target")):  # both clusters would change the path, one after the other
-            return f"the annotation rewrite-target of {name} is not supported"
-        if self._may_be_of_another_controller(route, context):
-            return f"{name} cannot be moved: K3s has several controllers of {self.name}, and only that at {self.address(context)} can forward"
-        return ""
-
-    def _may_be_of_another_controller(self, route: Mapping[str, Any], context: Context) -> bool:
-        """A controller writes its address into the status of the Ingresses that it serves. Without one, the usual Service is assumed."""
-        services = controller_services(context, self.side, self.name)
-        others = {address for service in services for address in published_addresses(service)} - {self.address(context)}
-        if len(services) <= 1 or not others:
-            return False
-        if served := published_addresses(route):
-            return others.issuperset(served)
-        return context.get(service_of(context, self.side)).object is None
 
     def reads(self, context: Context) -> Iterable[PlannedCall]:
         return [PlannedCall("get", service_of(context, self.side))]

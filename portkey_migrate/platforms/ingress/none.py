@@ -2,23 +2,16 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
-
-from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import AppInventory
 from portkey_migrate.platforms import Ingress
 from portkey_migrate.steps.items import Item
 
 
 class NoIngress(Ingress):
-    """The cluster has no ingress controller, or another one. Apps without routes move, and each app with a route is refused."""
+    """The cluster has no ingress controller, or another one. Routes move unchanged, and Talos needs the same classes and Gateways."""
 
     name = "none"
     ingress_class = ""
-    kinds: ClassVar[tuple[str, ...]] = ()
-
-    def address(self, context: Context) -> str:
-        return ""
 
     def prepare_forwarding(self, inventory: AppInventory) -> list[Item]:
         return []

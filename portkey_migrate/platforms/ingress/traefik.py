@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, ClassVar
+from collections.abc import Iterable
 
-from portkey_migrate.apps.ingress_address import address_of
 from portkey_migrate.cluster.context import Context, PlannedCall
 from portkey_migrate.model import AppInventory, Ref
 from portkey_migrate.platforms import Ingress
@@ -13,31 +11,15 @@ from portkey_migrate.steps.items import Check, Item, Undo
 from portkey_migrate.steps.traefik import ProbeMiddleware, ProxyTransport, TraefikCloseRoute, TraefikProbe, TraefikProxyService, TraefikRoute
 from portkey_migrate.steps.traffic import ClosedService, ProxyEndpoints, ProxyService
 
-_NAMED_IN = "traefik.ingress.kubernetes.io/router.middlewares"
-#: Middlewares that change the path. Both clusters would do it, one after the other.
-_CHANGE_PATH = ("addPrefix", "stripPrefix", "stripPrefixRegex", "replacePath", "replacePathRegex")
-
 
 class Traefik(Ingress):
     """Each Ingress and IngressRoute of the app is changed so that it forwards to the other cluster's ingress. DNS does not change."""
 
     name = "traefik"
     ingress_class = "traefik"
-    kinds: ClassVar[tuple[str, ...]] = ("Ingress", "IngressRoute")
-
-    def address(self, context: Context) -> str:
-        return address_of(context, self.side, self.name)
 
     def reads(self, context: Context) -> Iterable[PlannedCall]:
         return [PlannedCall("list", Ref(self.side, kind, "", "")) for kind in ("Service", "IngressRoute", "Middleware")]
-
-    def problem(self, kind: str, route: Mapping[str, Any], context: Context) -> str:
-        for middleware in context.list(self.side, "Middleware", route["metadata"]["namespace"]):
-            name = middleware["metadata"]["name"]
-            changes = [one for one in _CHANGE_PATH if one in middleware["spec"]]
-            if changes and name in _middlewares(kind, route):
-                return f"its Middleware {name} changes the path ({changes[0]}), which is not supported"
-        return ""
 
     def prepare_forwarding(self, inventory: AppInventory) -> list[Item]:
         out: list[Item] = []
@@ -64,13 +46,3 @@ class Traefik(Ingress):
     def switch_back(self, inventory: AppInventory, *, closed: bool) -> list[Item]:
         places = [(one.kind, one.namespace, one.name) for one in inventory.routes]
         return [Undo(TraefikRoute(*place), over=TraefikCloseRoute(*place) if closed else None) for place in places]
-
-
-def _middlewares(kind: str, route: Mapping[str, Any]) -> Iterator[str]:
-    """The names of the Middlewares of a route, in its own namespace."""
-    if kind == "Ingress":
-        named = str((route["metadata"].get("annotations") or {}).get(_NAMED_IN, ""))
-        prefix = f"{route['metadata']['namespace']}-"
-        yield from (one.strip().removesuffix("@kubernetescrd").removeprefix(prefix) for one in named.split(","))
-    else:
-        yield from (one["name"] for rule in route["spec"].get("routes") or [] for one in rule.get("middlewares") or [])

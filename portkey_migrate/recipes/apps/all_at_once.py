@@ -13,7 +13,7 @@ from portkey_migrate.cluster.names import FENCE
 from portkey_migrate.model import App, AppInventory
 from portkey_migrate.model.tasks import ALL_AT_ONCE
 from portkey_migrate.recipes import Method
-from portkey_migrate.recipes.apps import arrival, volumes
+from portkey_migrate.recipes.apps import addresses, arrival, volumes
 from portkey_migrate.recipes.apps.stop_and_start import (
     OUTAGE_STATES,
     SOURCE_HAS_ENDED,
@@ -63,6 +63,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *volumes.mount_claims(inventory),
             *arrival.pin_images(inventory),
             *scale("target", inventory, up=False),
+            *addresses.without_source(inventory),
             *open_fence("target", inventory),
             *(Fence("target", namespace, on=False) for namespace in _fenced_for_calls(inventory)),
             *scale("target", inventory, up=True, switchover=True),

@@ -8,7 +8,7 @@ from __future__ import annotations
 from portkey_migrate import platforms
 from portkey_migrate.model import App, AppInventory
 from portkey_migrate.recipes import APP_NEXT, Guarantee, Method
-from portkey_migrate.recipes.apps import arrival, callers
+from portkey_migrate.recipes.apps import addresses, arrival, callers
 from portkey_migrate.recipes.apps.stop_and_start import delete_namespaces, prepare_namespaces
 from portkey_migrate.recipes.apps.traffic import traffic_of
 from portkey_migrate.steps.fence import always_fenced, open_fence, release_fence
@@ -28,6 +28,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *copy_secrets(inventory),
             *target.gitops.create_app(inventory),
             *scale("target", inventory, up=False),
+            *addresses.prepare(inventory),
             Check("node-selectors-match"),
             Check("target-admits-the-pods"),
             *traffic.prepare(stops=False),
@@ -50,6 +51,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             ),
             Check("objects-are-as-prepared"),
             *traffic.hand_over(),
+            *addresses.to_target(inventory),
             Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
         ],
         "protected": [
@@ -79,6 +81,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(scale("source", serving, up=False)),
             *([Check("source-answers")] if inventory.hosts else []),
             *traffic.hand_back(),
+            *addresses.to_source(inventory),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
             *undo(open_fence("target", always_fenced(inventory))),
             *traffic.around_stop("target", undo(scale("target", inventory, up=True))),
@@ -89,6 +92,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
         "planned": [
             *undo(callers.after_relays(inventory)),
             *traffic.remove(stops=False),
+            *addresses.remove(inventory),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
             *undo(target.gitops.create_app(inventory)),
             *undo(copy_secrets(inventory)),

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from portkey_migrate import platforms
 from portkey_migrate.model import App, AppInventory
-from portkey_migrate.recipes.apps import arrival, callers, volumes
+from portkey_migrate.recipes.apps import addresses, arrival, callers, volumes
 from portkey_migrate.recipes.apps.traffic import traffic_of
 from portkey_migrate.steps.command import SnapshotFiles
 from portkey_migrate.steps.database import DumpDatabase, TryDump
@@ -78,6 +78,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *callers.before_objects(inventory),
             *([] if inventory.installed else _create(inventory)),
             *scale("target", inventory, up=False),
+            *addresses.prepare(inventory),
             Check("node-selectors-match"),
             Check("target-admits-the-pods"),
             *(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
@@ -126,6 +127,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         ],
         "routed": [
             *traffic.switch_over(),
+            *addresses.to_target(inventory),
             Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
         ],
         "protected": [
@@ -164,6 +166,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *start_source(inventory),
             *volumes.check_one_writer(inventory, "source"),
             *traffic.switch_back(),
+            *addresses.to_source(inventory),
             Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
             *(undo(target.gitops.create_backup(inventory)) if inventory.backups else []),
             *undo(try_dumps(inventory)),
@@ -176,6 +179,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *volumes.end_copies(inventory, "first"),
             *undo(callers.after_relays(inventory)),
             *traffic.remove(stops=True),
+            *addresses.remove(inventory),
             *undo(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
             *([] if inventory.installed else _delete(inventory)),
@@ -230,7 +234,7 @@ def by_hand(app: App, where: str) -> list[Item]:
 def prepare_namespaces(inventory: AppInventory) -> list[Item]:
     """Creates the namespaces of the app on the target, with a closed fence."""
     return [
-        *(MakeNamespace(namespace) for namespace in inventory.namespaces if not inventory.installed),
+        *(MakeNamespace(namespace) for namespace in (*inventory.namespaces, *inventory.route_namespaces) if not inventory.installed),
         *prepare_fence("target", inventory, closed=True),
     ]
 

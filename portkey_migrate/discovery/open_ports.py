@@ -1,0 +1,46 @@
+"""The node ports and the addresses of load balancers at which clients reach an app without a route, and which of the addresses can move."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from portkey_migrate.apps.address_pools import LOAD_BALANCERS, Pool, pools_of, unread_pool_kinds
+from portkey_migrate.apps.ingress_address import published_addresses
+from portkey_migrate.cluster.context import Context
+from portkey_migrate.discovery.assignment import Assignment
+from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.discovery.workloads import Workload, selects
+from portkey_migrate.model import App, OpenPort, value_at
+from portkey_migrate.model.inventory import TCP
+
+
+def read_open_ports(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context) -> tuple[OpenPort, ...]:
+    """Each port of each Service of type NodePort or LoadBalancer that the app has, or that an operator has created for its Pods."""
+    assigned, objects = assignment.apps[app.name], assignment.objects
+    created = [key for key in assigned.created if key.kind == "Service" and any(selects(objects[key], workload) for workload in workloads)]
+    keys = [key for key in (*assigned.of_kind("Service"), *created) if value_at(objects[key], "spec.type") in ("NodePort", "LoadBalancer")]
+    own = [key for key in keys if key in assigned.owned and not app.installed]
+    return tuple(port for key in keys for port in _ports_of(key, assignment, moves=key in own and _can_move(key, own, assignment, context)))
+
+
+def _ports_of(key: ObjectKey, assignment: Assignment, *, moves: bool) -> Iterator[OpenPort]:
+    service = assignment.objects[key]
+    addresses, is_local = tuple(published_addresses(service)), value_at(service, "spec.externalTrafficPolicy") == "Local"
+    for port in value_at(service, "spec.ports") or []:
+        protocol, node_port = port.get("protocol") or TCP, int(port.get("nodePort") or 0)
+        yield OpenPort(key.namespace, key.name, protocol, int(port["port"]), node_port, addresses, moves, is_local)
+
+
+def _can_move(key: ObjectKey, own: Sequence[ObjectKey], assignment: Assignment, context: Context) -> bool:
+    """Whether a Service has one address from a pool, which no other app has, and Talos can give it to a Service too."""
+    index, addresses = assignment.index, published_addresses(assignment.objects[key])
+    if len(addresses) != 1:
+        return False
+    pools = (Pool(product, assignment.objects[pool]) for product in LOAD_BALANCERS for pool in index.of_kind(product.pool_kind))
+    of_nodes = {entry.get("address") for node in index.of_kind("Node") for entry in value_at(assignment.objects[node], "status.addresses") or []}
+    if addresses[0] in of_nodes or not any(pool.contains(addresses[0]) for pool in pools):
+        return False
+    holders = {other: held for other in index.of_kind("Service") if addresses[0] in (held := published_addresses(assignment.objects[other]))}
+    if any(other not in own or held != addresses for other, held in holders.items()):
+        return False
+    return not context.has_target or bool(pools_of(context, "target") or unread_pool_kinds(context, "target"))

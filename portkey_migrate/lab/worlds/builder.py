@@ -118,7 +118,7 @@ _READ = ("get", "list", "watch")
 #: The role of `migrate`: what `migrate roles` prints for the shipped plan, for both clusters together (tests/cli/test_roles.py).
 ROLE = (
     _LISTS_EVERYTHING,
-    Rule((*_READ, "create", "delete"), ("",), ("configmaps", "persistentvolumeclaims", "pods", "secrets", "services")),
+    Rule((*_READ, "create", "delete"), ("",), ("configmaps", "endpoints", "persistentvolumeclaims", "pods", "secrets", "services")),
     Rule((*_READ, "create", "patch", "delete"), ("",), ("namespaces", "persistentvolumes", "resourcequotas")),
     Rule((*_READ, "patch", "delete"), ("",), ("nodes",)),
     Rule(("patch",), ("",), ("pods", "services")),
@@ -147,7 +147,7 @@ ROLE = (
     Rule((*_READ, "create", "patch", "delete"), ("networking.k8s.io",), ("ingresses",)),
     Rule(_READ, ("networking.k8s.io",), ("ingressclasses",)),
     Rule((*_READ, "create", "delete"), ("networking.k8s.io",), ("networkpolicies",)),
-    Rule((*_READ, "delete"), ("policy",), ("poddisruptionbudgets",)),
+    Rule((*_READ, "patch", "delete"), ("policy",), ("poddisruptionbudgets",)),
     Rule((*_READ, "create", "delete"), ("snapshot.storage.k8s.io",), ("volumesnapshots",)),
     Rule(_READ, ("storage.k8s.io",), ("storageclasses", "volumeattachments")),
     Rule((*_READ, "patch", "delete"), ("volsync.backube",), ("replicationsources",)),

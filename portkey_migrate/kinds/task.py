@@ -14,8 +14,8 @@ from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.kinds.lifecycles.task import TASK
 from portkey_migrate.model import AppInventory, Entry, Plan, Task
 from portkey_migrate.model.tasks import FREE_K3S_DISKS, ROLLING, CopiedObjects
-from portkey_migrate.platforms import clusters_of
-from portkey_migrate.steps import Step, seed, storage_test
+from portkey_migrate.rerouting.places import Rerouting
+from portkey_migrate.steps import seed, storage_test
 from portkey_migrate.steps.fence import objects_of_fence
 from portkey_migrate.steps.temporary import objects_of_relays
 
@@ -60,8 +60,7 @@ def _temporary_objects(task: Task, context: Context) -> Iterator[str]:
         if inventory.has_relays:
             yield from map("/".join, objects_of_relays(inventory))
             continue
-        ingress = clusters_of(inventory.platforms)[1].ingress
-        probes = [item.ref(replace(context, inventory=inventory)) for item in ingress.probe(inventory) if isinstance(item, Step)]
+        probes = [step.ref(replace(context, inventory=inventory)) for step in Rerouting(inventory).probes("target")]
         yield from (f"{ref.kind}/{ref.namespace}/{ref.name}" for ref in probes)
         yield from (f"Service/{one.namespace}/{calls_name(one.name)}" for one in inventory.called)
     if any(inventory.has_relays and inventory.strategy == ROLLING for inventory in inventories):

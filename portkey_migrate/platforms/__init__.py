@@ -69,37 +69,13 @@ class GitOps(Product):
 
 
 class Ingress(Product):
-    """An ingress controller. Users reach that of the source. After the switchover, it forwards them to that of the target."""
+    """An ingress controller. A move changes none of its routes."""
 
     ingress_class: ClassVar[str]  # the IngressClass of its Ingresses
 
     def address(self, context: Context) -> str:
         """The address on which it serves; "" if it has none."""
         return controller_address(context, self.side, self.name)
-
-    def prepare_forwarding(self, inventory: AppInventory) -> list[Item]:
-        """Creates Services that point to the ingress of the other cluster."""
-        raise NotImplementedError
-
-    def prepare_closing(self, inventory: AppInventory) -> list[Item]:
-        """Creates a backend that answers 503."""
-        raise NotImplementedError
-
-    def probe(self, inventory: AppInventory) -> list[Item]:
-        """Creates a path on which the route can be tested before users need it."""
-        raise NotImplementedError
-
-    def switch(self, inventory: AppInventory) -> list[Item]:
-        """The switchover: forwards the users of the app to the other side."""
-        raise NotImplementedError
-
-    def close(self, inventory: AppInventory) -> list[Item]:
-        """Answers users with 503 while a rollback moves the app back."""
-        raise NotImplementedError
-
-    def switch_back(self, inventory: AppInventory, *, closed: bool) -> list[Item]:
-        """Sends users back to this cluster. `closed`: `close` was called before."""
-        raise NotImplementedError
 
 
 @dataclass(frozen=True)

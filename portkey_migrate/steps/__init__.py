@@ -15,8 +15,8 @@ from typing import Any, ClassVar
 
 from portkey_migrate.apps.pod_problems import LogExcerpt
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.errors import UnknownName
-from portkey_migrate.model import Change, Fields, Observation, Ref, effects
+from portkey_migrate.errors import Blocked, UnknownName
+from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, effects
 from portkey_migrate.model.results import CheckResult, not_yet, ok
 from portkey_migrate.model.stored_values import OtherFieldsError, decode
 from portkey_migrate.model.tasks import OwnCommand
@@ -147,6 +147,12 @@ class Step:
         return {"kind": self.kind, "args": {f.name: getattr(self, f.name) for f in fields(self)}}
 
 
+def inventory_of(context: Context) -> AppInventory:
+    if context.inventory is None:
+        raise Blocked("the app's inventory was not read yet")
+    return context.inventory
+
+
 _REGISTRY: dict[str, type[Step]] = {}
 
 
@@ -154,6 +160,7 @@ _REGISTRY: dict[str, type[Step]] = {}
 def _load() -> None:
     for module in pkgutil.iter_modules(__path__):
         importlib.import_module(f"{__name__}.{module.name}")
+    importlib.import_module("portkey_migrate.rerouting.places")  # the steps that only moves of earlier releases have
 
 
 def registry() -> dict[str, type[Step]]:

@@ -31,9 +31,8 @@ from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.model.inventory import BY_POLICY, NO_FENCE
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok, warn
-from portkey_migrate.steps import Step
+from portkey_migrate.steps import Step, inventory_of
 from portkey_migrate.steps.temporary import LABEL
-from portkey_migrate.steps.traffic import inventory_of
 
 _POD_LIMIT = "spec.hard.pods"
 _FORBIDDEN = 403

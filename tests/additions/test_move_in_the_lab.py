@@ -116,22 +116,17 @@ class CheckedArgoCd(ArgoCd):
         return [*super().pause(found), Check("gitops-stays-paused")]
 '''
 
-INGRESS = '''"""ingress-nginx, with a second look at the other side before users are sent there."""
+INGRESS = '''"""A fork of ingress-nginx."""
 
 from __future__ import annotations
 
-from portkey_migrate.model import AppInventory
 from portkey_migrate.platforms.ingress.ingress_nginx import IngressNginx
-from portkey_migrate.steps.items import Check, Item
 
 
-class CheckedNginx(IngressNginx):
-    """The other side is checked again immediately before the switchover."""
+class ForkedNginx(IngressNginx):
+    """It serves the Ingresses of ingress-nginx."""
 
-    name = "nginx-checked"
-
-    def switch(self, found: AppInventory) -> list[Item]:
-        return [Check("target-ingress-answers"), *super().switch(found)]
+    name = "nginx-forked"
 '''
 
 #: An engine that has nothing in common with Argo CD.
@@ -204,7 +199,7 @@ ADDITIONS = {
         first="missing",
     ),
     "gitops engine": product("gitops", "argocd-checked", GITOPS),
-    "ingress controller": product("ingress", "nginx-checked", INGRESS),
+    "ingress controller": product("ingress", "nginx-forked", INGRESS),
     "K3s without Argo CD": product("gitops", "manual", MANUAL.read_text(), subjects=SPEEDTEST + VAULTWARDEN, world=WITHOUT_ARGOCD_ON_K3S),
     "Talos without Argo CD": product(
         "gitops", "manual", MANUAL.read_text(), side="target", subjects=SPEEDTEST + VAULTWARDEN, world=WITHOUT_ARGOCD_ON_TALOS

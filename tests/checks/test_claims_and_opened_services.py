@@ -8,7 +8,7 @@ import pytest
 from portkey_migrate.checks import by_id
 from portkey_migrate.model import Member, Observation
 from portkey_migrate.model.inventory import CalledService
-from portkey_migrate.steps.calls import prepare_called_services
+from portkey_migrate.rerouting.calls import prepare_called_services
 from tests.inventories import make_image, make_inventory
 
 LEDGER = replace(make_inventory("ledger", make_image("ledger", "image")), members=(Member("StatefulSet", "ledger", 1, "ledger"),))

@@ -24,9 +24,9 @@ from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.model import Change, Direction, Member, Observation, Ref
 from portkey_migrate.model.results import ok
 from portkey_migrate.recipes import Method, methods
+from portkey_migrate.rerouting.ingress_nginx import Route
 from portkey_migrate.steps.ceph import RestorePoint
 from portkey_migrate.steps.items import Confirm, to_data
-from portkey_migrate.steps.traffic import Route
 from tests.inventories import make_image, make_inventory
 
 NOW = datetime(2026, 11, 24, 14, 6, tzinfo=UTC)

@@ -8,8 +8,8 @@ from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import CLOSED, of_app, own_name
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Observation, Ref
+from portkey_migrate.rerouting.traefik import TraefikCloseRoute, TraefikRoute
 from portkey_migrate.steps.fence import LabelFence
-from portkey_migrate.steps.traefik import TraefikCloseRoute, TraefikRoute
 
 NAMESPACE = Ref("source", "Namespace", "", "media")
 LABEL = r"metadata.labels.portkey-migrate\.io/fence-films"

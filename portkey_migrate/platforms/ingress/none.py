@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.model import AppInventory
 from portkey_migrate.platforms import Ingress
-from portkey_migrate.steps.items import Item
 
 
 class NoIngress(Ingress):
@@ -12,21 +10,3 @@ class NoIngress(Ingress):
 
     name = "none"
     ingress_class = ""
-
-    def prepare_forwarding(self, inventory: AppInventory) -> list[Item]:
-        return []
-
-    def prepare_closing(self, inventory: AppInventory) -> list[Item]:
-        return []
-
-    def probe(self, inventory: AppInventory) -> list[Item]:
-        return []
-
-    def switch(self, inventory: AppInventory) -> list[Item]:
-        return []
-
-    def close(self, inventory: AppInventory) -> list[Item]:
-        return []
-
-    def switch_back(self, inventory: AppInventory, *, closed: bool) -> list[Item]:
-        return []

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from portkey_migrate.model import AppInventory, Side
 from portkey_migrate.model.inventory import BY_QUOTA
+from portkey_migrate.rerouting.calls import stop_leading_to_source
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.beside_relays import ExcludeRelays, RestoreBudget, StopRelay
-from portkey_migrate.steps.calls import stop_leading_to_source
 from portkey_migrate.steps.entrance import SIDES, prepare_entrances
 from portkey_migrate.steps.items import Item, undo
 from portkey_migrate.steps.relay import MakeRelayPriority

@@ -14,7 +14,6 @@ from portkey_migrate.recipes.apps.traffic import traffic_of
 from portkey_migrate.steps.fence import always_fenced, open_fence, release_fence
 from portkey_migrate.steps.items import Check, Confirm, Recipe, undo
 from portkey_migrate.steps.namespace import copy_secrets
-from portkey_migrate.steps.traffic import note_on_client_addresses
 from portkey_migrate.steps.workload import scale
 
 
@@ -46,7 +45,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *source.gitops.pause(inventory),
             *platforms.check_paused(source, target),
             Confirm(
-                f"{app.name}: switch users over to Talos? No downtime is expected, also not for a rollback.{note_on_client_addresses(inventory)}"
+                f"{app.name}: switch users over to Talos? No downtime is expected, also not for a rollback.{traffic.note}"
                 f"{arrival.note_on_tags(inventory)}"
             ),
             Check("objects-are-as-prepared"),

@@ -15,7 +15,6 @@ from portkey_migrate.steps.database import DumpDatabase, TryDump
 from portkey_migrate.steps.fence import close_fence, open_fence, prepare_fence, release_fence
 from portkey_migrate.steps.items import Check, Confirm, Item, Question, Recipe, undo
 from portkey_migrate.steps.namespace import MakeNamespace, copy_secrets, delete_namespace
-from portkey_migrate.steps.traffic import note_on_client_addresses
 from portkey_migrate.steps.usb import MapUsbDevice
 from portkey_migrate.steps.volsync import SafetyBackup
 from portkey_migrate.steps.workload import Scale, Suspend, scale
@@ -100,7 +99,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
                 # `engine/estimates.py` replaces the braces when the operator is asked.
                 f"{app.name}: expected downtime: {{down}}. Limit: {as_in_a_plan(app.outage)}. If a step fails before the switchover, `migrate` "
                 "rolls back to K3s automatically (downtime: {automatic_rollback}). After it, `migrate rollback` {rollback_keeps} "
-                f"(downtime: {{requested_rollback}}).{note_on_client_addresses(inventory)} Continue?"
+                f"(downtime: {{requested_rollback}}).{traffic.note} Continue?"
             ),
             # Again, because the operator may answer much later.
             *platforms.check_paused(source, target),

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from portkey_migrate.model import AppInventory, Side
-from portkey_migrate.recipes.apps.rerouting import Rerouting
+from portkey_migrate.rerouting.places import Rerouting
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.beside_relays import BridgeToRelay, EndBridge
 from portkey_migrate.steps.items import Check, Item, undo
@@ -27,6 +28,7 @@ class Traffic:
     """The traffic of an app that has relays."""
 
     inventory: AppInventory
+    note: ClassVar[str] = ""  # for the question before the switchover
 
     def prepare(self, *, stops: bool) -> list[Item]:
         """After the objects of the app exist on Talos. Its routes and Services there lead to K3s from then on."""

@@ -1,6 +1,6 @@
 """Traefik: forwards requests from the source's Traefik to the other cluster, and tests that path before users need it.
 
-`steps/traffic.py` does the same for ingress-nginx. Where Traefik needs only other fields, the steps here extend those.
+`ingress_nginx.py` does the same for ingress-nginx. Where Traefik needs only other fields, the steps here extend those.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from portkey_migrate.apps import probe_path
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url
 from portkey_migrate.model import Change, Fields, Host, Observation, Ref, Side, escape_key
-from portkey_migrate.steps import Step
-from portkey_migrate.steps.traffic import EXCLUDE, ProbeIngress, ProxyService, closed_service, inventory_of, own, redirected, rule, tls
+from portkey_migrate.rerouting.ingress_nginx import EXCLUDE, ProbeIngress, ProxyService, closed_service, own, redirected, rule, tls
+from portkey_migrate.steps import Step, inventory_of
 
 _ANNOTATION = "traefik.ingress.kubernetes.io/"
 _TRANSPORT = f"metadata.annotations.{escape_key(_ANNOTATION + 'service.serverstransport')}"

@@ -1,4 +1,4 @@
-"""Traffic: forwards requests from the source's ingress to the target's. The path is created and tested while `prepared`.
+"""ingress-nginx: forwards requests from the source's ingress to the target's. The path is created and tested while `prepared`.
 
 DNS does not change (facts/ingress-nginx#forwarding-to-another-ingress). The annotations `proxy-ssl-*` only work together with
 `proxy-ssl-secret` (facts/ingress-nginx#tls-to-the-backend), so they are always set together.
@@ -16,16 +16,10 @@ from portkey_migrate.apps import probe_path
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url, nginx_annotation, of_app
 from portkey_migrate.errors import Blocked
-from portkey_migrate.model import AppInventory, Change, Fields, Host, Observation, Ref, Side, escape_key
-from portkey_migrate.steps import Step
+from portkey_migrate.model import Change, Fields, Host, Observation, Ref, Side, escape_key
+from portkey_migrate.steps import Step, inventory_of
 
 EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"
-
-
-def inventory_of(context: Context) -> AppInventory:
-    if context.inventory is None:
-        raise Blocked("the app's inventory was not read yet")
-    return context.inventory
 
 
 def own(context: Context, name: str) -> str:
@@ -173,12 +167,6 @@ class ProbeIngress(Step):
 def _any_of(paths: Iterable[str]) -> str:
     """A regular expression for paths without their first slash. It has no backslash, which would pass through the quoting of nginx.conf."""
     return "|".join(re.sub(r"[^\w/-]", ".", unquote(path).removeprefix("/")) for path in paths)
-
-
-def note_on_client_addresses(inventory: AppInventory) -> str:
-    """For the question before the switchover. An app that trusts the local network would trust everybody."""
-    note = " Until its names lead to Talos, the app and its allow lists there see K3s as the address of every client."
-    return note if inventory.hosts and not inventory.has_relays else ""
 
 
 @dataclass(frozen=True)

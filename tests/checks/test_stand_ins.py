@@ -1,0 +1,249 @@
+"""What Talos gets of a planned app, and how its relays fit beside policies, budgets and the scheduler."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+import pytest
+
+from portkey_migrate.checks import by_id
+from portkey_migrate.cluster.names import MADE_BY
+from portkey_migrate.cluster.relay_names import NOT_A_RELAY, RELAY_LABEL, STAND_IN_FIELD
+from portkey_migrate.discovery.stand_ins import called_by_earlier_moves, read_stand_ins, with_stand_ins
+from portkey_migrate.model import App, CalledService, Cluster, Observation, Plan, unflatten
+from portkey_migrate.model.relays import ACTIVE, BY_RELAYS
+from portkey_migrate.relays.objects import relay_replica_set
+from portkey_migrate.steps.beside_relays import ExcludeRelays, RestoreBudget
+from portkey_migrate.steps.copied_object import CopyObject
+from portkey_migrate.steps.namespace import MakeNamespace
+from portkey_migrate.steps.relay_policies import MakeToPolicy
+from portkey_migrate.steps.stand_ins import AddStandIns, ReturnToStandIn, StandInCopy
+
+from .conftest import APP, INVENTORY, KEY, make_object, pod
+
+SHOP = App("shop", "stateless", (), 300.0, 0.0)
+LABELS = {"app": "shop", "tier": "web", "app.kubernetes.io/managed-by": "operator"}
+SELECTOR = {"matchLabels": {"app": "shop"}}
+
+
+def workload(kind="Deployment", pods=None, **spec):
+    template = {"metadata": {"labels": LABELS}, "spec": {"containers": [{"name": "shop", "image": "shop:1"}], **(pods or {})}}
+    return make_object(kind, "shop", "shop", spec={"replicas": 1, "selector": SELECTOR, "template": template, **spec})
+
+
+def service(name="shop", annotations=None, **spec):
+    return make_object("Service", name, "shop", annotations=annotations, spec={"selector": {"app": "shop"}, "ports": [{"port": 80}], **spec})
+
+
+def policy(**spec):
+    return make_object("NetworkPolicy", "guard", "shop", spec={"podSelector": {}, **spec})
+
+
+def namespace(name, **labels):
+    return {"kind": "Namespace", "metadata": {"name": name, "uid": name, "labels": labels}}
+
+
+@pytest.fixture
+def home(clusters):
+    """The app speedtest moves, and shop is planned."""
+    clusters.source.put(workload(), service())
+    clusters.inventory = replace(INVENTORY, traffic=BY_RELAYS)
+    return clusters
+
+
+def context_of(home, app="speedtest", shop=SHOP):
+    context = home.context()
+    context.subject = f"app/{app}"
+    context.plan = replace(Plan("", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, "", ""), apps={"speedtest": APP, "shop": shop})
+    context.stand_ins = partial(read_stand_ins, context)
+    return context
+
+
+def stand_in(home):
+    return next(found for found in read_stand_ins(context_of(home)) if found.app == "shop")
+
+
+def steps_for_shop(home, **arguments):
+    return [step.name for step in with_stand_ins([AddStandIns()], context_of(home, **arguments)) if "/shop" in step.name]
+
+
+def create_stand_in(home):
+    (relay,) = stand_in(home).relays
+    content = unflatten(relay_replica_set(relay, ACTIVE, "haproxy", KEY))
+    metadata = {"name": "pm-relay-shop", "namespace": "shop", "uid": "relay", **content["metadata"]}
+    home.target.put({"kind": "ReplicaSet", **content, "metadata": metadata}, service(annotations={MADE_BY: KEY}))
+
+
+def test_policies_come_before_the_relay(home):
+    home.source.put(policy())
+    assert [name.partition(":")[0] + ("/policy" if "NetworkPolicy" in name else "") for name in steps_for_shop(home)] == [
+        *("namespace", "stand-in/policy", "stand-in", "stand-in-to-policy", "stand-in-relay-policy"),
+        *("stand-in-to-service", "stand-in-relay-secret", "stand-in-relay"),
+    ]
+
+
+def test_complete_stand_in_needs_no_step(home):
+    create_stand_in(home)
+    assert steps_for_shop(home) == []
+
+
+@pytest.mark.parametrize("settings", [{"called": False}, {"installed": True}])
+def test_plan_can_leave_an_app_out(home, settings):
+    assert steps_for_shop(home, shop=replace(SHOP, **settings)) == []
+
+
+def test_services_of_the_platform_get_no_stand_in(home):
+    assert not [step.name for step in with_stand_ins([AddStandIns()], context_of(home)) if "ingress-nginx" in step.name]
+
+
+def foreign_pod():
+    found = pod("agent")
+    found["metadata"]["namespace"] = "shop"
+    return found
+
+
+@pytest.mark.parametrize(
+    ("on_source", "on_target", "reason"),
+    [
+        ([], [service()], "Talos has a Service shop/shop of its own"),
+        ([policy()], [foreign_pod()], "NetworkPolicy guard would also apply"),
+        ([{**make_object("CiliumNetworkPolicy", "guard", "shop", spec={"endpointSelector": SELECTOR}), "apiVersion": "cilium.io/v2"}], [], "Cilium"),
+    ],
+)
+def test_stand_in_that_would_do_harm_is_left_out_and_named(home, on_source, on_target, reason):
+    assert by_id("callers-still-reach-the-app").run(context_of(home)).verdict == "ok"
+    home.source.put(*on_source)
+    home.target.put(*on_target)
+    result = by_id("callers-still-reach-the-app").run(context_of(home))
+    assert (result.verdict, reason in result.message, steps_for_shop(home)) == ("warn", True, [])
+
+
+def test_app_that_an_earlier_release_has_prepared_is_named(home):
+    context = context_of(home)
+    context.reached, context.recorded = lambda subject, state: (subject, state) == ("app/shop", "prepared"), lambda _: INVENTORY
+    assert "shop (an earlier release has prepared it" in by_id("callers-still-reach-the-app").run(context).message
+
+
+def test_way_of_an_earlier_release_to_the_app_is_found(home):
+    called, context = CalledService("shop", "shop", {"": 80}, ()), context_of(home, "shop")
+    context.reached, context.recorded = lambda subject, _: subject == "app/speedtest", lambda _: replace(INVENTORY, calls=(called,))
+    assert called_by_earlier_moves(replace(INVENTORY, owned=("Service/shop/shop",)), context) == (called,)
+
+
+def test_relays_have_to_fit_on_the_nodes(home):
+    def verdict(pods):
+        for name in ("metal2", "metal3"):
+            home.target.objects["Node", "", name]["status"]["allocatable"] = {"pods": str(pods)}
+        return by_id("relays-fit").run(context_of(home)).verdict
+
+    assert (verdict(2), verdict(1)) == ("ok", "block")  # the entrance, the app, and the relay of shop
+
+
+def test_app_waits_for_the_relays_of_the_others(home):
+    create_stand_in(home)
+    assert by_id("stand-ins-are-ready").run(context_of(home)).verdict == "not-yet"
+    relay = foreign_pod()
+    relay["metadata"]["labels"] = {RELAY_LABEL: "shop"}
+    home.target.put(relay)
+    assert by_id("stand-ins-are-ready").run(context_of(home)).verdict == "ok"
+
+
+@pytest.mark.parametrize("change", [service(ports=[{"port": 81}]), service(selector={"app": "shop", "tier": "web"}), workload("StatefulSet")])
+def test_outdated_relay_is_refused(home, change):
+    create_stand_in(home)
+    assert by_id("stand-in-is-current").run(context_of(home, "shop")).verdict == "ok"
+    if change["kind"] == "StatefulSet":
+        del home.source.objects["Deployment", "shop", "shop"]
+    home.source.put(change)
+    result = by_id("stand-in-is-current").run(context_of(home, "shop"))
+    assert (result.verdict, "replicaset,secret,networkpolicy pm-relay-shop" in str(result.fix)) == ("block", True)
+
+
+def test_service_of_a_stand_in_is_closed_to_the_network_before_and_after_a_move(home):
+    public = service(annotations={"external-dns.alpha.kubernetes.io/hostname": "shop"}, type="NodePort", ports=[{"port": 80, "nodePort": 30080}])
+    home.source.put(public)
+    context = context_of(home)
+    assert StandInCopy("Service", "shop", "shop").sent_only(context) == {
+        "spec.type": "ClusterIP",
+        "spec.selector.app": "shop",
+        "spec.ports": [{"port": 80}],
+    }
+    marked = {**service(), **unflatten({STAND_IN_FIELD: "true"})}
+    assert CopyObject("Service", "shop", "shop").desired(Observation(marked), context) == {STAND_IN_FIELD: None}
+
+    public["metadata"]["annotations"][MADE_BY] = KEY
+    home.target.put(public)
+    context.other_users = lambda _: ["app/speedtest"]
+    step = ReturnToStandIn("shop", "shop")
+    sent = unflatten({**step.desired(Observation(public), context), **step.sent_only(context)})
+    assert (sent["spec"]["type"], sent["spec"]["ports"]) == ("ClusterIP", [{"port": 80}])
+    assert sent["metadata"]["annotations"]["external-dns.alpha.kubernetes.io/hostname"] is None
+
+
+def test_namespaces_get_the_labels_that_policies_select(home):
+    peers = [{"namespaceSelector": {"matchLabels": {"name": "kube-system"}}}, {"namespaceSelector": {"matchLabels": {"team": "a"}}}]
+    home.source.put(policy(egress=[{"to": peers}]), namespace("shop", team="a", mesh="on"), {**namespace("kube-system")})
+    home.source.objects["Namespace", "", "kube-system"]["metadata"]["labels"] = {"name": "kube-system"}
+    home.target.put(namespace("kube-system"))
+    context = context_of(home)
+    assert unflatten(MakeNamespace("shop").desired(Observation(None), context))["metadata"]["labels"] == {"team": "a"}
+    step = with_stand_ins([AddStandIns()], context)[0]
+    assert step.desired(context.get(step.ref(context)), context) == {"metadata.labels.name": "kube-system"}
+
+
+@pytest.mark.parametrize(("types", "is_created"), [(["Ingress"], True), (["Egress"], False)])
+def test_entrance_gets_a_policy_only_where_callers_are_restricted(home, types, is_created):
+    home.source.put(policy(policyTypes=types))
+    assert (MakeToPolicy("source", stand_in(home).relays[0]).desired(Observation(None), context_of(home)) is not None) is is_created
+
+
+def test_relay_has_only_the_labels_that_services_and_policies_select(home):
+    assert stand_in(home).relays[0].labels == {"app": "shop"}
+    home.source.put(policy(ingress=[{"from": [{"podSelector": {"matchExpressions": [{"key": "tier", "operator": "Exists"}]}}]}]))
+    assert stand_in(home).relays[0].labels == {"app": "shop", "tier": "web"}
+
+
+@pytest.mark.parametrize(
+    ("replicas", "spec", "expected"),
+    [
+        (2, {"clusterIP": "None"}, [("shop-0", "shop", "shop-0"), ("shop-1", "shop", "shop-1")]),
+        (1, {"clusterIP": "None"}, [("shop-0", "shop", None)]),
+        (2, {"selector": {"statefulset.kubernetes.io/pod-name": "shop-1"}}, [("", "", "shop-1")]),
+        (2, {}, [("", "", None)]),
+    ],
+)
+def test_pods_of_a_statefulset_that_callers_tell_apart_get_a_relay_each(home, replicas, spec, expected):
+    del home.source.objects["Deployment", "shop", "shop"]
+    home.source.put(workload("StatefulSet", replicas=replicas, serviceName="shop"), service(**spec))
+    relays = stand_in(home).relays
+    assert [(relay.hostname, relay.subdomain, relay.selector.get("statefulset.kubernetes.io/pod-name")) for relay in relays] == expected
+    assert len({relay.name for relay in relays}) == len(expected)
+
+
+def apart(**term):
+    return {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"labelSelector": SELECTOR, **term}]}}}
+
+
+@pytest.mark.parametrize(
+    ("pods", "bridged"),
+    [
+        (apart(), ("shop",)),
+        (apart(labelSelector={"matchLabels": {"tier": "web"}}), ()),
+        (apart(matchLabelKeys=["pod-template-hash"]), ()),
+        ({"topologySpreadConstraints": [{"labelSelector": SELECTOR, "whenUnsatisfiable": "DoNotSchedule"}]}, ("shop",)),
+    ],
+)
+def test_services_are_bridged_if_the_app_avoids_the_labels_of_its_relay(home, pods, bridged):
+    home.source.put(workload(pods=pods))
+    assert stand_in(home).relays[0].bridged_services == bridged
+
+
+def test_budget_leaves_relays_out_and_gets_its_selector_back(home):
+    own = [{"key": "app", "operator": "Exists"}]
+    budget = make_object("PodDisruptionBudget", "shop", "shop", spec={"selector": {**SELECTOR, "matchExpressions": own}})
+    home.source.put(budget)
+    assert stand_in(home).relays[0].budgets == ("shop",)
+    excluded = unflatten(ExcludeRelays("source", "shop", "shop").desired(Observation(budget), context_of(home)))
+    assert excluded["spec"]["selector"]["matchExpressions"] == [*own, NOT_A_RELAY]
+    assert RestoreBudget("source", "shop", "shop").desired(Observation(excluded), context_of(home)) == {"spec.selector.matchExpressions": own}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime, timedelta
 from typing import Any
 
 from portkey_migrate.cluster.context import is_finished, is_ready
@@ -11,6 +12,7 @@ from portkey_migrate.cluster.relay_names import ENTRANCE_LABEL, is_relay
 from portkey_migrate.model import App, value_at
 
 _STATIC = "kubernetes.io/config.mirror"
+_TIME_TO_START = timedelta(minutes=2)  # a drain does not wait longer for a new Pod of a relay
 _CORDONED = "node.kubernetes.io/unschedulable"  # the taint of a cordoned node
 
 
@@ -40,11 +42,12 @@ def carries_traffic(pod: Mapping[str, Any]) -> bool:
     return is_relay(pod) or ENTRANCE_LABEL in (value_at(pod, "metadata.labels") or {})
 
 
-def waits_for_replacement(pod: Mapping[str, Any], neighbours: Iterable[Mapping[str, Any]]) -> bool:
-    """Whether a relay or an entrance has no other ready Pod, because a drain has just evicted that one. `neighbours`: the Pods of its namespace."""
+def waits_for_replacement(pod: Mapping[str, Any], pods: Iterable[Mapping[str, Any]], now: datetime) -> bool:
+    """Whether a relay or an entrance has no other ready Pod, because a drain has just evicted that one. `pods`: those of the cluster."""
     owner = controller_of(pod).get("uid")
-    others = [other for other in neighbours if controller_of(other).get("uid") == owner and name_of(other) != name_of(pod) and not is_finished(other)]
-    return is_ready(pod) and bool(others) and not any(map(is_ready, others))
+    others = [other for other in pods if controller_of(other).get("uid") == owner and name_of(other) != name_of(pod) and not is_finished(other)]
+    changed = (other["metadata"].get("deletionTimestamp") or other["metadata"]["creationTimestamp"] for other in others)
+    return is_ready(pod) and not any(map(is_ready, others)) and any(now - datetime.fromisoformat(time) < _TIME_TO_START for time in changed)
 
 
 def budgets_of(pod: Mapping[str, Any], budgets: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:

@@ -11,7 +11,6 @@ from typing import ClassVar
 
 from portkey_migrate.apps.network_policies import restricts_callers
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.cluster.relay_names import ENTRANCE, ENTRANCE_LABEL, NOT_A_RELAY, RELAY_LABEL
 from portkey_migrate.model import Fields, Observation, Ref, Side, value_at
 from portkey_migrate.model.relays import OTHER_SIDE, Relay
@@ -28,7 +27,7 @@ class _Policy(OfRelay, MakeOnce):
     def _is_guarded(self, context: Context) -> bool:
         """Whether this cluster admits only some callers to the workload. Git can give Talos other policies than K3s has."""
         policies = context.list(self.side, "NetworkPolicy", self.relay.namespace)
-        of_apps = (policy for policy in policies if not (value_at(policy, MADE_BY_FIELD) and policy["metadata"]["name"].startswith("pm-")))
+        of_apps = (policy for policy in policies if RELAY_LABEL not in (value_at(policy, "metadata.labels") or {}))
         return restricts_callers(of_apps, self.relay.labels)
 
 
@@ -45,6 +44,7 @@ class MakeRelayPolicy(_Policy):
         far_side = OTHER_SIDE[self.side]
         nodes = [{"ipBlock": {"cidr": f"{address}/32"}} for address in entrance_addresses(context, far_side)]
         return {
+            "metadata.labels": {RELAY_LABEL: self.relay.name},
             "spec.podSelector": {"matchLabels": {RELAY_LABEL: self.relay.name}},
             "spec.policyTypes": ["Ingress", "Egress"] if self._is_guarded(context) else ["Egress"],
             "spec.egress": [{"to": nodes, "ports": [{"protocol": "TCP", "port": node_port_of(context, far_side)}]}],
@@ -69,6 +69,7 @@ class MakeToPolicy(_Policy):
             "podSelector": {"matchLabels": {ENTRANCE_LABEL: "true"}},
         }
         return {
+            "metadata.labels": {RELAY_LABEL: self.relay.name},
             "spec.podSelector": {"matchLabels": {**self.relay.labels, **self.relay.selector}, "matchExpressions": [NOT_A_RELAY]},
             "spec.policyTypes": ["Ingress"],
             "spec.ingress": [{"from": [entrance], "ports": [{"protocol": "TCP", "port": number} for number in self.relay.port_numbers]}],

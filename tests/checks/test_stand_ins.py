@@ -8,6 +8,7 @@ from functools import partial
 import pytest
 
 from portkey_migrate.checks import by_id
+from portkey_migrate.checks.last_server import hosts_of
 from portkey_migrate.cluster.names import MADE_BY
 from portkey_migrate.cluster.relay_names import NOT_A_RELAY, RELAY_LABEL, STAND_IN_FIELD
 from portkey_migrate.discovery.stand_ins import called_by_earlier_moves, read_stand_ins, with_stand_ins
@@ -237,6 +238,14 @@ def apart(**term):
 def test_services_are_bridged_if_the_app_avoids_the_labels_of_its_relay(home, pods, bridged):
     home.source.put(workload(pods=pods))
     assert stand_in(home).relays[0].bridged_services == bridged
+
+
+def test_relays_do_not_keep_k3s_from_ending(home):
+    slice_ = home.source.objects["EndpointSlice", "speedtest", "speedtest-x1"]
+    slice_["endpoints"][0]["targetRef"] = {"kind": "Pod", "name": "speedtest-1"}
+    assert hosts_of(context_of(home), "source") == [INVENTORY.hosts[0].name]
+    home.source.objects["Pod", "speedtest", "speedtest-1"]["metadata"]["labels"][RELAY_LABEL] = "speedtest"
+    assert hosts_of(context_of(home), "source") == []
 
 
 def test_budget_leaves_relays_out_and_gets_its_selector_back(home):

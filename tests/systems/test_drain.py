@@ -7,8 +7,9 @@ from typing import Any
 import pytest
 
 from portkey_migrate.cluster.drained_pods import budgets_of, has_to_move, interrupted_apps, is_blocked
+from portkey_migrate.cluster.relay_names import RELAY_LABEL
 from portkey_migrate.errors import Conflict
-from portkey_migrate.model import App, Change, Ref
+from portkey_migrate.model import App, Change, Observation, Ref
 from portkey_migrate.report import messages
 
 from .conftest import Api, error_reply, reply
@@ -106,6 +107,22 @@ def test_only_a_restart_deletes_a_pod_that_its_budget_blocks(api: Api) -> None:
     assert [request for request in api.requests if request.method != "GET"] == []
     kube.send(RESTART, kube.read(DRAIN), "3.2#1")
     assert api.requests[-1].body["preconditions"] == {"uid": "u-safe"}
+
+
+@pytest.mark.parametrize(
+    ("created", "ready", "held"), [("07:59:50", False, ["web/pm-relay-metal2"]), ("07:59:50", True, []), ("07:50:00", False, [])]
+)
+def test_second_pod_of_a_relay_waits_for_the_first_but_not_forever(api, created, ready, held):
+    pods = [replica("pm-relay", "metal2", namespace="web"), replica("pm-relay", "metal3", namespace="web", ready=ready)]
+    for relay in pods:
+        relay["metadata"] |= {"uid": "u", "labels": {RELAY_LABEL: "web"}, "creationTimestamp": f"2026-01-10T{created}Z"}
+    serve(api, pods)
+    seen = api.kube().read(DRAIN)
+    assert seen.object["held"] == held
+    assert interrupted_apps(pods, "metal2", [App("web", "stateless", (), 0.0, 0.0)]) == []
+    if held:
+        with pytest.raises(Conflict):
+            api.kube().send(EVICT, Observation({**seen.object, "pods": held}), "3.1#1")
 
 
 def replica(app: str, node: str, owner: str = "ReplicaSet", namespace: str = "", *, ready: bool = True) -> dict[str, Any]:

@@ -66,7 +66,7 @@ class Kube:
 
     def read(self, ref: Ref) -> Observation:
         if ref.kind == "Drain":
-            return drain.read(self, ref.name)
+            return drain.read(self, ref.name, self._clock.now())
         if ref.kind == relay.KIND:
             return relay.read(self, ref)
         kind = "Application" if ref.kind == "Operation" else ref.kind

@@ -8,6 +8,7 @@ The second Pod of a relay or an entrance moves only when the first is ready agai
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from datetime import datetime
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 PODS, BLOCKED, ENDING = "pods", "blocked", "ending"
 
 
-def read(kube: Reader, node: str) -> Observation:
+def read(kube: Reader, node: str, now: datetime) -> Observation:
     """The object of a node. It has no version: each eviction names the uid of its Pod."""
     pods = _pods(kube, node)
     budgets = kube.list("PodDisruptionBudget")[0] if pods else ()
@@ -32,7 +33,7 @@ def read(kube: Reader, node: str) -> Observation:
     uids = {name: one["metadata"]["uid"] for name, one in staying.items()}
     carrying = {name: pod for name, pod in staying.items() if carries_traffic(pod)}
     everywhere = kube.list("Pod")[0] if carrying else ()
-    held = sorted(name for name, pod in carrying.items() if waits_for_replacement(pod, everywhere))
+    held = sorted(name for name, pod in carrying.items() if waits_for_replacement(pod, everywhere, now))
     return Observation({PODS: sorted(set(staying) - set(blocked)), BLOCKED: blocked, ENDING: ending, "held": held, "uids": uids})
 
 

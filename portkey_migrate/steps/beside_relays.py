@@ -16,6 +16,7 @@ from portkey_migrate.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.relays.observed import relay_pods
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.relay import ActivateRelay, OfRelay
+from portkey_migrate.text.quoting import shell_word
 
 _EXPRESSIONS = "spec.selector.matchExpressions"
 _RESTART_SECONDS = 45.0  # for which a rollback waits for a relay
@@ -75,7 +76,9 @@ class StopRelay(OfRelay):
         if any(map(is_ready, relay_pods(context, self.side, self.relay))):
             return ok("a Pod of the relay is ready")
         if (left := self._seconds_left(_RESTART_SECONDS, change, context)) <= 0:
-            return warn("no Pod of the relay is ready, so callers on Talos will not reach the app", f"kubectl get pods -n {self.relay.namespace}")
+            return warn(
+                "no Pod of the relay is ready, so callers on Talos will not reach the app", f"kubectl get pods -n {shell_word(self.relay.namespace)}"
+            )
         return not_yet("no Pod of the relay is ready", Ref(self.side, "Pod", self.relay.namespace, ""), "Pods to be ready", **{RETRY_AFTER: left})
 
 

@@ -8,7 +8,6 @@ from typing import Any
 from portkey_migrate.apps.node_liveness import on_lost_nodes
 from portkey_migrate.checks import NO_DATA, check
 from portkey_migrate.cluster.context import Context, is_ready
-from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.cluster.workloads import WORKLOADS, is_off, pod_spec, wanted_pods
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Host, Ref, matches, products, value_at
@@ -97,43 +96,6 @@ def source_is_serving(context: Context) -> CheckResult:
     return ok(f"{ready_pods} of {all_pods} Pods ready", **values)
 
 
-@check(scenario="host-not-answering", reads=("source",), sources="facts/ingress-nginx#which-ingress-wins")
-def hosts_answer_before_the_move(context: Context) -> CheckResult:
-    """Each host of the app answers 2xx now. Otherwise the move would wait for an answer during the downtime."""
-    inventory = inventory_of(context)
-    failing = []
-    for host in inventory.hosts:
-        if not host.path:
-            continue
-        reply = context.fetch(inventory.source_address, host.name, host.path, port=host.public_port)
-        if not reply.status:  # one lost reply does not mean that the app is down
-            reply = context.fetch(inventory.source_address, host.name, host.path, port=host.public_port)
-        if not reply.succeeded:
-            failing.append(f"{host.name}{host.path} {reply.result}")
-    values = {"value": len(failing), "threshold": 0, "cluster": "source"}
-    if failing:
-        fix = "phases/apps.yaml: http: {FIRST-PART-OF-THE-HOST: /path}, or null if it does not speak HTTP"
-        return block("; ".join(failing), fix, **values)
-    asked = sum(bool(host.path) for host in inventory.hosts)
-    return ok(f"{asked} of {asked} hosts answer", **values)
-
-
-@check(
-    confirms="answers:source",
-    scenario="source-pod-broken",
-    when="moving",
-    reads=("source",),
-    sources="facts/kubernetes#requests-through-the-api-server, facts/kubernetes#endpoints",
-)
-def source_answers(context: Context) -> CheckResult:
-    """For each host, a Pod on the source answers 2xx through the API server, and its Service has a ready endpoint.
-
-    If the route is restored before the EndpointSlice has the ready Pod, the ingress loads it without an endpoint, and users get 503 until the
-    ingress's next sync, 3.3 s later (seen in rehearsals with the seeds 5 and 11).
-    """
-    return of_all_hosts(inventory_of(context).hosts, lambda host: _source_answers(context, host))
-
-
 def of_all_hosts(hosts: Sequence[Host], ask: Callable[[Host], CheckResult]) -> CheckResult:
     """The first result that does not pass. If all pass: that of the first host, with the number of the others. Hosts without HTTP are left out."""
     results = []
@@ -149,53 +111,19 @@ def of_all_hosts(hosts: Sequence[Host], ask: Callable[[Host], CheckResult]) -> C
     return results[0].changed(message=results[0].message + more)
 
 
-def _source_answers(context: Context, host: Host) -> CheckResult:
-    pods = [pod for pod in pods_of(context, "source") if pod["metadata"].get("namespace", host.namespace) == host.namespace]
-    ready = [pod for pod in pods if is_ready(pod)]
-    watch = Ref("source", "Pod", host.namespace, "")
-    if not ready:
-        return not_yet(f"none of {len(pods)} Pods on the source is ready", watch=watch, waits_for="Pods to be ready", cluster="source")
-    service = context.get(Ref("source", "Service", host.namespace, host.service)).object or {}
-    selector = (value_at(service, "spec.selector") or {}).items()
-    selected = [pod for pod in ready if selector <= (pod["metadata"].get("labels") or {}).items()]
-    if not selected:
-        return not_yet(f"Service {host.service} selects no ready Pod", watch=watch, waits_for="Pods to be ready", cluster="source")
-    if not _has_ready_endpoint(context, host):
-        slices = Ref("source", "EndpointSlice", host.namespace, "")
-        return not_yet(f"Service {host.service} has no ready endpoint yet", watch=slices, waits_for="a ready endpoint", cluster="source")
-    pod = selected[0]
-    reply = context.ask("source", "proxy", namespace=host.namespace, pod=pod["metadata"]["name"], port=_port(service, pod, host.port), path=host.path)
-    values = {"value": reply["status"], "threshold": "2xx", "path": host.path, "cluster": "source"}
-    if 200 <= reply["status"] < 300:  # noqa: PLR2004 (HTTP statuses)
-        return ok(f"{pod['metadata']['name']} answers {reply['status']} to {host.path}", **values)
-    result = f"answers {reply['status']}" if reply["status"] else "does not answer"
-    return not_yet(f"{pod['metadata']['name']} {result} to {host.path}", **values)
-
-
-def _has_ready_endpoint(context: Context, host: Host) -> bool:
-    """Whether the Service behind a host has a ready endpoint in the objects that the ingress controller reads. One on the target does not count."""
-    of_service = [
-        endpoint_slice
-        for endpoint_slice in context.list("source", "EndpointSlice", host.namespace)
-        if (endpoint_slice["metadata"].get("labels") or {}).get("kubernetes.io/service-name") == host.service
-        and not value_at(endpoint_slice, MADE_BY_FIELD)
-    ]
-    return any((end.get("conditions") or {}).get("ready", True) for endpoint_slice in of_service for end in endpoint_slice.get("endpoints") or ())
-
-
 @check(confirms="serves:target", scenario="target-never-ready", when="moving", reads=("target",), sources="facts/kubernetes#endpoints")
 def app_runs_on_target(context: Context) -> CheckResult:
     """All Pods of an app without an Ingress are ready on the target."""
-    return _runs(context, "target")
+    return pods_are_ready(context, "target")
 
 
 @check(confirms="serves:source", scenario="source-pod-broken", when="moving", reads=("source",), sources="facts/kubernetes#endpoints")
 def app_runs_on_source(context: Context) -> CheckResult:
     """All Pods of an app without an Ingress are ready on the source."""
-    return _runs(context, "source")
+    return pods_are_ready(context, "source")
 
 
-def _runs(context: Context, side: str) -> CheckResult:
+def pods_are_ready(context: Context, side: str) -> CheckResult:
     ready, without_node = 0, []
     for member in inventory_of(context).members:
         pods = context.pods(member.ref(side))
@@ -211,10 +139,3 @@ def _runs(context: Context, side: str) -> CheckResult:
         fix = "let it select a node that is ready, or roll back the machine that it ran on"
         return warn(f"no ready node of the {side} runs DaemonSet {', '.join(without_node)}", fix, value=ready, cluster=side)
     return ok(f"{ready} Pods are ready on the {side}", value=ready, cluster=side)
-
-
-def _port(service: Mapping[str, Any], pod: Mapping[str, Any], number: int) -> int:
-    """The container port for a port of the Service, whose `targetPort` is a number or a name."""
-    target = next((port.get("targetPort", number) for port in value_at(service, "spec.ports") or [] if port["port"] == number), number)
-    named = [port for container in pod["spec"].get("containers", []) for port in container.get("ports") or [] if port.get("name") == target]
-    return int(named[0]["containerPort"]) if named else int(target)

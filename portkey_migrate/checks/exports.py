@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any
 from urllib.parse import urlsplit
 
 from portkey_migrate.apps.downtime import estimate
-from portkey_migrate.apps.ingress_address import address_of, addresses
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of, of_all_hosts
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Unreachable
-from portkey_migrate.model import EXPORTED, AppInventory, Host, Ref, value_at
-from portkey_migrate.model.results import CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.model import EXPORTED, AppInventory, Ref, value_at
+from portkey_migrate.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.nodes.k3s_servers import address_of as machine_address
 from portkey_migrate.text import durations
 from portkey_migrate.text.quoting import listed, shell_line
@@ -102,27 +99,6 @@ def downtime_is_within_limit(context: Context) -> CheckResult:
 
 def _about(seconds: float) -> str:
     return durations.duration(max(round(seconds / durations.MINUTE), 1) * durations.MINUTE)
-
-
-@check(
-    confirms="serves:target", scenario="target-ingress-down", when="moving", reads=("target",), timeout=900.0, sources="facts/kubernetes#endpoints"
-)
-def app_answers_on_new_address(context: Context) -> CheckResult:
-    """Each host of the app answers 2xx at the address of Talos' ingress, to which its name leads."""
-    inventory = inventory_of(context)
-    named = address_of(context, "target", inventory.platforms.get("target", {}).get("ingress", ""))
-    address = named or next(iter(addresses(context, "target")), "")
-    if not address:
-        return not_yet("the ingress of Talos has no address", waits_for="the ingress to get an address", cluster="target")
-    return of_all_hosts(inventory.hosts, lambda host: _answers(context, address, host))
-
-
-def _answers(context: Context, address: str, host: Host) -> CheckResult:
-    reply = context.fetch(address, host.name, host.path, port=host.public_port)
-    values: dict[str, Any] = {"value": reply.status, "threshold": "2xx", "path": host.path, "address": address, "direct": True, "cluster": "target"}
-    if reply.succeeded:
-        return ok(f"{host.name}{host.path} answers {reply.status}", **values)
-    return not_yet(f"{host.name}{host.path} {reply.result}", waits_for="the app to answer", **values)
 
 
 @check(scenario="talos-still-runs", reads=("source",), sources="facts/k3s#the-last-server")

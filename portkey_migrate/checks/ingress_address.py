@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from portkey_migrate.apps.answer_differences import Severity
+from portkey_migrate.apps.answer_record import Comparison
 from portkey_migrate.apps.ingress_address import addresses, moving_address
 from portkey_migrate.checks import check
-from portkey_migrate.checks.last_server import hosts_of
 from portkey_migrate.cluster.context import Context
+from portkey_migrate.model import AppInventory
 from portkey_migrate.model.results import CheckResult, not_yet, ok, unknown
 
-_SERVER_ERROR = 500
+_SHOWN = 3
 
 
 @check(scenario="address-taken-twice", when="moving", reads=("source",), sources="facts/platform-components#one-address-on-two-clusters")
@@ -25,12 +27,17 @@ def ingress_address_is_free(context: Context) -> CheckResult:
     scenario="target-ingress-down", when="moving", reads=("target",), timeout=120.0, sources="facts/platform-components#one-address-on-two-clusters"
 )
 def apps_answer_at_the_ingress_address(context: Context) -> CheckResult:
-    """Each host that the ingress of Talos serves answers at the address that users reach. Hosts without HTTP are left out."""
-    address, apps = moving_address(context), context.plan.apps.values() if context.plan is not None else ()
-    hosts = [host for host in hosts_of(context, "target") if all(app.path_of(host) for app in apps)]
-    if not hosts:
-        return unknown("the ingress of Talos serves no host", cluster="target")
-    silent = [host for host in hosts if not 0 < context.fetch(address, host, "/").status < _SERVER_ERROR]
-    if silent:
-        return not_yet(f"{', '.join(silent[:5])} do not answer at {address}", waits_for="the apps to answer at the address", cluster="target")
-    return ok(f"{len(hosts)} hosts answer at {address}", cluster="target")
+    """Each host that users have reached at the address of K3s' ingress answers there again."""
+    address, requests = moving_address(context), []
+    for subject in (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ())):
+        if isinstance(inventory := context.recorded(subject), AppInventory):
+            comparison = Comparison(context, inventory, subject, in_downtime=True)
+            places = [place for place in comparison.places if place.host is not None and inventory.address_of(place.host, "source") == address]
+            requests += [comparison.at_address(place, "target", address) for place in places]
+    if not requests:
+        return unknown(f"no app was reached at {address}", cluster="target")
+    # Weeks can have passed since the moves, so an app may answer otherwise by now.
+    found = [difference for reply in context.in_parallel([request.send for request in requests]) for difference in reply]
+    if down := [difference.text for difference in found if difference.severity == Severity.DOWN]:
+        return not_yet(f"at {address}: {'; '.join(down[:_SHOWN])}", waits_for="the apps to answer at the address", cluster="target")
+    return ok(f"{len(requests)} hosts and paths answer at {address}", cluster="target")

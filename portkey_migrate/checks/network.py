@@ -1,140 +1,263 @@
-"""Checks of public traffic, with HTTP requests. Users connect to the source's ingress, which forwards to the target after the switchover.
-
-All requests go to the source's address, because DNS points there during the whole move.
-"""
+"""Checks of what users get. The answers of K3s are recorded before a move, and all later answers are compared with them."""
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterator, Sequence
+from http import HTTPStatus
 from typing import Any
 
-from portkey_migrate.apps import probe_path
-from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of, of_all_hosts
-from portkey_migrate.cluster.context import Context
-from portkey_migrate.cluster.names import MADE_BY_FIELD, key_path, key_url
-from portkey_migrate.model import Host, Ref, value_at
-from portkey_migrate.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.apps import answer_record
+from portkey_migrate.apps.answer_differences import Difference, Severity, describe
+from portkey_migrate.apps.answer_record import Comparison, Recorded, Request
+from portkey_migrate.apps.dns_names import look_up
+from portkey_migrate.apps.places import Place, ready_pods_behind
+from portkey_migrate.checks import check, probe_route
+from portkey_migrate.checks.app import inventory_of, pods_are_ready
+from portkey_migrate.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.cluster.names import MADE_BY_FIELD
+from portkey_migrate.errors import Unreachable
+from portkey_migrate.model import Ref, value_at
+from portkey_migrate.model.results import RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.model.tasks import ROLLING
-from portkey_migrate.ports import HttpReply
+from portkey_migrate.text.quoting import listed, shell_word, visible
 
-_KNOWN_KEY = "probe-key"
-
-
-def _key(context: Context, host: Host) -> str:
-    """The key in the redirect of the probe Ingress, which an earlier transition can have created. It is cached, because checks are repeated often."""
-    at = f"{_KNOWN_KEY}:{host.namespace}"
-    known = context.observations.get(at, "")
-    if not known:
-        ingress = context.get(probe_path.on_target(context, host.namespace)).object
-        known = context.observations[at] = str(value_at(ingress or {}, MADE_BY_FIELD) or "")
-    return str(known)
+#: On the way forward, every difference is waited for.
+ANY_DIFFERENCE = (Severity.CHANGED, Severity.CERTIFICATE, Severity.DOWN, Severity.EXPOSED)
+#: A rollback has to end. The app returns with what it has written on Talos, so it may answer otherwise than before.
+NOT_SERVED = (Severity.DOWN,)
+_SHOWN = 3
+_PAUSE = 0.5  # seconds between two requests outside of a downtime
 
 
-def _redirects(reply: HttpReply, key: str) -> bool:
-    """Whether the reply is from the target's probe Ingress. No other server returns this redirect, but both clusters can return a 503."""
-    return bool(key) and 300 <= reply.status < 400 and reply.headers.get("location", "").rstrip("/") == key_url(key).rstrip("/")  # noqa: PLR2004 (HTTP statuses)
-
-
-@check(
-    scenario="target-ingress-down",
-    sources="facts/ingress-nginx#forwarding-to-another-ingress, facts/ingress-nginx#redirects",
-)
-def target_ingress_answers(context: Context) -> CheckResult:
-    """For each host, a request to the source's address reaches the target's ingress."""
+@check(scenario="host-not-answering", reads=("source",), sources="facts/kubernetes#requests-through-the-api-server")
+def hosts_answer_before_the_move(context: Context) -> CheckResult:
+    """Records how each host, path and port answers on K3s. None fails, and behind a login or a redirect the app's Service answers too."""
+    if probe_route.is_used(context):
+        return probe_route.hosts_answer_before_the_move(context)
     inventory = inventory_of(context)
-    return of_all_hosts(inventory.hosts, lambda host: _reaches_target(context, inventory.source_address, host))
+    recorded, without_address = answer_record.read_answers(context, inventory)
+    shown = {entry.place.backend for entry in recorded if entry.answer.is_success}
+    hidden = [entry for entry in recorded if entry.place.backend is not None and entry.place.backend not in shown and not entry.answer.is_failure]
+    failing = [f"{entry.place.label} on K3s: {describe(entry.answer)}" for entry in recorded if entry.place.path and entry.answer.is_failure]
+    failing += [_behind(entry) for entry in hidden if _is_dead(context, entry)]
+    values: dict[str, Any] = {"value": len(failing), "threshold": 0, "cluster": "source"}
+    if failing:
+        looks = [f"repair the app on K3s first: kubectl get pods -n {shell_word(namespace)}" for namespace in inventory.namespaces]
+        return block(_joined(failing), [*looks, "if only this path fails, name one that works with `http:` in phases/apps.yaml"], **values)
+    record = {**{entry.place.key: entry.answer for entry in recorded}, **answer_record.read_plain_http(context, inventory, recorded)}
+    answer_record.keep(context, record)
+    values[RECORDED_ANSWERS] = {key: answer.stored() for key, answer in record.items()}
+    doubts = [*_doubts(hidden), *(f"{place.label} cannot be compared: its address on K3s is unknown" for place in without_address)]
+    if doubts:
+        return warn(_joined(doubts), "try these yourself after the move; `http:` in phases/apps.yaml names a path that shows more", **values)
+    return ok(_joined([f"{entry.place.label}: {describe(entry.answer)}" for entry in recorded]) or "the app has no route and no open port", **values)
 
 
-def _reaches_target(context: Context, address: str, host: Host) -> CheckResult:
-    key = _key(context, host)
-    if not key:
-        return block(f"the Ingress {probe_path.on_target(context, host.namespace).name} of this move does not exist on the target", cluster="target")
-    reply = context.fetch(address, host.name, probe_path.prefix(context, host.namespace) + key_path(key), port=host.public_port)
-    values: dict[str, Any] = {"value": reply.status, "threshold": f"redirect to {key_url(key)}", "address": address, "cluster": "target"}
-    if not _redirects(reply, key):
-        return not_yet(
-            f"the target's ingress, reached through the source, {reply.result}", waits_for="the ingress controllers to load the probe", **values
-        )
-    if host.tls_secret:
-        sides = [context.get(Ref(side, "Secret", host.namespace, host.tls_secret)).object or {} for side in ("source", "target")]
-        if not sides[0].get("data", {}).get("tls.crt") or sides[0]["data"]["tls.crt"] != sides[1].get("data", {}).get("tls.crt"):
-            return block(
-                f"the certificate of {host.name} is not the same on both clusters",
-                "make both Secrets equal, then run the command again",
-                **values,
-            )
-    return ok(f"{host.name} at {address} reaches the target's ingress", certificate=reply.certificate, **values)
+def _is_dead(context: Context, entry: Recorded) -> bool:
+    """A Pod that cannot be asked may work: it can speak only TLS, or a NetworkPolicy can keep out the API server."""
+    if entry.pod is None or entry.place.backend is None:
+        return False
+    is_refused = "connection refused" in entry.pod.error and not answer_record.has_policies(context, "source", entry.place.backend[0].namespace)
+    return is_refused or entry.pod.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+
+
+def _behind(entry: Recorded) -> str:
+    return f"{entry.place.label} on K3s: {describe(entry.answer)}, but the Service behind it: {entry.pod.text if entry.pod else 'no ready Pod'}"
+
+
+def _doubts(hidden: Sequence[Recorded]) -> Iterator[str]:
+    for entry in {entry.place.backend: entry for entry in reversed(hidden)}.values():
+        if not entry.answer.service_status:
+            yield f"{_behind(entry)}. So a dead app would not be noticed"
+        elif entry.answer.status == HTTPStatus.NOT_FOUND:
+            yield f"{entry.place.label} answers 404 on K3s, which says little about the app"
+
+
+@check(scenario="target-ingress-down", timeout=30.0, sources="facts/kubernetes#requests-through-the-api-server")
+def target_ingress_answers(context: Context) -> CheckResult:
+    """The routes and ports of Talos answer as those of K3s did. Until the switchover they lead to the app on K3s, through its relay."""
+    if probe_route.is_used(context):
+        return probe_route.target_ingress_answers(context)
+    comparison = Comparison(context, inventory_of(context), context.subject, addresses_as_now=True)
+    requests = [*comparison.at_addresses("target", comparison.places, serves=False), *comparison.at_services("target", comparison.hidden, own=False)]
+    result = compare(comparison, "target-ingress-answers", requests, ANY_DIFFERENCE, "target")
+    if result.verdict != "ok" or not comparison.plain_http:
+        return result
+    # Whether port 80 redirects, serves or refuses a host with TLS is a default of each product, so two products may differ in it.
+    is_same_product = len({products.get("ingress") for products in comparison.inventory.platforms.values()}) <= 1
+    requests = comparison.at_addresses("target", comparison.plain_http)
+    plain = compare(comparison, "plain HTTP", requests, ANY_DIFFERENCE if is_same_product else (), "target")
+    return result if plain.verdict == "ok" else plain
 
 
 @check(
-    confirms="answers:target", scenario="target-app-broken", when="moving", timeout=120.0, sources="facts/ingress-nginx#forwarding-to-another-ingress"
+    confirms="answers:target", scenario="target-app-broken", when="moving", timeout=120.0, sources="facts/kubernetes#requests-through-the-api-server"
 )
 def app_answers_on_target(context: Context) -> CheckResult:
-    """Each host of the app answers 2xx from the target, through the source's address, before users are routed to it."""
-    inventory = inventory_of(context)
-    return of_all_hosts(inventory.hosts, lambda host: _answers_on_target(context, inventory.source_address, host))
+    """The app on Talos answers as it did on K3s, before the users of K3s are led to it."""
+    if probe_route.is_used(context):
+        return probe_route.app_answers_on_target(context)
+    comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
+    # While the app still runs on K3s, a relay may be what answers through the routes of Talos.
+    places = comparison.backends if _runs_on_k3s(comparison) else comparison.hidden
+    requests = [*comparison.at_addresses("target", comparison.places, serves=False), *comparison.at_services("target", places, own=True)]
+    return compare(comparison, "app-answers-on-target", requests, ANY_DIFFERENCE, "target")
 
 
-def _answers_on_target(context: Context, address: str, host: Host) -> CheckResult:
-    reply = context.fetch(address, host.name, probe_path.prefix(context, host.namespace) + host.path, port=host.public_port)
-    values: dict[str, Any] = {"value": reply.status, "threshold": "2xx", "path": host.path, "address": address, "cluster": "target"}
-    if reply.succeeded:
-        return ok(f"{host.name}{host.path} on the target answers {reply.status}", **values)
-    return not_yet(f"{host.name}{host.path} on the target {reply.result}, expected 2xx", waits_for="the app to answer", **values)
-
-
-@check(confirms="serves:target", scenario="route-not-taken", when="moving", sources="facts/ingress-nginx#time-until-a-change-is-served")
+@check(confirms="serves:target", scenario="route-not-taken", when="moving", sources="facts/kubernetes#endpoints")
 def app_answers_publicly(context: Context) -> CheckResult:
-    """Users who connect to the source's address get 2xx from the target, on each host."""
-    inventory = inventory_of(context)
-    return of_all_hosts(inventory.hosts, lambda host: _is_served_by_target(context, inventory.source_address, host))
-
-
-def _is_served_by_target(context: Context, address: str, host: Host) -> CheckResult:
-    key = _key(context, host)
-    mark = (
-        context.fetch(address, host.name, key_path(key), port=host.public_port)
-        if key
-        else HttpReply(0, {}, b"", error="no probe Ingress on the target")
-    )
-    values: dict[str, Any] = {"address": address, "path": host.path, "threshold": "2xx by the target", "cluster": "target"}
-    if not _redirects(mark, key):
-        return not_yet(
-            f"the route is not active yet: {key_path(key)} {mark.result}",
-            value=mark.status,
-            waits_for="the source's ingress to load the route",
-            **values,
-        )
-    reply = context.fetch(address, host.name, host.path, port=host.public_port)
-    if not reply.succeeded:
-        return not_yet(f"{host.name}{host.path} {reply.result} through the target", value=reply.status, waits_for="the app to answer", **values)
-    return ok(f"{host.name}{host.path} answers {reply.status}, served by the target", value=reply.status, **values)
+    """After the switchover, the app answers as recorded at the addresses of both clusters."""
+    if probe_route.is_used(context):
+        return probe_route.app_answers_publicly(context)
+    comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
+    if not any(place.path for place in comparison.places) and not (ready := pods_are_ready(context, "target")).passes:
+        return ready
+    return compare(comparison, "app-answers-publicly", _after_a_move(comparison, comparison.places), ANY_DIFFERENCE, "target")
 
 
 @check(
-    confirms="serves:source",
-    scenario="route-not-given-back",
+    confirms="serves:target",
+    scenario="target-ingress-down",
+    when="moving",
+    reads=("target",),
+    timeout=900.0,
+    sources="facts/kubernetes#endpoints",
+)
+def app_answers_on_new_address(context: Context) -> CheckResult:
+    """After everything has moved at once, the app answers as recorded at the addresses of Talos."""
+    comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True, addresses_as_now=True)
+    if not any(place.path for place in comparison.places) and not (ready := pods_are_ready(context, "target")).passes:
+        return ready
+    return compare(comparison, "app-answers-on-new-address", _after_a_move(comparison, ()), ANY_DIFFERENCE, "target")
+
+
+def differences_since_the_move(context: Context) -> CheckResult:
+    """For `migrate guard`. The value `severity` is the worst one. K3s is asked only for names that can still lead to it."""
+    if probe_route.is_used(context):
+        return probe_route.app_answers_publicly(context)
+    comparison = Comparison(context, inventory_of(context), context.subject, addresses_as_now=True)
+    on_k3s: list[Place] = []
+    if comparison.inventory.strategy == ROLLING and "source" in context.sides:
+        moved = {name.name for name in look_up(context, [comparison.inventory]) if name.leads_only_to("target")}
+        on_k3s = [place for place in comparison.places if place.host is None or place.host.name not in moved]
+    return compare(comparison, "guard", _after_a_move(comparison, on_k3s), NOT_SERVED, "target")
+
+
+def _after_a_move(comparison: Comparison, on_k3s: Sequence[Place]) -> list[Request]:
+    """The relay on K3s is asked too if an answer there does not show that it works: behind a login, and while the app still runs on K3s."""
+    through_relay = comparison.backends if on_k3s and _runs_on_k3s(comparison) else comparison.hidden
+    return [
+        *comparison.at_addresses("source", on_k3s, serves=False),
+        *comparison.at_addresses("target", comparison.places),
+        *comparison.at_services("target", comparison.hidden, own=True),
+        *comparison.at_services("source", [place for place in through_relay if place in on_k3s], own=False),
+    ]
+
+
+def _runs_on_k3s(comparison: Comparison) -> bool:
+    return bool(answer_record.own_pods(comparison.context, comparison.inventory, "source"))
+
+
+@check(
+    confirms="answers:source",
+    scenario="source-pod-broken",
     when="moving",
     reads=("source",),
-    sources="facts/ingress-nginx#time-until-a-change-is-served",
+    sources="facts/kubernetes#requests-through-the-api-server, facts/kubernetes#endpoints",
 )
+def source_answers(context: Context) -> CheckResult:
+    """Each Service of the app's routes has a ready endpoint on K3s, and a Pod of the app answers there through the API server.
+
+    An ingress controller that loads a route before its endpoint exists answers 503 until its next sync (ingress-nginx: 3.3 s later).
+    """
+    comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
+    places = [place for place in comparison.backends if (before := comparison.before(place)) is None or before.service_is_own]
+    own = answer_record.own_pods(context, comparison.inventory, "source") if places else set()
+    for service in (place.backend[0] for place in places if place.backend is not None):
+        if own.isdisjoint((service.namespace, pod["metadata"]["name"]) for pod in ready_pods_behind(context, service)):
+            pods = Ref("source", "Pod", service.namespace, "")
+            return not_yet(f"Service {service.name} selects no ready Pod of the app", watch=pods, waits_for="Pods to be ready", cluster="source")
+        if not _has_ready_endpoint(context, service):
+            slices = Ref("source", "EndpointSlice", service.namespace, "")
+            return not_yet(f"Service {service.name} has no ready endpoint yet", watch=slices, waits_for="a ready endpoint", cluster="source")
+    return compare(comparison, "source-answers", comparison.at_services("source", places, own=True), NOT_SERVED, "source")
+
+
+def _has_ready_endpoint(context: Context, service: Ref) -> bool:
+    """An endpoint that `migrate` has added, which is on the other cluster, does not count."""
+    slices = [
+        endpoint_slice
+        for endpoint_slice in context.list("source", "EndpointSlice", service.namespace)
+        if (endpoint_slice["metadata"].get("labels") or {}).get("kubernetes.io/service-name") == service.name
+        and not value_at(endpoint_slice, MADE_BY_FIELD)
+    ]
+    return any((end.get("conditions") or {}).get("ready", True) for endpoint_slice in slices for end in endpoint_slice.get("endpoints") or ())
+
+
+@check(confirms="serves:source", scenario="route-not-given-back", when="moving", reads=("source",), sources="facts/kubernetes#endpoints")
 def source_answers_publicly(context: Context) -> CheckResult:
-    """Users who connect to the source's address get 2xx from the source, on each host."""
-    inventory = inventory_of(context)
-    return of_all_hosts(inventory.hosts, lambda host: _is_served_by_source(context, inventory.source_address, host))
+    """After a rollback, the app answers at the addresses of K3s, and at that of Talos for each name that leads there."""
+    if probe_route.is_used(context):
+        return probe_route.source_answers_publicly(context)
+    comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
+    if not any(place.path for place in comparison.places) and not (ready := pods_are_ready(context, "source")).passes:
+        return ready
+    requests = [*comparison.at_addresses("source", comparison.places), *comparison.at_services("source", comparison.hidden, own=True)]
+    result = compare(comparison, "source-answers-publicly", requests, NOT_SERVED, "source")
+    return _also_through_talos(comparison, result) if result.passes and comparison.inventory.strategy == ROLLING else result
 
 
-def _is_served_by_source(context: Context, address: str, host: Host) -> CheckResult:
-    values: dict[str, Any] = {"address": address, "path": host.path, "threshold": "2xx by the source", "cluster": "source"}
-    moved_alone = context.app is None or context.app.strategy == ROLLING  # else Talos has ended
-    is_off = getattr(context.systems.get("target"), "has_ended", False)  # then only the source can answer
-    key = _key(context, host) if moved_alone and not is_off else ""
-    if key:
-        mark = context.fetch(address, host.name, key_path(key), port=host.public_port)
-        if _redirects(mark, key) or not mark.status:
-            what = "the target still answers" if mark.status else f"nothing answers ({mark.error})"
-            return not_yet(f"{what} at {address}", value=mark.status, waits_for="the source's ingress to load the route", **values)
-    reply = context.fetch(address, host.name, host.path, port=host.public_port)
-    if not reply.succeeded:
-        return not_yet(f"{host.name}{host.path} {reply.result}", value=reply.status, waits_for="the app to answer", **values)
-    return ok(f"{host.name}{host.path} answers {reply.status}, served by the source", value=reply.status, **values)
+def _also_through_talos(comparison: Comparison, on_k3s: CheckResult) -> CheckResult:
+    """Talos is not asked for other names, because a fault of Talos can be the reason for the rollback."""
+    context = comparison.context
+    names = {name.name: name for name in look_up(context, [comparison.inventory], as_recorded=True) if name.leads_to("target")}
+    places = [place for place in comparison.places if place.host is not None and place.host.name in names]
+    if not places:
+        return on_k3s
+    try:
+        hidden = [place for place in comparison.hidden if place in places]
+        requests = [*comparison.at_addresses("target", places, serves=False), *comparison.at_services("target", hidden, own=False)]
+        result = compare(comparison, "source-answers-through-talos", requests, NOT_SERVED, "source")
+    except Unreachable as error:
+        result = not_yet(error.what, waits_for="Talos to answer", **{RETRY_AFTER: _PAUSE})
+    if result.passes:
+        return result if result.verdict == "warn" else on_k3s
+    changes = [f"change in DNS {name.change_to('source')}" for name in names.values()]
+    return result.changed(fix="\n".join(map(visible, ["K3s serves the app, but its users are led to Talos", *changes, "then run the command again"])))
+
+
+def compare(comparison: Comparison, name: str, requests: Sequence[Request], waits_for: Collection[Severity], side: str) -> CheckResult:
+    """Sends the requests. A difference of another severity than `waits_for` is a warning. `side`: where the app is expected to answer."""
+    if not requests:
+        return skip("the app has no host and no port that can be asked")
+    found = comparison.send(name, requests, waits_for)
+    first = next((place for place in comparison.places if place.path), comparison.places[0])
+    before = comparison.before(first)
+    values: dict[str, Any] = {"value": "2xx" if before is None else before.status or before.connection, "cluster": side}
+    if first.host is not None:
+        is_direct = side == "target" and comparison.inventory.strategy != ROLLING
+        values |= {"address": comparison.address(first, "target") if is_direct else comparison.inventory.address_of(first.host, "source")}
+        values |= {"direct": True} if is_direct else {}
+    else:
+        values["without_route"] = True
+    if not found:
+        asked = listed(list(dict.fromkeys(place.label for place in comparison.places)), _SHOWN)
+        return ok(f"the same answers as before the move: {asked}", **values)
+    awaited = [difference for difference in found if difference.severity in waits_for]
+    result = _reported(awaited or found, {**values, "severity": found[0].severity.name})
+    if not awaited:
+        return result
+    # Nothing that is still loading admits a client, and the app is open for as long as the check waits.
+    if awaited[0].severity == Severity.EXPOSED:
+        return result.changed(verdict="block")
+    pause = {} if comparison.in_downtime else {RETRY_AFTER: _PAUSE}
+    return result.changed(verdict="not-yet", waits_for="the same answers as before", values={**result.values, **pause})
+
+
+def _reported(found: Sequence[Difference], values: dict[str, Any]) -> CheckResult:
+    remedies = dict.fromkeys(difference.remedy for difference in found[:_SHOWN])
+    return warn(_joined([difference.text for difference in found]), remedies, **{**values, "value": found[0].now, "threshold": found[0].before})
+
+
+def _joined(sentences: Sequence[str]) -> str:
+    return "; ".join(sentences[:_SHOWN]) + (f"; and {len(sentences) - _SHOWN} more" if len(sentences) > _SHOWN else "")

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import partial
 from typing import Any, TypeVar
 
 from portkey_migrate.cluster.workloads import BUILT_IN, OWNERS, is_pod_of, pod_labels
@@ -16,11 +17,12 @@ from portkey_migrate.model import App, AppInventory, Change, Inventory, Node, No
 from portkey_migrate.model.plan import PlatformNames
 from portkey_migrate.model.results import CheckResult, unknown
 from portkey_migrate.model.tasks import CopiedObjects
-from portkey_migrate.ports import Clock, CommandResult, HttpReply, System
+from portkey_migrate.ports import Clock, CommandResult, HttpReply, PortReply, Ports, System
 
 #: A value of a `not-yet` result: the check is repeated after this many seconds, even if the watched objects do not change.
 RETRY_AFTER = "look-again"
 Result = TypeVar("Result")
+_THREADS = 32
 
 
 @dataclass(frozen=True)
@@ -67,6 +69,9 @@ class Context:
     other_users: Callable[..., Sequence[str]] = lambda *_: ()
     rollback_seconds: float = 0.0  # the part of the limit for the downtime that the method keeps for a rollback
     copies: CopiedObjects | None = None  # of a task that copies objects
+    #: The newest result with which an entry check of any subject has passed.
+    passed_entry_check: Callable[[str, str], CheckResult | None] = lambda *_: None
+    ports: Ports | None = None  # None: only `fetcher` reaches the network, and nothing runs in parallel
     changing: Ref | None = None  # the object that is changed next, for a check that runs immediately before
     _lists: dict[tuple[str, str, str], tuple[Sequence[Mapping[str, Any]], str]] = field(default_factory=dict)
     _remembered: dict[str, Any] = field(default_factory=dict)
@@ -153,6 +158,24 @@ class Context:
 
     def fetch(self, address: str, host: str, path: str, timeout: float = 5.0, port: int = 443) -> HttpReply:
         return self.fetcher(address, host, path, timeout, port)
+
+    def try_port(self, address: str, port: int, tls_name: str, timeout: float, listen: float) -> PortReply:
+        assert self.ports is not None  # noqa: S101 (the context of a subject has them)
+        return self.ports.transport.try_port(address, port, tls_name, timeout, listen)
+
+    def resolve(self, name: str) -> Sequence[str]:
+        return self.ports.transport.resolve(name) if self.ports is not None else ()
+
+    def in_parallel(self, jobs: Sequence[Callable[[], Result]]) -> Sequence[Result]:
+        """The results of reads, in the order of the jobs. Raises the error of the first job that has one."""
+        if self.ports is None or len(jobs) <= 1:
+            return [job() for job in jobs]
+        size = -(-len(jobs) // _THREADS)
+        shares = [jobs[start : start + size] for start in range(0, len(jobs), size)]
+        results = self.ports.tasks.run_all([("read", partial(lambda share: [job() for job in share], share)) for share in shares])
+        if error := next((result for result in results if isinstance(result, Exception)), None):
+            raise error
+        return [result for share in results for result in share]
 
     def run(self, argv: Sequence[str], timeout: float) -> CommandResult:
         return self.runner(argv, timeout)

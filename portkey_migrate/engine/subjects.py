@@ -159,6 +159,8 @@ class Subjects:
         source = cache(self.of_source)
         return {
             "recorded": self._inventory_of,
+            "passed_entry_check": self.journal.passed_entry_check,
+            "ports": self.ports,
             "reached": self.reached,
             "has_open_rollback": self._has_open_rollback,
             "expected": lambda id_: source()._expected_inventory(id_),  # noqa: SLF001 (of this class)

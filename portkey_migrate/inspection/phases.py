@@ -126,12 +126,12 @@ def _joined(machines: Sequence[str]) -> list[Row]:
 def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
     """`machines`: those that are converted in this phase."""
     pools = home.source.all("CiliumLoadBalancerIPPool") and (home.target is None or home.target.all("CiliumLoadBalancerIPPool"))
-    if pools and {product.ingress for product in home.products} == {"ingress-nginx"}:
+    address_moves = bool(pools) and {product.ingress for product in home.products} == {"ingress-nginx"}
+    if address_moves:
         yield Item({"task": "move-ingress-address"}, f"{', '.join(home.addresses('source'))} moves to Talos")
-    elif any(app.hosts for app in home.apps):
-        here, there = (" or ".join(home.addresses(side)) for side in ("source", "target"))
-        question = f"Do all host names lead to the ingress on Talos{there and f', {there}'}, and none to K3s{here and f', {here}'}?"
-        yield Item({"task": "names-lead-to-talos", "ask": question})
+    # The conversion of the last server checks the names too.
+    if any(app.hosts for app in home.apps) and not (address_moves and machines):
+        yield Item({"task": "names-lead-to-talos"}, "says which DNS records to change, and checks them")
     if moved := [f"{app.name} ({', '.join(app.addresses)})" for app in home.apps if app.addresses]:
         question = f"These apps have an address of their own, which ends with K3s: {', '.join(moved)}. Do their clients use the one on Talos?"
         yield Item({"task": "clients-use-new-addresses", "ask": question})

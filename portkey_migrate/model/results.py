@@ -13,6 +13,8 @@ if TYPE_CHECKING:
 
 #: A value of a result: a sentence that `migrate` repeats when it asks the operator to confirm the move.
 FOR_THE_QUESTION = "for_the_question"
+#: A value of a result: how an app answers at each place (`model/answers.py`).
+RECORDED_ANSWERS = "answers"
 #: A value of a result that blocks a step: its work was lost, for example with a Pod, and the engine may send its change again.
 SEND_AGAIN = "send_again"
 #: A value of a result: the downtime of the move, as the question names it.

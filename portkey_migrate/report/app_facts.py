@@ -118,7 +118,7 @@ def _users(facts: _RecordedFacts, serves: str) -> str:
     entry = f"the ingress of K3s{f' ({address})' if address else ''}"
     if CLUSTERS.get(effect(row).partition(":")[2]) != serves:
         return f"served by {serves}, not checked since the last change"
-    if row.name.startswith("app-runs-on-"):  # the check of an app without a route
+    if row.name.startswith("app-runs-on-") or _values(row).get("without_route"):
         return f"served by {serves}, without an ingress; last check {facts.when(row.done_at)}"
     path = f"through {entry}, which forwards to Talos" if serves == "Talos" else f"through {entry}"
     if _values(row).get("direct"):

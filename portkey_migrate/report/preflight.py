@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from portkey_migrate.errors import MigrateError
+from portkey_migrate.model.results import RECORDED_ANSWERS
 from portkey_migrate.report import API_VERSION, causes, fixes, words
 from portkey_migrate.report.pages import MARK_COLUMN, Block, Column, Command, Line, Table
 
@@ -136,5 +137,5 @@ class Preflight(NamedTuple):
 
 
 def _values(answer: Any) -> str:
-    text = ", ".join(f"{key}={value}" for key, value in answer.values.items())
+    text = ", ".join(f"{key}={value}" for key, value in answer.values.items() if key != RECORDED_ANSWERS)
     return f" ({text})" if text else ""

@@ -5,14 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from portkey_migrate import checks, platforms
+from portkey_migrate import platforms
+from portkey_migrate.apps.answer_differences import Severity
+from portkey_migrate.checks import network
 from portkey_migrate.checks.app import pods_of
-from portkey_migrate.engine.entry_checks import run_checks
 from portkey_migrate.engine.rollback_question import new_images
-from portkey_migrate.errors import MigrateError
+from portkey_migrate.engine.waiting import repeat_until_final
+from portkey_migrate.errors import MigrateError, Unreachable
 from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.model import AppInventory
@@ -27,6 +30,15 @@ if TYPE_CHECKING:
     from portkey_migrate.cluster.context import Context
     from portkey_migrate.journal.rows import Subject
     from portkey_migrate.session.viewer import Viewer
+
+_RESTART = 30.0  # seconds for which an app may not answer, for example while its Pod restarts
+#: The key and the title of a finding about an app's answers.
+_FINDINGS = {
+    Severity.CHANGED: ("changed", "{} answers otherwise than before its move"),
+    Severity.CERTIFICATE: ("certificate", "{} has no valid certificate since its move"),
+    Severity.DOWN: ("down", "{} does not work since its move"),
+    Severity.EXPOSED: ("exposed", "{} admits clients that it kept out before its move"),
+}
 
 
 class Finding(NamedTuple):
@@ -110,10 +122,7 @@ class Guard:
         context, inventory = subjects.context(subject), subjects.inventory(subject)
         if not isinstance(inventory, AppInventory):
             return
-        answers = run_checks(context, subject.id, [checks.by_id("app-answers-publicly")], lambda _: None)[0].result
-        if not answers.passes:
-            text = "The last check got no successful answer from the app."
-            yield Finding(f"{subject.id}:down", messages.problem(subject.id, f"{name} does not work since its move", text), is_wrong=True)
+        yield from _answers(subject, context)
         if subject.state in subjects.full_lifecycle(subject).one_way:
             return  # its copy on K3s was deleted
         source, _ = platforms.clusters_of(inventory.platforms)
@@ -131,6 +140,20 @@ class Guard:
             text = "A rollback to K3s can lose data from now on, because the old version may not be able to read what the new one writes."
             message = messages.problem(subject.id, f"{name} has a new image on Talos", text)
             yield Finding(f"{subject.id}:image:{' '.join(changed)}", message, ends_rollback=subject.id)
+
+
+def _answers(subject: Subject, context: Context) -> Iterator[Finding]:
+    """Compares the answers of an app with those before its move. An app that has only changed, as after an upgrade, is not wrong."""
+    result = network.differences_since_the_move(context)
+    if result.verdict == "not-yet":
+        result = repeat_until_final(context, partial(network.differences_since_the_move, context), _RESTART)
+    if "unread" in result.values:
+        raise Unreachable(f"{subject.id} {result.message}", hint="migrate doctor")
+    severity = Severity[result.values["severity"]] if "severity" in result.values else Severity.NOTICE if result.passes else Severity.DOWN
+    if severity in _FINDINGS:
+        key, title = _FINDINGS[severity]
+        text = f"{result.message}.{f' Likely remedy: {result.fix.splitlines()[0]}' if result.fix else ''}"
+        yield Finding(f"{subject.id}:{key}", messages.problem(subject.id, title.format(subject.name), text), is_wrong=severity > Severity.CHANGED)
 
 
 def _is_open_again(context: Context, fences: Sequence[Fence]) -> bool:

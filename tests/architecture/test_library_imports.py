@@ -18,7 +18,7 @@ PLACES: dict[str, tuple[str, ...]] = {
     "apprise": ("systems/message_sender.py", "session/notifications.py"),
     "click": ("cli/",),
     "cronsim": ("checks/schedules.py",),
-    "cryptography": ("systems/kube/certificates.py",),
+    "cryptography": ("systems/kube/certificates.py", "systems/local/certificate_details.py"),
     "jinja2": ("web/",),
     "kubernetes": ("systems/kube/",),
     "proxmoxer": ("systems/proxmox/",),

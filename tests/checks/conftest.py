@@ -181,7 +181,7 @@ class Clusters:
         return self.source if name == "source" else self.target
 
     def fetch(self, address: str, host: str, path: str, _timeout: float, _port: int = 443) -> HttpReply:
-        assert (address, host) == (INVENTORY.source_address, HOST)
+        assert (address in (INVENTORY.source_address, INVENTORY.target_address), host) == (True, HOST)
         return self.pages.get(path, HttpReply(404, {}, b"", "cert"))
 
     def context(self) -> Context:

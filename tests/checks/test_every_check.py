@@ -136,6 +136,7 @@ FAULTS: list[tuple[str, Fault]] = [
     ("source-answers-publicly", _reply(key_path(KEY), HttpReply(307, {"location": key_url(KEY)}, b"", "cert"))),
     ("source-answers-publicly", _reply(key_path(KEY), HttpReply(0, {}, b"", "", "reset"))),
     ("source-answers-publicly", _reply("/", BAD_GATEWAY)),
+    ("app-answers-on-new-address", _reply("/", BAD_GATEWAY)),
     ("hosts-answer-before-the-move", _reply("/", BAD_GATEWAY)),
     ("app-answers-publicly", _reply(key_path(KEY), HttpReply(404, {}, b"", "cert"))),
     ("app-answers-publicly", _reply(key_path(KEY), HttpReply(307, {"location": key_url("pm-1a2b-9")}, b"", "cert"))),

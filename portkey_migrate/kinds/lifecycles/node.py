@@ -45,6 +45,7 @@ CONVERSION = (
 DRAIN = (
     "drained-pods-come-back",
     "k3s-keeps-quorum",
+    "no-name-ends-with-k3s",
     "plan-can-finish",
     "pods-fit-on-other-nodes",
     "reboots-are-paused",

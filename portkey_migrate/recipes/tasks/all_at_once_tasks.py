@@ -30,6 +30,7 @@ def _begin(task: Task, inventory: None) -> Recipe:
         "done": [
             *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", *before, *machines)),
             *downloads(task),
+            Check("names-lead-to-talos"),
             Check("downtime-is-within-limit"),
             Confirm(question, typed=True),
             Check("plan-can-finish"),  # again, because the operator may answer much later

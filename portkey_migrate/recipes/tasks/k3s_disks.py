@@ -20,6 +20,7 @@ def forward(task: Task, temporary: CopiedObjects | None) -> Recipe:
     return {
         "done": [
             Check("everything-has-moved"),
+            Check("no-name-ends-with-k3s"),
             Check("only-own-snapshots-hold-k3s-disks"),
             Confirm("The disks of K3s are destroyed. After that, no machine and no app can be rolled back to K3s.", typed=True),
             *(DropOldSnapshot(vm) for vm in task.vms for _ in range(2)),

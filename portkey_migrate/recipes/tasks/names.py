@@ -1,14 +1,15 @@
-"""Task `names-lead-to-talos`: the operator changes DNS, and changes it back in a rollback."""
+"""Task `names-lead-to-talos`: the operator changes the DNS records that `migrate` names, and changes them back in a rollback."""
 
 from __future__ import annotations
 
 from portkey_migrate.model import Task
 from portkey_migrate.recipes import Method
-from portkey_migrate.steps.items import Question, Recipe
+from portkey_migrate.steps.items import Check, Question, Recipe
 
 
 def forward(task: Task, inventory: None) -> Recipe:
-    return {"done": [Question("Do all host names lead to the ingress on Talos?")]}
+    question = Question("Do all host names lead to the ingress on Talos now, directly or through a tunnel or proxy?")
+    return {"done": [Check("names-lead-to-talos"), question, Check("no-name-ends-with-k3s")]}
 
 
 def back(task: Task, inventory: None) -> Recipe:
@@ -17,5 +18,6 @@ def back(task: Task, inventory: None) -> Recipe:
 
 METHOD = Method(
     "names-lead-to-talos", forward, back, 0.0, (),
-    {"moves": "asks whether DNS leads to Talos", "back": "asks whether DNS leads to K3s again", "data": "none"}, kind="task", connects=False,
+    {"moves": "names the DNS records to change, asks, and looks them up", "back": "asks whether DNS leads to K3s again", "data": "none"},
+    kind="task",
 )  # fmt: skip

@@ -1,0 +1,99 @@
+"""An app has to answer on Talos as it did on K3s, and its name is followed through DNS."""
+
+from http.server import BaseHTTPRequestHandler
+
+import pytest
+
+from tests.e2e.judge.users import ask
+from tests.e2e.site.waiting import wait_for
+
+DESK, BLOG = "http://anna:secret@desk.home.arpa/", "http://blog.home.arpa/"
+INGRESS = "/apis/networking.k8s.io/v1/namespaces/desk/ingresses/desk"
+
+
+@pytest.fixture
+def database(site):
+    """What `/call` of the app needs. While it does not work, that path answers 500, and the Pod stays ready."""
+
+    class Database(BaseHTTPRequestHandler):
+        works = True
+
+        def do_GET(self):
+            self.send_response(200 if self.works else 500)
+            self.end_headers()
+            self.wfile.write(b'{"node": "computer"}')
+
+        def log_message(self, *_arguments):
+            pass
+
+    server = site.serve(8471, Database)
+    yield Database
+    server.shutdown()
+    server.server_close()
+
+
+def set_middleware_on_talos(case, name, status):
+    value = name and f"desk-{name}@kubernetescrd"
+    case.target.patch(INGRESS, {"metadata": {"annotations": {"traefik.ingress.kubernetes.io/router.middlewares": value}}})
+    wait_for("Traefik to load the route", lambda: ask("GET", "http://desk.home.arpa/", at=case.target.machine.address).status == status)
+
+
+def test_app_behind_a_login_moves_only_if_it_answers_alike(case, database):
+    case.site.set_address("desk.home.arpa", case.source.machine.address)
+    case.deploy("desk.yaml", users={DESK: "desk"})
+    case.init(desk={"http": "/call"})
+
+    database.works = False
+    said = case.migrate("advance app desk --to prepared -y", status=3)
+    assert "http://desk.home.arpa/call on K3s: 401 (Basic login), but the Service behind it: 500" in said
+    database.works = True
+    case.migrate("advance app desk --to prepared -y")
+
+    set_middleware_on_talos(case, None, 200)
+    said = case.migrate("advance app desk -y", status=3)
+    assert "target-ingress-answers: http://desk.home.arpa/call on Talos: before 401 (Basic login), now 200" in said
+    set_middleware_on_talos(case, "missing", 404)
+    said = case.migrate("advance app desk -y", status=3)
+    assert "before 401 (Basic login), now 404 (no route matches)" in said
+    assert "a Middleware that it names" in said
+    assert (case.served_by(DESK), "is down" in said) == ("attic", False)
+
+    set_middleware_on_talos(case, "login", 401)
+    case.migrate("advance app desk --to protected -y")
+    assert case.served_by(DESK) == "cellar"
+    case.migrate("guard")
+
+    database.works = False
+    assert ask("GET", "http://desk.home.arpa/call").status == 401
+    said = case.migrate("guard", status=9)
+    assert "desk does not work since its move" in said
+    assert "behind http://desk.home.arpa/call: before 200, now 500" in said
+    assert case.faults() == []
+
+
+def test_names_are_followed_through_a_move_and_a_rollback(case):
+    k3s, talos = (cluster.machine.address for cluster in case.clusters)
+    case.deploy("blog.yaml")
+    case.init()
+    said = case.migrate("advance app blog --to protected -y")
+    assert "names-lead-to-the-app" in said
+    assert f"change in DNS: blog.home.arpa from {k3s} to {talos}" in said
+
+    # The operator says yes, and has changed nothing.
+    said = case.migrate("advance task names-lead-to-talos", status=3, answer=lambda _: "y")
+    assert f"no-name-ends-with-k3s: these names lead to an address that ends with K3s: blog.home.arpa ({k3s})" in said
+
+    def change_dns(question):
+        assert f"Change in DNS: blog.home.arpa from {k3s} to {talos}" in question
+        case.site.set_address("blog.home.arpa", talos)
+        return "y"
+
+    case.migrate("advance task names-lead-to-talos", answer=change_dns)
+
+    said = case.migrate("rollback app blog -y")
+    assert f"change in DNS: blog.home.arpa from {talos} to {k3s}" in said
+    assert case.served_by(BLOG) == "attic"
+    assert "no-name-needs-talos" in case.migrate("rollback app blog --to planned -y", status=3)
+    case.site.set_address("blog.home.arpa", k3s)
+    case.migrate("rollback app blog --to planned -y")
+    assert case.faults() == []

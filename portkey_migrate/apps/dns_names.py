@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -53,8 +53,7 @@ def look_up(context: Context, inventories: Iterable[AppInventory], *, as_recorde
     served = {name: {side: _served_at(context, *pair, side, is_read=side in sides) for side in CLUSTERS} for name, pair in hosts.items()}
     # Later lines win: the address of a converted machine, or of an ingress, has belonged to K3s before.
     holders = {inventory.address_of(host, side): side for side in ("target", "source") for inventory, host in hosts.values()}
-    # ServiceLB serves at each node of K3s. A node of Talos is known to serve only if a Service publishes its address.
-    holders |= {address: side if side == "source" else "" for side in sides for address in _node_addresses(context, side)}
+    holders |= _holders_of_nodes(context, sides, talos_has_an_address=any(addresses["target"] for addresses in served.values()))
     holders |= {address: side for side in reversed(sides) for service in context.list(side, "Service") for address in published_addresses(service)}
     holders |= {addresses["target"]: "target" for addresses in served.values() if "target" in sides}
     resolved = context.in_parallel([partial(context.resolve, host.asked_name) for _, host in hosts.values()])
@@ -70,5 +69,16 @@ def _served_at(context: Context, inventory: AppInventory, host: Host, side: str,
     return (current_address(context, side, host) if is_read else "") or inventory.address_of(host, side)
 
 
-def _node_addresses(context: Context, side: str) -> list[str]:
-    return [str(entry["address"]) for node in context.list(side, "Node") for entry in value_at(node, "status.addresses") or ()]
+def _holders_of_nodes(context: Context, sides: Sequence[str], *, talos_has_an_address: bool) -> dict[str, str]:
+    """ServiceLB serves at each node of K3s, and ends when the machine is converted.
+
+    If the ingress controller of Talos publishes no address, it may listen on the nodes themselves, which only the operator knows.
+    """
+    machines = context.plan.nodes.values() if context.plan is not None else ()
+    converted = {machine.name for machine in machines if machine.new is None and talos_has_an_address}
+    return {
+        str(entry["address"]): "source" if side == "source" or node["metadata"]["name"] in converted else ""
+        for side in sides
+        for node in context.list(side, "Node")
+        for entry in value_at(node, "status.addresses") or ()
+    }

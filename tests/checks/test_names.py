@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.model import Cluster, NodeInventory
+from portkey_migrate.model import Cluster, Node, NodeInventory
 from portkey_migrate.model.results import FOR_THE_QUESTION
 
 from .conftest import HOST, node
@@ -26,7 +26,10 @@ def home(clusters):
 
 
 def check(home, id_, **settings):
-    plan = SimpleNamespace(apps={"speedtest": None}, source=Cluster("k3s"), target=Cluster("talos"), platforms=home.clusters.inventory.platforms)
+    nodes = {"attic": Node("attic", 0, "controlplane")}
+    plan = SimpleNamespace(
+        apps={"speedtest": None}, nodes=nodes, source=Cluster("k3s"), target=Cluster("talos"), platforms=home.clusters.inventory.platforms
+    )
     return home.check(id_, **{"plan": plan, "recorded": lambda _: home.clusters.inventory, "reached": lambda *_: True, **settings})
 
 
@@ -54,8 +57,11 @@ def test_k3s_does_not_end_while_a_name_leads_to_it(home, addresses):
     assert f"{HOST} from {addresses[0]} to {TALOS}" in check(home, "names-lead-to-talos").message
 
 
-def test_name_of_k3s_is_known_after_its_end(home):
-    home.dns[HOST], home.clusters.source.has_ended = (K3S,), True
+@pytest.mark.parametrize("address", [K3S, NODE_OF_K3S])
+def test_address_of_k3s_is_known_after_its_end(home, address):
+    """The machine has kept its address, but the ingress controller of Talos has another one."""
+    home.dns[HOST], home.clusters.source.has_ended = (address,), True
+    home.clusters.target.put(home.clusters.source.objects["Node", "", "attic"])
     assert check(home, "no-name-ends-with-k3s").verdict == "block"
 
 

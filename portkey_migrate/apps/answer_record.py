@@ -12,7 +12,7 @@ from portkey_migrate.apps.answer_differences import CLUSTERS, Difference, Severi
 from portkey_migrate.apps.answer_requests import PodAnswer
 from portkey_migrate.apps.places import Place, Pod, address_of, container_port, places_of, plain_http_beside, ready_pods_behind, service_at
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.model import AppInventory, Ref, value_at
+from portkey_migrate.model import AppInventory, Ref, Side, value_at
 from portkey_migrate.model.answers import CLOSED, GREETS, Answer
 from portkey_migrate.model.results import RECORDED_ANSWERS
 from portkey_migrate.model.tasks import ROLLING
@@ -74,12 +74,12 @@ def record_of(context: Context, subject: str) -> Record | None:
     return record
 
 
-def own_pods(context: Context, inventory: AppInventory, side: str) -> set[tuple[str, str]]:
+def own_pods(context: Context, inventory: AppInventory, side: Side) -> set[tuple[str, str]]:
     """The namespace and name of each Pod of the app. Its relays are not among them."""
     return {_name(pod) for member in inventory.members for pod in context.pods(member.ref(side))}
 
 
-def pod_to_ask(context: Context, inventory: AppInventory, place: Place, side: str, *, own: bool) -> Pod | None:
+def pod_to_ask(context: Context, inventory: AppInventory, place: Place, side: Side, *, own: bool) -> Pod | None:
     """A ready Pod behind the Service of a place. If it has Pods of the app and relays, `own` says which."""
     if place.backend is None:
         return None
@@ -87,14 +87,14 @@ def pod_to_ask(context: Context, inventory: AppInventory, place: Place, side: st
     return min(ready_pods_behind(context, replace(place.backend[0], system=side)), key=lambda pod: (_name(pod) in names) != own, default=None)
 
 
-def pod_request(context: Context, place: Place, side: str, pod: Pod) -> Callable[[], PodAnswer]:
+def pod_request(context: Context, place: Place, side: Side, pod: Pod) -> Callable[[], PodAnswer]:
     assert place.backend is not None  # noqa: S101 (`pod_to_ask` has found the Pod)
     service, port = place.backend
     number = container_port(service_at(context, replace(service, system=side)), pod, port)
     return partial(answer_requests.ask_pod, context, Ref(side, "Pod", *_name(pod)), number, place.path)
 
 
-def has_policies(context: Context, side: str, namespace: str) -> bool:
+def has_policies(context: Context, side: Side, namespace: str) -> bool:
     return bool(context.list(side, "NetworkPolicy", namespace))
 
 
@@ -129,10 +129,10 @@ class Comparison:
     def before(self, place: Place) -> Answer | None:
         return None if self.record is None else self.record[place.key]
 
-    def address(self, place: Place, side: str) -> str:
+    def address(self, place: Place, side: Side) -> str:
         return address_of(self.context, self.inventory, place, side, as_now=self.addresses_as_now)
 
-    def at_addresses(self, side: str, places: Iterable[Place], *, serves: bool = True) -> list[Request]:
+    def at_addresses(self, side: Side, places: Iterable[Place], *, serves: bool = True) -> list[Request]:
         """The requests of users to one cluster. `serves`: the app runs there, so it has the addresses that move with the app."""
         requests = []
         for place in places:
@@ -149,7 +149,7 @@ class Comparison:
                 requests.append(Request(f"{side} {place.key}", partial(list, [missing])))
         return requests
 
-    def at_address(self, place: Place, side: str, address: str) -> Request:
+    def at_address(self, place: Place, side: Side, address: str) -> Request:
         before = self.before(place)
         listen = (
             answer_requests.TIMEOUT if before is not None and before.connection == GREETS else 0.0 if self.in_downtime else answer_requests.LISTEN
@@ -172,7 +172,7 @@ class Comparison:
         """One place for each Service that HTTP requests go to."""
         return list({place.backend: place for place in reversed(self.places) if place.backend is not None}.values())
 
-    def at_services(self, side: str, places: Iterable[Place], *, own: bool) -> list[Request]:
+    def at_services(self, side: Side, places: Iterable[Place], *, own: bool) -> list[Request]:
         """The requests through the API server of one cluster. `own`: to a Pod of the app, and not to a relay."""
         requests = []
         for place in places:
@@ -183,11 +183,16 @@ class Comparison:
                 requests.append(Request(f"{side} Service of {place.key}", partial(self._compare_service, place, side, ask)))
         return requests
 
-    def _compare_service(self, place: Place, side: str, ask: Callable[[], PodAnswer]) -> list[Difference]:
+    def _compare_service(self, place: Place, side: Side, ask: Callable[[], PodAnswer]) -> list[Difference]:
         now = ask()
         may_be_dropped = now.timed_out and place.backend is not None and has_policies(self.context, side, place.backend[0].namespace)
         difference = difference_of_service(place, side, self.before(place), now, has_policies=may_be_dropped)
         return [] if difference is None else [difference]
+
+    def waited(self, name: str) -> float:
+        """Seconds since the check of this name has first had to wait."""
+        now = self.context.clock.monotonic()
+        return now - float(self.context.observations.setdefault(f"wait of {name}:{self.subject}", now))
 
     def send(self, name: str, requests: Sequence[Request], waits_for: Collection[Severity]) -> list[Difference]:
         """The differences, the worst first.

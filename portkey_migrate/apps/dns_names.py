@@ -8,11 +8,12 @@ from functools import partial
 
 from portkey_migrate.apps.answer_differences import CLUSTERS
 from portkey_migrate.apps.ingress_address import published_addresses
-from portkey_migrate.apps.places import current_address
+from portkey_migrate.apps.route_addresses import current_address
+from portkey_migrate.apps.routes import ANY_HOST
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.model import AppInventory, Host, value_at
+from portkey_migrate.model import AppInventory, Host, Side, value_at
 
-_ANY_HOST = "*"
+_SIDES: tuple[Side, ...] = ("source", "target")
 
 
 @dataclass(frozen=True)
@@ -46,11 +47,11 @@ class Name:
 
 def look_up(context: Context, inventories: Iterable[AppInventory], *, as_recorded: bool = False) -> list[Name]:
     """The names of these apps. `as_recorded`: no cluster is read, because one may be off, or users may be waiting."""
-    hosts = {host.name: (inventory, host) for inventory in inventories for host in inventory.hosts if host.name != _ANY_HOST}
+    hosts = {host.name: (inventory, host) for inventory in inventories for host in inventory.hosts if host.name != ANY_HOST}
     if not hosts:
         return []
     sides = () if as_recorded else context.sides
-    served = {name: {side: _served_at(context, *pair, side, is_read=side in sides) for side in CLUSTERS} for name, pair in hosts.items()}
+    served = {name: {side: _served_at(context, *pair, side, is_read=side in sides) for side in _SIDES} for name, pair in hosts.items()}
     # Later lines win: the address of a converted machine, or of an ingress, has belonged to K3s before.
     holders = {inventory.address_of(host, side): side for side in ("target", "source") for inventory, host in hosts.values()}
     holders |= _holders_of_nodes(context, sides, talos_has_an_address=any(addresses["target"] for addresses in served.values()))
@@ -62,10 +63,10 @@ def look_up(context: Context, inventories: Iterable[AppInventory], *, as_recorde
 
 def without_a_name(inventories: Iterable[AppInventory]) -> list[str]:
     """The routes that serve every name, which clients can use by the address of K3s."""
-    return sorted({f"{host.namespace}/{host.ingress}" for inventory in inventories for host in inventory.hosts if host.name == _ANY_HOST})
+    return sorted({f"{host.namespace}/{host.ingress}" for inventory in inventories for host in inventory.hosts if host.name == ANY_HOST})
 
 
-def _served_at(context: Context, inventory: AppInventory, host: Host, side: str, *, is_read: bool) -> str:
+def _served_at(context: Context, inventory: AppInventory, host: Host, side: Side, *, is_read: bool) -> str:
     return (current_address(context, side, host) if is_read else "") or inventory.address_of(host, side)
 
 

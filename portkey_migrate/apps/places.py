@@ -6,9 +6,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from portkey_migrate.apps.ingress_address import controller_services, published_addresses
+from portkey_migrate.apps.ingress_address import published_addresses
+from portkey_migrate.apps.route_addresses import current_address
 from portkey_migrate.cluster.context import Context, is_ready
-from portkey_migrate.model import AppInventory, Host, OpenPort, Ref, value_at
+from portkey_migrate.model import AppInventory, Host, OpenPort, Ref, Side, value_at
 from portkey_migrate.model.inventory import HTTP, TCP, UDP
 
 Pod = Mapping[str, Any]
@@ -77,7 +78,7 @@ def plain_http_beside(places: Sequence[Place]) -> list[Place]:
     return [plain for host in hosts if (plain := Place(replace(host, tls_secret="", https=False, listener_port=0))).url not in known]
 
 
-def address_of(context: Context, inventory: AppInventory, place: Place, side: str, *, as_now: bool = False) -> str:
+def address_of(context: Context, inventory: AppInventory, place: Place, side: Side, *, as_now: bool = False) -> str:
     """Where a cluster serves a place; "" if it has no address for it. `as_now`: the address may have changed since the move began."""
     if place.host is not None:
         recorded = inventory.address_of(place.host, side)
@@ -90,14 +91,6 @@ def address_of(context: Context, inventory: AppInventory, place: Place, side: st
     with_pod = {value_at(pod, "spec.nodeName") for pod in ready_pods_behind(context, service)}
     nodes = sorted(context.list(side, "Node"), key=lambda node: node["metadata"]["name"] not in with_pod)
     return next((str(entry["address"]) for node in nodes for entry in value_at(node, "status.addresses") or () if entry["type"] == "InternalIP"), "")
-
-
-def current_address(context: Context, side: str, host: Host) -> str:
-    """The address of the ingress controller that the plan names."""
-    planned = context.inventory.platforms if context.inventory is not None else context.plan.platforms if context.plan is not None else {}
-    product = planned.get(side, {}).get("ingress", "ingress-nginx")
-    services = controller_services(context, side, product) if side in context.systems and not host.served_by else ()
-    return next((address for service in services for address in published_addresses(service)), "")
 
 
 def service_at(context: Context, service: Ref) -> Mapping[str, Any]:

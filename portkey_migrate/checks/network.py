@@ -16,7 +16,7 @@ from portkey_migrate.checks.app import inventory_of, pods_are_ready
 from portkey_migrate.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.errors import Unreachable
-from portkey_migrate.model import Ref, value_at
+from portkey_migrate.model import Ref, Side, value_at
 from portkey_migrate.model.results import RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.text.quoting import listed, shell_word, visible
@@ -26,7 +26,8 @@ ANY_DIFFERENCE = (Severity.CHANGED, Severity.CERTIFICATE, Severity.DOWN, Severit
 #: A rollback has to end. The app returns with what it has written on Talos, so it may answer otherwise than before.
 NOT_SERVED = (Severity.DOWN,)
 _SHOWN = 3
-_PAUSE = 0.5  # seconds between two requests outside of a downtime
+#: Seconds between two requests. In a downtime the pause grows with the wait, to which it adds at most a twentieth.
+_SHORTEST_PAUSE, _PAUSE = 0.03, 0.5
 
 
 @check(scenario="host-not-answering", reads=("source",), sources="facts/kubernetes#requests-through-the-api-server")
@@ -226,7 +227,7 @@ def _also_through_talos(comparison: Comparison, on_k3s: CheckResult) -> CheckRes
     return result.changed(fix="\n".join(map(visible, ["K3s serves the app, but its users are led to Talos", *changes, "then run the command again"])))
 
 
-def compare(comparison: Comparison, name: str, requests: Sequence[Request], waits_for: Collection[Severity], side: str) -> CheckResult:
+def compare(comparison: Comparison, name: str, requests: Sequence[Request], waits_for: Collection[Severity], side: Side) -> CheckResult:
     """Sends the requests. A difference of another severity than `waits_for` is a warning. `side`: where the app is expected to answer."""
     if not requests:
         return skip("the app has no host and no port that can be asked")
@@ -250,7 +251,7 @@ def compare(comparison: Comparison, name: str, requests: Sequence[Request], wait
     # Nothing that is still loading admits a client, and the app is open for as long as the check waits.
     if awaited[0].severity == Severity.EXPOSED:
         return result.changed(verdict="block")
-    pause = {} if comparison.in_downtime else {RETRY_AFTER: _PAUSE}
+    pause = {RETRY_AFTER: min(max(comparison.waited(name) / 20, _SHORTEST_PAUSE), _PAUSE) if comparison.in_downtime else _PAUSE}
     return result.changed(verdict="not-yet", waits_for="the same answers as before", values={**result.values, **pause})
 
 

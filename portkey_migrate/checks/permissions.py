@@ -17,6 +17,7 @@ from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import OPERATED
 from portkey_migrate.model import Node
 from portkey_migrate.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.nodes.vm_privileges import missing, paths_of, privileges_for
 
 SIDES = ("source", "target")
@@ -114,6 +115,12 @@ def _read_for_node(context: Context) -> Iterator[Permission]:
     yield from (Permission("list", "source", kind) for kind in _OF_K3S_SERVERS)
 
 
+def _behind_a_login(namespace: str) -> Iterator[Permission]:
+    """To ask an app through the API server, and to know whether a policy can keep that out."""
+    yield Permission("get", "target", "Pod", namespace, "proxy")
+    yield from (Permission("list", side, "NetworkPolicy", namespace) for side in SIDES)
+
+
 def _read_for_app(context: Context) -> Iterator[Permission]:
     inventory = inventory_of(context)
     is_counted = bool(inventory.databases or (context.app is not None and context.app.count))
@@ -132,6 +139,7 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
     for namespace in inventory.namespaces:
         yield from (Permission("list", "source", kind, namespace) for kind in _OF_THE_SOURCE)
         yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it
+        yield from _behind_a_login(namespace) if inventory.has_relays or inventory.strategy != ROLLING else ()
         yield from (Permission("list", "target", kind, namespace) for kind in RUNS)
         if inventory.own_name:
             yield from (Permission("list", "source", kind, namespace) for kind in TEMPLATES)

@@ -211,6 +211,11 @@ class AppInventory:
     relays: tuple[Relay, ...] = ()  # (): no Service selects it, or the clusters never run together
 
     @property
+    def is_public(self) -> bool:
+        """Whether users reach it from outside the cluster, through a route or an open port."""
+        return bool(self.hosts or self.open_ports)
+
+    @property
     def has_relays(self) -> bool:
         """Whether its move leaves routes and Services as they are. False: an earlier release began it."""
         return self.traffic == BY_RELAYS

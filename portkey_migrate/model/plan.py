@@ -90,8 +90,8 @@ class App:
     members: tuple[str, ...]  # start order; (): all workloads that GitOps deploys for it
     outage: float  # budget, seconds
     soak: float  # seconds
-    #: The path that answers with 2xx while the app works, for all hosts or by the first label of each. None: it does not speak HTTP there.
-    http: str | Mapping[str, str | None] = "/"
+    #: The path that shows whether the app works, for all hosts or by the first label of each. None: it does not speak HTTP there.
+    http: str | Mapping[str, str | None] | None = "/"
     window: Window | None = None
     tell: str = ""
     needs: tuple[Need, ...] = ()
@@ -122,8 +122,8 @@ class App:
         return self.method == "copy"
 
     def path_of(self, host: str) -> str:
-        """The path that answers with 2xx on a host while the app works; "" if there is none."""
-        return self.http if isinstance(self.http, str) else self.http.get(host.partition(".")[0], "/") or ""
+        """The path that shows on a host whether the app works; "" if there is none."""
+        return (self.http.get(host.partition(".")[0], "/") if isinstance(self.http, Mapping) else self.http) or ""
 
 
 @dataclass(frozen=True)

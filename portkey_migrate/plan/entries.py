@@ -136,7 +136,7 @@ def _paths(value: Any) -> Any:
     return value
 
 
-Paths = Annotated[Any, BeforeValidator(_paths, json_schema_input_type=Path | dict[Name, Path | None])]
+Paths = Annotated[Any, BeforeValidator(_paths, json_schema_input_type=Path | dict[Name, Path | None] | None)]
 
 
 class Entry(BaseModel):
@@ -428,8 +428,8 @@ class AppEntry(Entry):
     soak: Duration | None = None
     http: Paths = Field(
         "/",
-        description="Path that returns a 2xx status if the app works. For several hosts: a path for the first part of each name, or null if it does "
-        "not speak HTTP.",
+        description="Path that shows whether the app works. It has to answer on Talos as it does on K3s. For several hosts: a path for the first "
+        "part of each name. null: the app does not speak HTTP.",
     )
     usb: UsbEntry | None = Field(None, description="A USB device that the app needs on Talos, for a VM of Proxmox VE.")
     while_stopped: dict[Literal["talos", "k3s"], Text] = Field(

@@ -112,7 +112,7 @@ def _deletes_names(c: Clusters) -> None:
 
 BAD_GATEWAY = HttpReply(502, {}, b"", "cert")
 FAULTS: list[tuple[str, Fault]] = [
-    ("app-is-as-planned", _add("source", make_object("Ingress", "second", spec={"rules": []}))),
+    ("app-is-as-planned", lambda c: c.source.objects.pop(("Deployment", "speedtest", "speedtest"))),
     ("app-keeps-no-data", _has_volume),
     ("clusters-are-different", _same_cluster),
     ("clusters-are-different", _shared_address),

@@ -69,10 +69,11 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *scale("target", inventory, up=True, switchover=True),
             *([Check("database-is-complete")] if is_counted else []),
         ],
-        "routed": [Check("app-answers-on-new-address" if inventory.hosts else "app-runs-on-target")],
+        "routed": [Check("app-answers-on-new-address" if inventory.is_public else "app-runs-on-target")],
         "protected": [
             *arrival.give_to_helm(inventory),
             *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
+            *arrival.say_where_names_lead(inventory),
         ],
         "committed": [
             *([] if inventory.installed else volumes.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])),
@@ -103,7 +104,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *arrival.carry_last_runs("source", inventory, other_has_ended=True),
             *start_source(inventory),
             *([Check("source-answers")] if inventory.hosts else []),
-            Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
+            Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *undo(try_dumps(inventory)),
             *undo(source.gitops.pause(inventory)),
             *volumes.end_exports(inventory, "last"),

@@ -9,6 +9,7 @@ from portkey_migrate import platforms
 from portkey_migrate.cluster.names import ARGOCD
 from portkey_migrate.cluster.workloads import is_off
 from portkey_migrate.model import AppInventory, Member, Side
+from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.steps.copied_object import pins_images
 from portkey_migrate.steps.helm_fields import GiveToHelm
 from portkey_migrate.steps.images import PinImages, RestoreStrategy, UnpinImages
@@ -87,3 +88,8 @@ def _synced_with_tags(inventory: AppInventory) -> list[Member]:
     _, target = platforms.clusters_of(inventory.platforms)
     members = inventory.members if target.gitops.name == ARGOCD and inventory.applications and pins_images(inventory) else ()
     return [member for member in members if member.tagged_images and f"{member.kind}/{member.namespace}/{member.name}" not in inventory.objects]
+
+
+def say_where_names_lead(inventory: AppInventory) -> list[Item]:
+    """After a move or a rollback, when users are served again. A route of an earlier release serves only through K3s."""
+    return [Check("names-lead-to-the-app")] if inventory.hosts and (inventory.has_relays or inventory.strategy != ROLLING) else []

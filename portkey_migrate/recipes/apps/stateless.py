@@ -32,7 +32,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("target-admits-the-pods"),
             *traffic.prepare(stops=False),
             *callers.after_relays(inventory),
-            *([Check("target-ingress-answers")] if inventory.hosts else []),
+            *([Check("target-ingress-answers")] if inventory.is_public else []),
         ],
         "started": [
             *open_fence("target", always_fenced(inventory)),
@@ -51,16 +51,17 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("objects-are-as-prepared"),
             *traffic.hand_over(),
             *addresses.to_target(inventory),
-            Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
+            Check("app-answers-publicly" if inventory.is_public else "app-runs-on-target"),
         ],
         "protected": [
             *traffic.around_stop("source", scale("source", inventory, up=False)),
             # Until now, the Pods on K3s may have given the answers.
-            *([Check("app-answers-publicly")] if inventory.relays and inventory.hosts else []),
+            *([Check("app-answers-publicly")] if inventory.relays and inventory.is_public else []),
             *arrival.carry_last_runs("target", inventory),
             *scale("target", cron_jobs, up=True),
             *callers.after_move(inventory),
             *arrival.give_to_helm(inventory),
+            *arrival.say_where_names_lead(inventory),
         ],
         "committed": [*release_fence(inventory), *target.gitops.resume(inventory), *callers.commit(inventory)],
     }
@@ -81,12 +82,13 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *([Check("source-answers")] if inventory.hosts else []),
             *traffic.hand_back(),
             *addresses.to_source(inventory),
-            Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
+            Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *undo(open_fence("target", always_fenced(inventory))),
             *traffic.around_stop("target", undo(scale("target", inventory, up=True))),
             *arrival.carry_last_runs("source", inventory),
             *undo(scale("source", cron_jobs, up=False)),
             *undo(source.gitops.pause(inventory)),
+            *arrival.say_where_names_lead(inventory),
         ],
         "planned": [
             *undo(callers.after_relays(inventory)),

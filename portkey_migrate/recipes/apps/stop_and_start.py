@@ -83,7 +83,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             *traffic.prepare(stops=True),
             *callers.after_relays(inventory),
-            *([Check("target-ingress-answers")] if inventory.hosts else []),
+            *([Check("target-ingress-answers")] if inventory.is_public else []),
             *volumes.copy(inventory, "source", "first"),
         ],
         "quiesced": [
@@ -127,12 +127,13 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "routed": [
             *traffic.switch_over(),
             *addresses.to_target(inventory),
-            Check("app-answers-publicly" if inventory.hosts else "app-runs-on-target"),
+            Check("app-answers-publicly" if inventory.is_public else "app-runs-on-target"),
         ],
         "protected": [
             *callers.after_move(inventory),
             *arrival.give_to_helm(inventory),
             *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
+            *arrival.say_where_names_lead(inventory),
         ],
         "committed": [
             *release_fence(inventory),
@@ -166,13 +167,14 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *volumes.check_one_writer(inventory, "source"),
             *traffic.switch_back(),
             *addresses.to_source(inventory),
-            Check("source-answers-publicly" if inventory.hosts else "app-runs-on-source"),
+            Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *(undo(target.gitops.create_backup(inventory)) if inventory.backups else []),
             *undo(try_dumps(inventory)),
             *undo(_backups(inventory)),
             # Sync stays paused on the target, where the app remains prepared for the next move.
             *undo(source.gitops.pause(inventory)),
             *volumes.end_copies(inventory, "again", "last"),  # last, because it needs Talos
+            *arrival.say_where_names_lead(inventory),
         ],
         "planned": [
             *volumes.end_copies(inventory, "first"),

@@ -20,7 +20,7 @@ _WITHOUT_RELAYS = "the move has no relays"
 
 
 def _has_stand_ins(context: Context) -> bool:
-    return hasattr(context, "stand_ins") and inventory_of(context).has_relays and inventory_of(context).strategy == ROLLING
+    return inventory_of(context).has_relays and inventory_of(context).strategy == ROLLING
 
 
 def _of_others(context: Context) -> Sequence[AppStandIn]:

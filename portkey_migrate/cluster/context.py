@@ -16,6 +16,7 @@ from portkey_migrate.cluster.workloads import BUILT_IN, OWNERS, is_pod_of, pod_l
 from portkey_migrate.model import App, AppInventory, Change, Inventory, Node, NodeInventory, Observation, Plan, Ref, Side, Task, value_at
 from portkey_migrate.model.plan import PlatformNames
 from portkey_migrate.model.results import CheckResult, unknown
+from portkey_migrate.model.stand_ins import AppStandIn
 from portkey_migrate.model.tasks import CopiedObjects
 from portkey_migrate.ports import Clock, CommandResult, HttpReply, PortReply, Ports, System
 
@@ -62,6 +63,7 @@ class Context:
     stranded: Callable[[], Mapping[str, str]] = dict  # the apps of the plan that are on K3s and cannot move, each with the reason
     unassigned: Callable[[], Sequence[str]] = tuple  # the workloads, claims and routes that would end with K3s; can raise `Blocked`
     changed_objects: Callable[[], Sequence[str]] = tuple  # what has changed in the app on K3s since it was prepared; can raise `Blocked`
+    stand_ins: Callable[[], Sequence[AppStandIn]] = tuple  # of the apps that are still planned
     reached: Callable[[str, str], bool] = lambda *_: False  # whether any subject has reached a state
     has_open_rollback: Callable[[str], bool] = lambda _: False  # of any subject, which keeps its state until that rollback ends
     target_has_writes: Callable[[], bool] = lambda: False  # whether a rollback has left writes on the volumes of Talos that K3s lacks

@@ -13,6 +13,7 @@ from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.shared_context import sharing
 from portkey_migrate.discovery.changes import changes_since_prepared
 from portkey_migrate.discovery.reading import unassigned_objects
+from portkey_migrate.discovery.stand_ins import read_stand_ins
 from portkey_migrate.engine.copies_back import target_has_writes
 from portkey_migrate.engine.planned_calls import calls_of
 from portkey_migrate.engine.rollback_recipes import RollbackRecipe, decode
@@ -230,6 +231,7 @@ class Subjects:
         context.target_has_writes = partial(target_has_writes, self.journal, subject.id, self.full_lifecycle(subject).first)
         context.rollback_seconds = method.rollback_seconds if method is not None else 0.0
         context.changed_objects = partial(changes_since_prepared, context)
+        context.stand_ins = partial(read_stand_ins, context)
         context.other_users = partial(self.shared_steps.other_users, subject.id)
         context.run_check = lambda id_: checks.by_id(id_).run(context.refresh())
         recorded = kind.restore(transition.found) if transition is not None else None

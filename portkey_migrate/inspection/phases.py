@@ -154,14 +154,9 @@ def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
 
 
 def _by_size(home: Home, apps: Sequence[FoundApp]) -> list[FoundApp]:
-    """Small apps first, databases last, and an app after those that it calls."""
+    """Small apps first, and databases last."""
     sizes = {app.name: sum(quantity(claim.size) for claim in app.claims) for app in apps}
-    left = sorted(apps, key=lambda app: (bool(home.proposals[app.name].databases), bool(app.nodes), sizes[app.name], app.name))
-    waiting, out = {app.name: app for app in left}, list[FoundApp]()
-    while waiting:
-        ready = (app for app in waiting.values() if waiting.keys().isdisjoint(app.calls))
-        out.append(waiting.pop((next(ready, None) or next(iter(waiting.values()))).name))  # some apps call each other
-    return out
+    return sorted(apps, key=lambda app: (bool(home.proposals[app.name].databases), bool(app.nodes), sizes[app.name], app.name))
 
 
 def _one_by_one(apps: Sequence[FoundApp]) -> list[Row]:

@@ -75,6 +75,7 @@ def _relays_of(workload: Workload, selecting: _Selecting, assignment: Assignment
             continue
         selected = {key: value for service in services for key, value in service["spec"]["selector"].items()}
         headless = [service for service in services if pod and _gives_names(service, workload)]
+        nodes = _nodes_for_clients(workload, pod, services, assignment)
         yield Relay(
             workload.namespace,
             own_name(f"{pod}/Pod" if len(pods) > 1 else name),
@@ -84,11 +85,21 @@ def _relays_of(workload: Workload, selecting: _Selecting, assignment: Assignment
             selector={**pod_labels(workload.kind, workload.object), **selected, **({_POD_NAME: pod} if len(pods) > 1 else {})},
             ports=ports,
             publishes_not_ready=all(service["spec"].get("publishNotReadyAddresses") for service in headless or services),
-            replicas=1 if len(pods) > 1 or len(selecting.of_kind("Node")) == 1 else Relay.replicas,
+            replicas=1 if len(pods) > 1 or len(selecting.of_kind("Node")) == 1 else max(Relay.replicas, len(nodes)),
             hostname=pod if headless else "",
             subdomain=headless[0]["metadata"]["name"] if headless else "",
             has_policies=bool(selecting.of_kind(_POLICY, workload.namespace)),
+            source_nodes=nodes,
         )
+
+
+def _nodes_for_clients(workload: Workload, pod: str, services: Sequence[Mapping[str, Any]], assignment: Assignment) -> tuple[str, ...]:
+    """With `externalTrafficPolicy: Local`, clients use the nodes that run the workload, and only a node with a relay answers them later."""
+    if not any(value_at(service, "spec.externalTrafficPolicy") == "Local" for service in services):
+        return ()
+    children = assignment.index.children.get(ObjectKey(workload.kind, workload.namespace, workload.name), ())
+    nodes = (value_at(assignment.objects[child], "spec.nodeName") for child in children if child.kind == "Pod" and pod in ("", child.name))
+    return tuple(sorted(set(filter(None, nodes))))
 
 
 def _named_pods(workload: Workload, labels: Mapping[str, str], services: Sequence[Mapping[str, Any]]) -> dict[str, dict[str, str]]:

@@ -39,6 +39,7 @@ class Relay:
     has_policies: bool = False  # its namespace has NetworkPolicies
     budgets: tuple[str, ...] = ()  # the PodDisruptionBudgets of its app that select its labels
     bridged_services: tuple[str, ...] = ()  # its Services, if the scheduler keeps the app away from its labels; else ()
+    source_nodes: tuple[str, ...] = ()  # that run the workload on K3s, if clients must use these (`externalTrafficPolicy: Local`)
 
     @property
     def port_numbers(self) -> list[int]:

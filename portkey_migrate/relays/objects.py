@@ -65,7 +65,9 @@ def relay_secret(relay: Relay, side: str, addresses: Sequence[str], node_port: i
     return {"metadata.labels": {RELAY_LABEL: relay.name}, **_secret(configuration, subject)}
 
 
-def relay_replica_set(relay: Relay, state: str, image: str, key: str, *, priority_class: str = "", limits_cpu: bool = False) -> Fields:
+def relay_replica_set(
+    relay: Relay, state: str, image: str, key: str, *, priority_class: str = "", limits_cpu: bool = False, nodes: Sequence[str] = ()
+) -> Fields:
     """A Deployment would replace its Pods when their labels change.
 
     The ReplicaSet itself has no label of the app: the app's Deployment would adopt it, and Argo CD would prune it.
@@ -79,6 +81,9 @@ def relay_replica_set(relay: Relay, state: str, image: str, key: str, *, priorit
     pod = _pod(container, relay_name(relay.name), own)
     if relay.port_numbers[0] < _FIRST_UNPRIVILEGED_PORT:
         pod["securityContext"]["sysctls"] = [{"name": "net.ipv4.ip_unprivileged_port_start", "value": "0"}]
+    if nodes:  # only preferred, so that these nodes can be drained
+        on_them = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": list(nodes)}]}
+        pod["affinity"]["nodeAffinity"] = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": on_them}]}
     optional = {"hostname": relay.hostname, "subdomain": relay.subdomain, "priorityClassName": priority_class}
     pod |= {field: value for field, value in optional.items() if value}
     labels = {**(relay.labels if state == ACTIVE else {}), **own, RELAY_STATE_LABEL: state}

@@ -117,6 +117,7 @@ class MakeRelay(OfRelay, MakeOnce):
             context.key,
             priority_class=RELAY_PRIORITY if context.inventory is not None and context.inventory.fence(self.side) == BY_QUOTA else "",
             limits_cpu=any("limits.cpu" in (value_at(quota, "spec.hard") or {}) for quota in quotas),
+            nodes=self.relay.source_nodes if self.side == "source" else (),
         )
 
     def verify(self, change: Change, context: Context) -> CheckResult:

@@ -3,8 +3,12 @@
 import pytest
 
 from portkey_migrate.checks import by_id
-from portkey_migrate.model import Change, Ref
+from portkey_migrate.discovery.reading import read_assignment
+from portkey_migrate.discovery.relays import read_relays
+from portkey_migrate.discovery.workloads import read_workloads
+from portkey_migrate.model import Change, Ref, value_at
 from portkey_migrate.steps.addresses import AdvertiseAddress, KeepNodePorts, ReleaseServiceAddress, ServiceAddressPool, TakeServiceAddress
+from portkey_migrate.steps.relay import MakeRelay
 from tests.assignment.manifests import manifest, service, workload
 from tests.checks.conftest import Clock
 from tests.discovery.two_clusters import TwoClusters, balanced
@@ -176,3 +180,15 @@ def test_udp_port_of_an_app_that_it_calls_is_named():
     others = [workload("Deployment/logs/logs"), service("logs", "logs", ports=[{"port": 514, "protocol": "UDP"}])]
     clusters = clusters_with(*others, workload("Deployment/wiki/wiki", env=["udp://logs.logs:514"]))
     assert "UDP ports of logs/logs only if both run on one cluster" in clusters.check("app-needs-no-udp-relay").message
+
+
+@pytest.mark.parametrize(("policy", "nodes"), [("Local", ["first"]), ("Cluster", None)])
+def test_relay_of_k3s_prefers_the_nodes_that_clients_must_use(policy, nodes):
+    pod = workload("Pod/wiki/wiki-1", owner=WIKI, pods={"nodeName": "first"})
+    clusters = clusters_with(own("", type="NodePort", externalTrafficPolicy=policy), pod)
+    context = clusters.context()
+    assignment = read_assignment(context)
+    (relay,) = read_relays(read_workloads(clusters.app, assignment), assignment)
+    preferred = "spec.template.spec.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution"
+    on_source, on_target = (value_at(MakeRelay(side, relay).sent_only(context), preferred) for side in ("source", "target"))
+    assert (on_source and on_source[0]["preference"]["matchExpressions"][0]["values"], on_target) == (nodes, None)

@@ -19,6 +19,7 @@ from portkey_migrate.model import Change, Fields, Observation, OpenPort, Ref, Si
 from portkey_migrate.model.inventory import TCP
 from portkey_migrate.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.steps import Step
+from portkey_migrate.steps.gitops import TRACKED_BY
 
 Manifest = Mapping[str, Any]
 _TYPE, _CLASS, _POLICY, _LOAD_BALANCER = "spec.type", "spec.loadBalancerClass", "spec.externalTrafficPolicy", "LoadBalancer"
@@ -84,6 +85,12 @@ class KeepNodePorts(_OfService):
             for port in value_at(service, "spec.ports") or []
         ]
         return {"spec.ports": ports, **(parked(service) if self.parks else {})}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """A Service that a move has brought is deleted next, and must not ask for an address again before that."""
+        service = context.get(change.ref).object
+        before = {path: value for path, value in (change.before or {}).items() if value is not None}
+        return () if value_at(service, MADE_BY_FIELD) or value_at(service, TRACKED_BY) else (Change(change.ref, change.after, before),)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         result = super().verify(change, context)

@@ -55,7 +55,10 @@ def test_holes_are_neither_read_nor_sent(copy):
         assert (os.pread(file.fileno(), 6, (3 << 30) - 1), os.fstat(file.fileno()).st_size) == (b"\0data\0", 4 << 30)
 
 
-def test_last_pass_sends_only_the_blocks_that_have_changed(copy):
+@pytest.mark.parametrize("cores", [1, 8])
+def test_last_pass_sends_only_the_blocks_that_have_changed(copy, cores):
+    copy.sender.prelude = f"import os; os.sched_getaffinity = lambda _: range({cores})"
+    copy.start_sender()
     write(copy.source / "database", os.urandom(SEGMENT + 3 * BLOCK + 10))
     copy.send("early")
     for offset in (5, SEGMENT - 1, SEGMENT + 3 * BLOCK + 9):  # the second one is in two segments, and the third makes the file longer

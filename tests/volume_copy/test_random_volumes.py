@@ -26,7 +26,7 @@ def pass_with_mishaps(copy, chance, kind, **options):
     copy.ask(kind, **options)
     if (result := copy.wait()) is None:
         if not chance.randrange(3):
-            copy.sender.lose_state() if chance.randrange(2) else copy.sender.kill()
+            chance.choice((copy.sender.lose_state, copy.sender.kill))()
             copy.start_sender()
         if not chance.randrange(3):
             copy.receiver.lose_state()

@@ -6,8 +6,12 @@ are stored and sent one segment at a time. A hole counts as zeros, but is not re
 
 from __future__ import annotations
 
+import os
+from collections import deque
 from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from hashlib import sha256
+from itertools import islice
 
 from . import disk
 
@@ -17,6 +21,10 @@ SEGMENT = 1024 * BLOCK
 PIECE = 32 * BLOCK  # read with one call
 HASH = 32  # bytes
 ZEROS = sha256(bytes(BLOCK)).digest()
+#: The offset, the data (None for a hole), and the checksums of its blocks.
+Piece = tuple[int, bytes | None, bytes]
+_THREADS = min(max(len(os.sched_getaffinity(0)) // 2, 1), 4)  # the other cores are for the app and for TLS
+_READERS = ThreadPoolExecutor(_THREADS)
 
 
 def of_data(data: bytes) -> bytes:
@@ -29,21 +37,39 @@ def of_hole(length: int) -> bytes:
     return ZEROS * whole + (sha256(bytes(rest)).digest() if rest else b"")
 
 
-def pieces(file: int, start: int, end: int, *, is_sparse: bool) -> Iterator[tuple[int, bytes | None, bytes]]:
-    """The offset, the data (None for a hole) and the checksums of each piece. It ends early if the file does."""
+def pieces(file: int, start: int, end: int, *, is_sparse: bool) -> Iterator[Piece]:
+    """It ends early if the file does. Threads read the next pieces meanwhile: one core computes less than a fast disk delivers."""
+    ahead: deque[Future[Piece | None]] = deque()
+    parts = _parts(file, start, end, is_sparse=is_sparse)
+    if end - start <= PIECE or _THREADS == 1:
+        while (part := next(parts, None)) and (piece := _piece(file, *part)):
+            yield piece
+        return
+    try:
+        while True:
+            ahead += (_READERS.submit(_piece, file, *part) for part in islice(parts, _THREADS + 1 - len(ahead)))
+            if not ahead or (piece := ahead.popleft().result()) is None:
+                return
+            yield piece
+    finally:
+        wait(ahead)  # the file may be closed next
+
+
+def _parts(file: int, start: int, end: int, *, is_sparse: bool) -> Iterator[tuple[int, int, bool]]:
+    """The offset and the length of each, and whether it is a hole."""
     while start < end:
         data_begins = disk.next_data(file, start) if is_sparse else start
         hole = end - start if data_begins >= end else (data_begins - start) // BLOCK * BLOCK
-        if hole:
-            yield start, None, of_hole(hole)
-            start += hole
-            continue
-        length = min(PIECE, end - start)
-        data = disk.read(file, length, start)
-        if len(data) < length:
-            return
-        yield start, data, of_data(data)
+        length = hole or min(PIECE, end - start)
+        yield start, length, bool(hole)
         start += length
+
+
+def _piece(file: int, start: int, length: int, is_hole: bool) -> Piece | None:  # noqa: FBT001 - as `_parts` yields it
+    if is_hole:
+        return start, None, of_hole(length)
+    data = disk.read(file, length, start)
+    return (start, data, of_data(data)) if len(data) == length else None
 
 
 def of_range(file: int, start: int, end: int, *, is_sparse: bool) -> bytes:

@@ -52,7 +52,7 @@ class Changes:
             index.put([self.apply(key, meta, None)])
         for key, first in index.rows("first", "theirs", "first NOT NULL"):
             self._link(first, key)
-        for key, _ in index.rows("0", "entries", "inode IN relinked") if index.value("SELECT 1 FROM relinked") else ():
+        for key, _ in index.rows("0", "entries", "+inode IN relinked") if index.value("SELECT 1 FROM relinked") else ():
             self._read_again(key, key)
         index.find_links()
         for key, meta in index.rows("meta", "theirs", f"kind = {FOLDER}"):  # last, because each change in a folder changes its time

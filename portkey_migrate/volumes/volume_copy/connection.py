@@ -101,10 +101,10 @@ class Channel:
         return bytes(data)
 
     def _fill(self) -> None:
-        while True:
+        count = None
+        while count is None:
             try:
                 count = self._socket.recv_into(self._buffer)
-                break
             except BlockingIOError:
                 self._wait(select.POLLIN)
         if not count:

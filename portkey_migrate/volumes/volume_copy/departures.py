@@ -36,13 +36,14 @@ class Departures:
     def answer(self) -> None:
         """All questions of one round."""
         try:
-            while "end" not in (question := self._channel.receive()):
-                if "totals" in question:
-                    self._is_trial, progress = question["is_trial"], Progress(self._log, "send", *question["totals"])
-                elif "small" in question:
-                    self._small_files(question["small"], progress)
-                else:
-                    self._segment(*question["segment"], progress)
+            question = self._channel.receive()
+            while "end" not in question:
+                self._is_trial, progress = question["is_trial"], Progress(self._log, "send", *question["totals"])
+                while (question := self._channel.receive()).keys() & {"small", "segment"}:
+                    if "small" in question:
+                        self._small_files(question["small"], progress)
+                    else:
+                        self._segment(progress, *question["segment"])
         finally:
             self._close()
 
@@ -80,7 +81,7 @@ class Departures:
             query = f"UPDATE entries SET content = NULL WHERE key = ? AND substr(stamp, 1, {STAMP.size}) != ?"
             self._index.database.executemany(query, [(key, stamp) for key, stamp, _ in checksums])
 
-    def _segment(self, key: bytes, size: int, is_sparse: bool, start: int, theirs: bytes, progress: Progress) -> None:  # noqa: FBT001 - as received
+    def _segment(self, progress: Progress, key: bytes, size: int, is_sparse: bool, start: int, theirs: bytes) -> None:  # noqa: FBT001 - as received
         """`theirs`: the checksums of the receiver's blocks. Beyond them it has a hole."""
         end = min(start + SEGMENT, size)
         try:

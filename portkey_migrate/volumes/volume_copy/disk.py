@@ -43,8 +43,8 @@ def sync_volume(root: int | None = None) -> None:
     """Only this volume; `os.sync` would wait for all disks. Linux reports each failed write since `root` was opened."""
     with opened(".") as current:
         if _LIBC.syncfs(current if root is None else root):
-            code = ctypes.get_errno()
-            raise OSError(code, f"The volume cannot be synced: {os.strerror(code)}")
+            # Never ENOSPC: a pass that ends for lack of room may trust what it has written, and this one may not.
+            raise OSError(errno.EIO, f"The volume cannot be synced: {os.strerror(ctypes.get_errno())}")
 
 
 def sync_names(folder: bytes) -> None:

@@ -6,9 +6,11 @@ import contextlib
 import errno
 import os
 import stat
+from itertools import chain, islice
 from typing import Any
 
 from . import disk, unfinished
+from .blocks import BLOCK
 from .errors import CopyError, shown
 from .index import INODE, Index
 from .kept import ARRIVED, BLOCKS, Kept, Original, copy, move, release_reserve, summary
@@ -27,6 +29,7 @@ def is_interrupted() -> bool:
 def restore(state: str, other_place: str | None) -> dict[str, Any]:
     """Returns the `summary` of the files that had arrived. They are kept, because they may be their last copy."""
     if not unfinished.is_marked():
+        unfinished.clear(None)  # what is left of the mark after a crash
         return {}
     if os.listdir(WORK) and not os.path.lexists(unfinished.UNTOUCHED):  # its first pass kept nothing, whatever later ones have kept
         raise CopyError(f"The unfinished copy has not kept the earlier files. To use the volume as it is, delete its folder {WORK}")
@@ -122,5 +125,7 @@ def _keep_arrived_blocks(kept: Kept, key: bytes, blocks: SavedBlocks, replaced: 
     if 2 * (replaced + max(size - blocks.size, 0)) < disk.free_bytes(kept.existing_folder()):
         arrived = SavedBlocks(kept.place(key, ARRIVED + BLOCKS), size)
         with disk.opened(path_of(key)) as file:
-            arrived.save(file, [*blocks.runs()])
-            arrived.save(file, [(blocks.size, size)])
+            runs = chain(blocks.runs(), ((offset, BLOCK) for offset in range(blocks.size, size + BLOCK, BLOCK)))
+            arrived.save(file, [])
+            while part := list(islice(runs, 1024)):
+                arrived.save(file, part)

@@ -56,7 +56,7 @@ class SavedBlocks:
     def unsaved(self, runs: Iterable[tuple[int, int]]) -> list[int]:
         """The numbers of the blocks of the earlier file in these offsets and lengths that are not saved yet."""
         numbers = (number for offset, length in runs for number in range(offset // BLOCK, -(-min(offset + length, self.size) // BLOCK)))
-        return [number for number in numbers if not self._is_saved[number]]
+        return [number for number in dict.fromkeys(numbers) if not self._is_saved[number]]
 
     def save(self, file: int, runs: Iterable[tuple[int, int]]) -> None:
         """When it returns, these parts of `file` may be replaced."""

@@ -71,7 +71,8 @@ class Sender:
         """After a broken connection it begins again, and sends only what is still missing."""
         began = reached = time.monotonic()
         warned, delay, figures = 0.0, PAUSE, {"read_bytes": 0, "sent_bytes": 0}
-        while True:
+        result = None
+        while result is None:
             channel = None
             try:
                 channel = connect(request.to, self._key, pass_log.watch)
@@ -88,14 +89,14 @@ class Sender:
                 if request.seal:
                     with contextlib.suppress(ConnectionLost):
                         channel.send(has_result=True)
-                break
             finally:
                 if channel:
                     channel.close()
                     figures["sent_bytes"] += channel.sent
-            time.sleep(delay)
-            delay = min(1.3 * delay, _LONGEST_DELAY)
-            pass_log.watch()
+            if result is None:
+                time.sleep(delay)
+                delay = min(1.3 * delay, _LONGEST_DELAY)
+                pass_log.watch()
         warnings = {"warnings": pass_log.warnings} if pass_log.warnings else {}
         return {"phase": "done", "pass": request.kind, **result, "seconds": round(time.monotonic() - began, 3), **figures, **warnings}
 
@@ -140,6 +141,7 @@ class _Pass:
         entries, size = index.execute("SELECT count(*), sum(iif(first ISNULL, size, 0)) FROM entries").fetchone()
         result = {"entries": entries, "bytes": size, "sha256": None, "scan_seconds": round(scan_seconds, 3)}
         self._channel.receive()  # the other side has scanned its volume, so that it reads at once
+        answer: dict[str, Any] = {}
         for _ in range(_ROUNDS):
             whole, differing = self._compare(entries)
             if is_last and not differing:
@@ -152,7 +154,8 @@ class _Pass:
             result.setdefault("room", answer["room"])
             if not is_last:
                 return result
-            self._refuse_writer(self._departures.changed and index.value(f"SELECT key FROM entries WHERE {_UNKNOWN}"))
+            if self._departures.changed:
+                self._refuse_writer(index.value(f"SELECT key FROM entries WHERE {_UNKNOWN}"))
         raise CopyError(f"The volumes still differ after {_ROUNDS} rounds, for example in {answer['example']}")
 
     def _receive(self) -> dict[str, Any]:

@@ -1,6 +1,7 @@
-"""Requests and limits for the Pods of `migrate`, in a namespace that demands them (facts/kubernetes#quotas-for-cpu-and-memory).
+"""Requests and limits for the Pods of `migrate` (facts/kubernetes#quotas-for-cpu-and-memory).
 
-Elsewhere these Pods state none: a limit would slow a copy down, and a LimitRange could refuse any value.
+A Pod that does work has requests, so that it is not the first one to be evicted. It gets limits only if its namespace demands them, because a
+limit would slow a copy down.
 """
 
 from __future__ import annotations
@@ -13,12 +14,25 @@ Resources = Mapping[str, Mapping[str, str]]
 
 #: For a Pod that copies or exports a volume.
 OF_A_HELPER: Resources = {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"cpu": "500m", "memory": "512Mi"}}
+#: For a container that only makes its node pull an image.
+OF_A_PULL: Resources = {"requests": {"cpu": "1m", "memory": "16Mi"}, "limits": {"cpu": "100m", "memory": "32Mi"}}
 #: For a Pod that is never started.
 OF_A_DRY_RUN: Resources = {"requests": {"cpu": "1m", "memory": "1Mi"}, "limits": {"cpu": "1m", "memory": "1Mi"}}
 #: A ResourceQuota refuses every Pod until its controller has counted what is used.
 QUOTA_IS_NEW = "status unknown for quota"
 _OF_A_QUOTA = re.compile(r"(?:must specify |[;,] ?)(?:limits\.|requests\.)?(cpu|memory)\b")
 _OF_A_LIMIT_RANGE = re.compile(r"(cpu|memory) usage per \w+ is \S+\s+No (?:limit|request) is specified")
+_OUT_OF_RANGE = re.compile(r"usage per \w+ is \S+ but |limit to request ratio per |must be less than or equal to \w+ limit")
+
+
+def with_requests(containers: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+    """The containers with the requests of a helper, unless they state their own."""
+    return [{"resources": {"requests": dict(OF_A_HELPER["requests"])}, **container} for container in containers]
+
+
+def without_refused_resources(containers: Sequence[Mapping[str, Any]], refusal: str) -> list[dict[str, Any]] | None:
+    """The containers without requests and limits, if a LimitRange has refused them: then its defaults apply. None: that is not the reason."""
+    return [{**container, "resources": {}} for container in containers] if _OUT_OF_RANGE.search(refusal) else None
 
 
 def with_demanded_resources(containers: Sequence[Mapping[str, Any]], refusal: str, amounts: Resources) -> list[dict[str, Any]] | None:

@@ -110,6 +110,7 @@ class App:
     concurrent_shares: tuple[str, ...] = ()  # "server:/path" of each share to which other workloads may write while the app moves
     strategy: str = ROLLING
     databases: Mapping[str, DatabaseSettings] = field(default_factory=dict)  # by WORKLOAD or WORKLOAD/CONTAINER
+    keep_replaced_in: str = ""  # a claim on K3s for what a copy back replaces; "": each volume itself
 
     def database(self, member: str, container: str) -> DatabaseSettings:
         """The settings of a database. `member`: the name of its workload, or its `Member.label`."""
@@ -263,6 +264,7 @@ class Plan:
     leave_behind: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # data that may be lost with K3s: `claims` and so on → names
     copy_kinds: tuple[str, ...] = ()  # unknown custom resources that moves may create and delete, as `Kind.group`
     relay_image: str = DEFAULT_IMAGE
+    helper_images: Mapping[str, str] = field(default_factory=dict)  # by purpose, as in `cluster/helper_images.py`
 
     def subjects(self) -> list[str]:
         """All subjects in the order of the plan: each phase before its items, then those that are in no phase."""

@@ -295,6 +295,19 @@ class LeaveBehindEntry(Entry):
     objects: list[ObjectName] = Field(default_factory=list, description="Workloads, routes and other objects, each as KIND/NAMESPACE/NAME.")
 
 
+ImageName = Annotated[
+    str, AfterValidator(_matches(r"[a-zA-Z0-9][-\w./:@]*", "should be an image, such as registry.example/library/python:3.13-slim"))
+]
+
+
+class HelperImagesEntry(Entry):
+    """The images of the Pods that `migrate` runs, for clusters that cannot pull from Docker Hub."""
+
+    copy_: ImageName | None = Field(None, alias="copy", description="Copies volumes. It needs Python 3.11 or newer with SQLite, and `openssl`.")
+    export: ImageName | None = Field(None, description="Exports and restores volumes. It needs `restic` 0.18.")
+    storage_test: ImageName | None = Field(None, description="Tests the storage of Talos. It needs `sh`, `grep` and `sync`.")
+
+
 class MigrationFile(Entry):
     """`phases/migration.yaml`: the two clusters and their nodes."""
 
@@ -307,6 +320,7 @@ class MigrationFile(Entry):
         None, description="Folder on this machine for snapshots of both clusters' etcd. It also contains the server token of K3s, a secret."
     )
     database_dumps: Text | None = Field(None, description="Folder on this machine for dumps of the databases of apps.")
+    helper_images: HelperImagesEntry = Field(HelperImagesEntry(), description="Other images for the Pods of `migrate`.")
     all_at_once: AllAtOnceEntry | None = Field(
         None, description="Stops everything, converts all machines, and starts everything on Talos. Without it, apps and machines move one by one."
     )
@@ -450,6 +464,9 @@ class AppEntry(Entry):
     )
     volumes: dict[VolumeName, Annotated[VolumeEntry, BeforeValidator(_as_volume, json_schema_input_type=Way | VolumeEntry)]] = Field(
         default_factory=dict, description="Settings for single volumes, by NAMESPACE/CLAIM or by the folder that a Pod mounts with `hostPath`."
+    )
+    keep_replaced_in: Name | None = Field(
+        None, description="A claim on K3s, in the namespace of the volumes, for what a copy back replaces. Default: each volume itself."
     )
     concurrent_shares: list[NfsFolder] = Field(
         default_factory=list, description="Shares to which other workloads write too, each as SERVER:/PATH. They go on writing while the app moves."

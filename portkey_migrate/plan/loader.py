@@ -152,6 +152,7 @@ class _Loader:
             others=self.others,
             etcd_snapshots=migration.etcd_snapshots or "",
             database_dumps=migration.database_dumps or "",
+            helper_images=migration.helper_images.model_dump(by_alias=True, exclude_none=True),
             notify={channel: tuple(kinds) for channel, kinds in migration.notify.items()},
             all_at_once=self.strategy,
             relay_image=migration.relay_image,
@@ -246,6 +247,7 @@ class _Loader:
                 for name, volume in entry.volumes.items()
             },
             concurrent_shares=tuple(entry.concurrent_shares),
+            keep_replaced_in=entry.keep_replaced_in or "",
             installed=entry.installed,
             called=entry.called,
             usb=(entry.usb.node, entry.usb.mapping) if entry.usb is not None else (),

@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 
 from portkey_migrate.apps.pod_problems import explain
 from portkey_migrate.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.cluster.helper_images import EXPORT, helper_image
 from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, value_at
@@ -16,7 +17,7 @@ from portkey_migrate.steps import Step
 from portkey_migrate.volumes.exports import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, PATIENCE, RESTORE, TRIAL, Job
 from portkey_migrate.volumes.volume_place import may_be_anywhere, node_of_app, place_of_app
 
-_PAUSE, _LONGEST_PAUSE = 2.0, 30.0  # seconds between two looks at the progress
+_PAUSE, _LONGEST_PAUSE = 2.0, 10.0  # seconds between two looks at the progress
 _MIB = 1024 * 1024
 
 
@@ -95,7 +96,7 @@ class BackUpVolume(_Job):
         place = node_of_app(context, "source", self.namespace, self.claim)
         if not place and earlier is not None and not may_be_anywhere(context, self.namespace, self.claim):
             place = earlier.sent_only.get("place", {})
-        return {"place": place}
+        return {"place": place, "image": helper_image(context, EXPORT)}
 
     def _result(self, line: Mapping[str, Any]) -> CheckResult:
         if line.get("message_type") != "summary" or not line.get("snapshot_id"):
@@ -123,7 +124,7 @@ class TryRestore(_Job):
     copy: str
 
     def sent_only(self, context: Context) -> Fields:
-        return {"snapshot": snapshot_of(context, self._job)}
+        return {"snapshot": snapshot_of(context, self._job), "image": helper_image(context, EXPORT)}
 
     def _result(self, line: Mapping[str, Any]) -> CheckResult:
         if line.get("message_type") != "summary":

@@ -9,19 +9,22 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.pod_problems import explain
 from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.helper_images import STORAGE_TEST, helper_image
 from portkey_migrate.cluster.names import MADE_BY_FIELD
+from portkey_migrate.cluster.pod_resources import with_requests
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, flatten, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.model.tasks import CopiedObjects
 from portkey_migrate.steps import Step
 from portkey_migrate.text.quoting import shell_line
+from portkey_migrate.volumes.helper_pods import why_it_failed
 
 NAMESPACE = "pm-storage-test"
 #: The task that tests each storage of the target without a snapshot.
 KEEPS_A_WRITE = "storage-keeps-a-write"
-_IMAGE = "docker.io/library/busybox:1.37.0"
 _SNAPSHOTS = "snapshot.storage.k8s.io"
 _IS_DEFAULT = r"metadata.annotations.storageclass\.kubernetes\.io/is-default-class"
 #: How the names of provisioners end that create no volumes.
@@ -45,7 +48,7 @@ def _claim(source: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _pod(claim: str, command: str) -> dict[str, Any]:
-    container = {"name": "main", "image": _IMAGE, "command": ["sh", "-ec", command], "volumeMounts": [{"name": "data", "mountPath": "/data"}]}
+    container = {"name": "main", "command": ["sh", "-ec", command], "volumeMounts": [{"name": "data", "mountPath": "/data"}]}
     volume = {"name": "data", "persistentVolumeClaim": {"claimName": claim}}
     return {"restartPolicy": "Never", "terminationGracePeriodSeconds": 0, "containers": [container], "volumes": [volume]}
 
@@ -93,7 +96,11 @@ class MakeTestObject(Step):
         return {MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        return flatten(_objects(context.key, self.storage_class)[self.object][1], "spec")  # not compared, because the API server adds defaults to it
+        """The spec is not compared, because the API server adds defaults to it."""
+        kind, spec = _objects(context.key, self.storage_class)[self.object]
+        if kind == "Pod":
+            spec["containers"] = with_requests([{**container, "image": helper_image(context, STORAGE_TEST)} for container in spec["containers"]])
+        return flatten(spec, "spec")
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         seen = context.get(change.ref)
@@ -102,12 +109,12 @@ class MakeTestObject(Step):
         status, watch = seen.object.get("status", {}), Ref("target", change.ref.kind, NAMESPACE, "")
         if change.ref.kind == "Pod":
             if status.get("phase") == "Failed":
-                return block(
-                    f"{self.object}: the Pod has failed", shell_line(["kubectl", "--context", "TARGET", "-n", NAMESPACE, "logs", self.object])
-                )
+                logs = shell_line(["kubectl", "--context", "TARGET", "-n", NAMESPACE, "logs", self.object])
+                return block(f"{self.object}: the Pod has failed: it {why_it_failed(seen.object)}", logs)
             if status.get("phase") == "Succeeded":
                 return ok("the Pod has succeeded")
-            return not_yet(self._missing_volume(context) or f"the Pod is {status.get('phase')}", watch=watch)
+            why = self._missing_volume(context) or explain(context, change.ref, [seen.object])[0]
+            return not_yet(why or f"the Pod is {status.get('phase')}", watch=watch)
         if change.ref.kind == "VolumeSnapshot":
             why = value_at(status, "error.message") or "the snapshot is not ready"
             return ok("the snapshot is ready") if status.get("readyToUse") else not_yet(str(why), watch=watch)

@@ -20,18 +20,18 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Final
 
+from portkey_migrate.cluster.helper_images import DEFAULT_IMAGES, EXPORT
 from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.errors import NoReply, SendRefused, UnknownName, Unreachable
 from portkey_migrate.model import Change, Fields, Observation, Ref, flatten, value_at
 from portkey_migrate.ports import Clock, RunCommand, System
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
-from portkey_migrate.volumes.helper_pods import PATIENCE, PAUSE, HelperPods, part
+from portkey_migrate.volumes.helper_pods import PATIENCE, PAUSE, HelperPods, part, why_it_failed
 
 EXPORTS: Final = "exports"
 BACKUP, TRIAL, RESTORE, HELPERS, OBJECTS = "backup", "trial", "restore", "helpers", "Objects"
 FIRST, LAST = "first", "last"  # exports: while the app runs, and after it has stopped
 ALL = "all"  # of a removal: also the volume of the trial
-IMAGE = "docker.io/restic/restic:0.18.1"
 PASSWORD = "restic-password"  # noqa: S105 (the name of a file)
 _FILE, _HOST = "objects.json", "k3s"
 _SECONDS = 60.0
@@ -179,14 +179,14 @@ class Exports(HelperPods):
         return []
 
     def _first_error(self, job: Job) -> str:
+        reason = why_it_failed(self.systems[job.side].read(job.pod).object)
         output = self.output(job.pod, "restic", lines=_ERROR_LINES)
         messages = (value_at(record, "error.message") or record.get("message") for record in output["records"])
         if message := next(filter(None, messages), ""):
             return self.for_display(job.pod, str(message).partition("\n")[0].removeprefix("Fatal: "))
-        pod = self.systems[job.side].read(job.pod).object
-        ended = [value_at(status, "state.terminated.reason") for status in value_at(pod, "status.containerStatuses") or ()]
-        reason = next(filter(None, [value_at(pod, "status.message"), *ended]), "no reason is given")
-        return f"restic has failed ({reason}), and its log {'cannot be read: ' + output['problem'] if output['problem'] else 'has no error'}"
+        return (
+            f"the Pod of restic {reason.rstrip('.')}, and its log {'cannot be read: ' + output['problem'] if output['problem'] else 'has no error'}"
+        )
 
     # ---- changes ----
 
@@ -249,7 +249,7 @@ class Exports(HelperPods):
         claim, place = job.trial_claim.name if job.what == TRIAL else job.claim, dict(sent.get("place") or {})
         container = {
             "name": "restic",
-            "image": IMAGE,
+            "image": sent.get("image") or DEFAULT_IMAGES[EXPORT],
             "command": job.command(sent.get("snapshot", "")),
             "env": [{"name": "RESTIC_PROGRESS_FPS", "value": "1"}],  # otherwise 60 lines a second fill the log
             "envFrom": [{"secretRef": {"name": job.helper}}],

@@ -9,8 +9,8 @@ from typing import Any, TypeVar
 
 from portkey_migrate.apps.node_liveness import claims_of
 from portkey_migrate.cluster.context import is_finished
-from portkey_migrate.cluster.names import FENCE, FENCE_OFF, FENCE_ON, WITHOUT_HELPER_PODS
-from portkey_migrate.cluster.pod_resources import OF_A_HELPER, QUOTA_IS_NEW, with_demanded_resources
+from portkey_migrate.cluster.names import FENCE, FENCE_OFF, FENCE_ON, WITHOUT_HELPER_PODS, is_copy_pod
+from portkey_migrate.cluster.pod_resources import OF_A_HELPER, QUOTA_IS_NEW, with_demanded_resources, with_requests, without_refused_resources
 from portkey_migrate.errors import Conflict, SendRefused, Unreachable
 from portkey_migrate.model import Change, Fields, Observation, Ref, matches, value_at
 from portkey_migrate.ports import Clock, System
@@ -20,6 +20,9 @@ T = TypeVar("T")
 PATIENCE = 60.0  # seconds in which a Pod has to begin
 PAUSE = 0.5  # seconds between two looks
 DEADLINE = 365 * 24 * 3600  # seconds; it only has to exist, and must not end a long copy
+#: How the reasons of `why_it_failed` begin that a new Pod would meet again.
+OUT_OF_MEMORY, CANNOT_START, HAS_CRASHED = "ran out of memory", "cannot start its program", "has crashed"
+_SIGNALS = 128  # an exit status above it names a signal
 _POD_LIMIT = "spec.hard.pods"
 _CONTAINERS = "spec.containers"
 _LAST_LINES = 20  # a result can be followed by warnings
@@ -54,24 +57,29 @@ class HelperPods:
         return found
 
     def refuse_other_users(self, own: Ref, claim: str) -> None:
-        """No other Pod may use a claim."""
+        """No other Pod may use a claim. The Pod of a copy can read it, or name it for the choice of its node."""
         for pod in self.systems[own.system].list("Pod", own.namespace)[0]:
-            if pod["metadata"]["name"] != own.name and not is_finished(pod) and claim in claims_of(pod):
+            claims = _written_claims(pod) if is_copy_pod(pod) else claims_of(pod)
+            if pod["metadata"]["name"] != own.name and not is_finished(pod) and claim in claims:
                 raise SendRefused(0, "VolumeInUse", f"Pod {pod['metadata']['name']} on the {own.system} uses claim {claim}")
 
     def start(self, ref: Ref, content: Fields, token: str) -> None:
         """Creates a Pod. Its annotation `made-by` lets it pass the policy of a fence, and its deadline the quota.
 
-        It gets requests and limits if the namespace refuses it without them.
+        It has requests. It gets limits if the namespace refuses it without them, and the defaults of a LimitRange that refuses ours.
         """
-        content = {**content, "spec.activeDeadlineSeconds": DEADLINE}
+        content = {**content, "spec.activeDeadlineSeconds": DEADLINE, _CONTAINERS: with_requests(content[_CONTAINERS])}
+        has_own_resources = True
         self.scope_earlier_fence(ref, part(token, "scope"))
         until = self.clock.monotonic() + PATIENCE
         for attempt in count():
             try:
                 self.create(ref, content, f"{token}.{attempt}" if attempt else token)
             except SendRefused as error:
-                if containers := with_demanded_resources(content.get(_CONTAINERS) or (), str(error), OF_A_HELPER):
+                if has_own_resources and (containers := without_refused_resources(content[_CONTAINERS], str(error))):
+                    content, has_own_resources = {**content, _CONTAINERS: containers}, False
+                    continue
+                if containers := with_demanded_resources(content[_CONTAINERS], str(error), OF_A_HELPER):
                     content = {**content, _CONTAINERS: containers}
                     continue
                 if not any(text in str(error) for text in (f"exceeded quota: {FENCE},", QUOTA_IS_NEW)) or self.clock.monotonic() > until:
@@ -101,6 +109,30 @@ class HelperPods:
                 self.systems[ref.system].send(Change(ref, {}, None), seen, token)
             except Conflict:
                 return  # it has ended by itself
+
+
+def _written_claims(pod: Mapping[str, Any]) -> set[str]:
+    written = {mount["name"] for container in pod["spec"]["containers"] for mount in container.get("volumeMounts") or () if not mount.get("readOnly")}
+    return claims_of({"spec": {"volumes": [volume for volume in pod["spec"].get("volumes") or () if volume["name"] in written]}})
+
+
+def why_it_failed(pod: Mapping[str, Any] | None) -> str:
+    """What Kubernetes says about a Pod that has failed, as the rest of a sentence: `was evicted: …`. "": it has not failed."""
+    states = (value_at(status, "state.terminated") or {} for status in value_at(pod, "status.containerStatuses") or ())
+    ended: Mapping[str, Any] = next((state for state in states if state.get("exitCode")), {})
+    message = " ".join(str(value_at(pod, "status.message") or "").split())
+    if ended.get("reason") == "OOMKilled":
+        limits = (value_at(container, "resources.limits.memory") for container in value_at(pod, "spec.containers") or ())
+        limit = next(filter(None, limits), "")
+        return f"{OUT_OF_MEMORY} ({f'its limit is {limit}' if limit else 'its node has too little'})"
+    if message:
+        return f"{'was evicted' if value_at(pod, 'status.reason') == 'Evicted' else 'was ended by its node'}: {message}"
+    if ended.get("reason") in ("StartError", "ContainerCannotRun"):
+        return f"{CANNOT_START}: {' '.join(str(ended.get('message') or ended['reason']).split())}"
+    if ended:
+        code = int(ended["exitCode"])
+        return f"was killed by signal {code - _SIGNALS}" if code > _SIGNALS else f"{HAS_CRASHED} with status {code}"
+    return "has failed, and no reason is given" if value_at(pod, "status.phase") == "Failed" else ""
 
 
 def part(token: str, name: object) -> str:

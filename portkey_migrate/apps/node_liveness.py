@@ -2,7 +2,8 @@
 
 A Pod can be missing from the API while its node is frozen. When the node continues, the app's process writes again (facts/ceph#frozen-writers).
 So the node has to report something after its last Pod has ended: its Lease, or other volumes in use (facts/kubernetes#volumes-in-use). Only the
-order of these events is compared, never two clocks.
+order of these events is compared, never two clocks. An app whose volumes are all copied need not wait for a report: a Pod of the copy is on its
+node, and the kubelet serves its log. The same kubelet has to hand over the request for the last pass, which fails if a file still changes.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from portkey_migrate.cluster.context import RETRY_AFTER, Context, is_finished, is_node_ready, is_ready
+from portkey_migrate.cluster.names import is_copy_pod
 from portkey_migrate.model import AppInventory, Ref, value_at
 from portkey_migrate.model.results import CheckResult, not_yet, ok, unknown
 
@@ -21,7 +23,7 @@ KEPT_OBSERVATIONS = ("nodes:", "reports:")
 
 
 def app_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
-    """The Pods of all members, including Terminating ones, and all other Pods that mount a claim that only the app may use."""
+    """The Pods of all members, including Terminating ones, and all other Pods that mount a claim that only the app may use, except for a copy."""
     found = context.inventory
     if found is None:
         return []
@@ -31,9 +33,16 @@ def app_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
         claims.setdefault(namespace, set()).add(claim)
     for namespace, mounted in claims.items():
         for pod in context.list(side, "Pod", namespace):
-            if mounted & claims_of(pod) and not is_finished(pod):
+            if mounted & claims_of(pod) and not is_finished(pod) and not is_copy_pod(pod):
                 out.setdefault((namespace, pod["metadata"]["name"]), pod)
     return list(out.values())
+
+
+def copy_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
+    """The Pods that copy a volume of the app, also those that have ended."""
+    volumes = context.inventory.copied if context.inventory is not None else ()
+    pods = ((volume, pod) for volume in volumes for pod in context.list(side, "Pod", volume.namespace))
+    return [pod for volume, pod in pods if is_copy_pod(pod) and volume.claim in claims_of(pod)]
 
 
 def claims_of(pod: Mapping[str, Any]) -> set[str]:
@@ -88,6 +97,7 @@ def nodes_responded(context: Context, side: str) -> CheckResult:
         return unknown(f"the {side} has no nodes", cluster=side)
     off = [node for node in nodes if _is_converted(context, side, node)]
     silent = [node for node in nodes if node not in off and (node not in now or now[node] == before.get(node))]
+    silent = [node for node in silent if not _serves_a_log(context, side, node)]
     renewals = ", ".join(f"{node} {now[node].renewed if node in now else 'no Lease'}" for node in nodes)
     seen = {"value": renewals, "threshold": "reported since", "cluster": side}
     if not silent:
@@ -97,6 +107,18 @@ def nodes_responded(context: Context, side: str) -> CheckResult:
         return ok("; ".join(parts), nodes=nodes, **seen)
     why = f"{', '.join(silent)} has not responded since the last Pod ended"
     return not_yet(why, watch=Ref(side, "Lease", LEASE_NAMESPACE, ""), waits_for="the node's next Lease", silent_nodes=silent, **seen)
+
+
+def _serves_a_log(context: Context, side: str, node: str) -> bool:
+    """Whether the kubelet of a node answers now. Data that both clusters can write to has no last pass, so it needs a report."""
+    inventory = context.inventory
+    if inventory is None or inventory.reused or inventory.shares:
+        return False
+    pod = next((pod for pod in copy_pods(context, side) if nodes_of([pod]) == [node] and value_at(pod, "status.phase") != "Pending"), None)
+    if pod is None:
+        return False
+    place = {"namespace": pod["metadata"]["namespace"], "pod": pod["metadata"]["name"], "container": pod["spec"]["containers"][0]["name"]}
+    return not context.ask(side, "log-records", lines=1, **place)["problem"]
 
 
 def _is_converted(context: Context, side: str, node: str) -> bool:

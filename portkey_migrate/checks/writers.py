@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.node_liveness import allow_silent_node, app_pods, claims_of, nodes_of, nodes_responded, record_nodes
+from portkey_migrate.apps.node_liveness import allow_silent_node, app_pods, claims_of, copy_pods, nodes_of, nodes_responded, record_nodes
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of, of_all_hosts
 from portkey_migrate.cluster.context import Context, is_ready
@@ -23,11 +23,12 @@ _RENEWAL = 45.0  # seconds; a node renews its Lease every 10 s, and a Pod has 30
 
 
 def _attached(context: Context, side: str) -> list[str]:
-    names = {volume.volume for volume in inventory_of(context).volumes}
-    attachments = (
-        attachment for attachment in context.list(side, "VolumeAttachment") if value_at(attachment, "spec.source.persistentVolumeName") in names
-    )
-    return sorted(str(value_at(attachment, "spec.nodeName")) for attachment in attachments)
+    """The nodes to which a volume of the app is attached, unless a copy needs it there."""
+    claims = {volume.volume: volume.claim for volume in inventory_of(context).volumes}
+    of_copies = {(claim, node) for pod in copy_pods(context, side) for claim in claims_of(pod) for node in nodes_of([pod])}
+    specs = (attachment["spec"] for attachment in context.list(side, "VolumeAttachment"))
+    places = ((claims.get(value_at(spec, "source.persistentVolumeName")), str(spec.get("nodeName"))) for spec in specs)
+    return sorted(node for claim, node in places if claim is not None and (claim, node) not in of_copies)
 
 
 def _namespace(pods: Sequence[Mapping[str, Any]]) -> str:

@@ -37,6 +37,7 @@ class SharedOptions(NamedTuple):
     unverified: bool | None = None
     talos_is_off: bool = False
     without_copy: bool = False
+    overwrite: bool = False
 
     @property
     def plan_folder(self) -> Path:
@@ -60,6 +61,7 @@ class SharedOptions(NamedTuple):
             confirm=self.confirm,
             talos_is_off=self.talos_is_off,
             without_copy=self.without_copy,
+            overwrite=self.overwrite,
             unverified=self.unverified,
             prompt=progress_output.prompt(no_input=self.no_input),
         )

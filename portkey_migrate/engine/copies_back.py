@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from portkey_migrate.journal.rows import NewRow, Row
 from portkey_migrate.steps import items
-from portkey_migrate.steps.copy import CopyVolume
+from portkey_migrate.steps.copy import NO_ROOM_TO_KEEP, CopyVolume
 
 if TYPE_CHECKING:
+    from portkey_migrate.errors import MigrateError
     from portkey_migrate.journal import Journal
 
 
@@ -17,6 +19,23 @@ def copy_back(row: Row | NewRow) -> CopyVolume | None:
     """The step of a row, if it copies a volume from Talos to K3s."""
     item = items.from_data(row.item)
     return item if isinstance(item, CopyVolume) and item.copies_back else None
+
+
+def lacks_room_to_keep(error: MigrateError) -> bool:
+    """Whether a copy has failed only because it could not save what it replaces."""
+    result = error.data.get("result")
+    return result is not None and result.values.get("reason") == NO_ROOM_TO_KEEP
+
+
+def overwriting(rows: Sequence[NewRow]) -> list[NewRow]:
+    """The rows of a rollback whose copies back save nothing."""
+    return [row if (step := copy_back(row)) is None else replace(row, item=items.to_data(replace(step, overwrites=True))) for row in rows]
+
+
+def half_overwritten(earlier: Sequence[Row]) -> list[str]:
+    """The claims on K3s that a copy back has begun to overwrite without saving anything, and has not finished."""
+    steps = [(row, step) for row in earlier if row.attempt and (step := copy_back(row)) is not None]
+    return sorted({step.label for _, step in steps if step.overwrites} - {step.label for row, step in steps if step.effect and row.done_at})
 
 
 def has_attempt(rows: Iterable[Row], effect: str) -> bool:

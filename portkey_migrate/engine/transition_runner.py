@@ -36,7 +36,7 @@ from portkey_migrate.errors import (
     Usage,
 )
 from portkey_migrate.model import Change, Fields, Observation, Ref
-from portkey_migrate.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.model.results import SEND_AGAIN, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.model.tasks import OwnCommand
 from portkey_migrate.steps import Step, items
 from portkey_migrate.steps.items import Check, Confirm, Item, Question, Undo, step_of
@@ -228,15 +228,16 @@ class TransitionRunner:
         return result
 
     def _verify(self, n: int, item: Step | Undo) -> CheckResult:
-        """Checks a change once. If its work was lost, that is reported, and the change is sent again."""
+        """Checks a change once, and sends it again if the result asks for that. Work that was lost is reported, and is repeated only twice."""
         applied = self._sent_ahead[n]
         result = step_of(item).verify(applied.change, self.context)
-        if not result.values.get(SEND_AGAIN) or self._repeats[n] >= REPEATS:
+        if not result.values.get(SEND_AGAIN) or (result.verdict == "block" and self._repeats[n] >= REPEATS):
             return result
-        self._repeats[n] += 1
-        self.say({"event": "note", "text": f"{self.transition.subject}: {applied.row.name}: {result.message.rstrip('.')}. Starting it again"})
+        if result.verdict == "block":
+            self._repeats[n] += 1
+            self.say({"event": "note", "text": f"{self.transition.subject}: {applied.row.name}: {result.message.rstrip('.')}. Starting it again"})
         self._sent_ahead[n] = self._apply(applied.row, item)
-        return not_yet(result.message)
+        return result.changed(verdict="not-yet")
 
     def _is_on_missing_cluster(self, step: Step) -> bool:
         """A machine can be rolled back after it was installed and before the new cluster was created."""

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Literal, NoReturn
 
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.engine.copies_back import copy_back
+from portkey_migrate.engine.copies_back import copy_back, lacks_room_to_keep
 from portkey_migrate.engine.ended_target import target_has_ended
 from portkey_migrate.engine.events import EventHandler
 from portkey_migrate.engine.execution import Execution
@@ -25,7 +25,7 @@ from portkey_migrate.engine.triggers.back import Abort, Adopt, Complete, ResumeR
 from portkey_migrate.engine.triggers.forward import Advance, Resume
 from portkey_migrate.engine.triggers.without_steps import Resolve
 from portkey_migrate.engine.undos import refuse_rollback_that_skips, rows_of_rollback
-from portkey_migrate.engine.waivers import TALOS_IS_OFF, WITHOUT_COPY, RollbackNeeds, Waiver, before_talos_returns
+from portkey_migrate.engine.waivers import OVERWRITE, TALOS_IS_OFF, WITHOUT_COPY, RollbackNeeds, Waiver, before_talos_returns
 from portkey_migrate.errors import (
     SAFE_UNCHANGED,
     Blocked,
@@ -38,6 +38,7 @@ from portkey_migrate.errors import (
 )  # fmt: skip
 from portkey_migrate.journal.leftovers import leftovers
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
+from portkey_migrate.volumes import copies
 
 
 @dataclass(frozen=True)
@@ -274,6 +275,7 @@ class Transitions:
         rows = [row for _, row in self.subjects.started_rows(subject, life.rollback_state)]
         deleted = {replace(row.change.ref, kind="") for row in rows if row.change is not None and row.change.after is None}  # by this move
         changes = [(row.name, row.change) for row in rows if row.done_at is not None and row.undo and row.change is not None]
+        changes = [(name, change) for name, change in changes if change.ref.system != copies.SYSTEM]  # each pass replaces the one before
         if not life.prepared or not changes or self.subjects.needs_operator_after_failure(subject):
             return ""
         context = self.subjects.context(subject)
@@ -296,7 +298,9 @@ class Transitions:
     def _park_rollback(self, back: Transition, subject: Subject, context: Context, error: MigrateError) -> NoReturn:
         parked, prepared = self._park(back, subject, error, "the rollback is not complete"), self.subjects.full_lifecycle(subject).prepared
         if isinstance(row := error.data.get("row"), Row) and prepared and back.reaches == prepared and back.why != COMPLETES:
-            options = [*([WITHOUT_COPY] if copy_back(row) else []), *([TALOS_IS_OFF] if needs_talos(row, context) else [])]
+            step = copy_back(row)
+            applies = {OVERWRITE: lacks_room_to_keep(error), WITHOUT_COPY: step and not step.overwrites, TALOS_IS_OFF: needs_talos(row, context)}
+            options = [option for option, is_offered in applies.items() if is_offered]
             command = f"migrate rollback {subject.id}"
             parked.hint = " | ".join(f"{command} {option}" for option in ("(tries again)", *options)) if options else parked.hint
         raise parked from error

@@ -1,4 +1,4 @@
-"""Rollbacks that go without Talos (`--talos-is-off`) or without its newer files (`--without-copy`).
+"""Rollbacks that go without Talos (`--talos-is-off`), without its newer files (`--without-copy`) or without the older ones of K3s (`--overwrite`).
 
 The operator is told what that means before anything changes, and types the name of the plan. The journal records it as the reason of the rollback.
 """
@@ -11,17 +11,18 @@ from http import HTTPStatus
 
 from portkey_migrate.apps.node_liveness import app_pods, nodes_of, recorded_nodes
 from portkey_migrate.cluster.context import Context, is_node_ready
-from portkey_migrate.engine.copies_back import copy_back, has_attempt, target_has_writes, without_copies
+from portkey_migrate.engine.copies_back import copy_back, half_overwritten, has_attempt, overwriting, target_has_writes, without_copies
 from portkey_migrate.engine.ended_target import target_has_ended
 from portkey_migrate.engine.postponed_rows import is_postponed, needs_machine, needs_talos, postponed
 from portkey_migrate.engine.preconditions import Preconditions
+from portkey_migrate.engine.rollback_question import data_loss_warning
 from portkey_migrate.errors import Refused, Unreachable
 from portkey_migrate.journal.rows import NewRow, Row, Subject
 from portkey_migrate.model import AppInventory, Host, Inventory, Ref, value_at
 from portkey_migrate.nodes.machine_data import only_node, selects_node
 from portkey_migrate.steps import items
 
-TALOS_IS_OFF, WITHOUT_COPY = "--talos-is-off", "--without-copy"
+TALOS_IS_OFF, WITHOUT_COPY, OVERWRITE = "--talos-is-off", "--without-copy", "--overwrite"
 _WATCHER_TIMEOUT = 120.0  # seconds; Ceph stops listing a dead client after 30 (facts/ceph#frozen-writers)
 
 
@@ -31,19 +32,21 @@ class Waiver:
 
     talos_is_off: bool = False
     without_copy: bool = False
+    overwrite: bool = False
 
     @property
     def option(self) -> str:
-        return TALOS_IS_OFF if self.talos_is_off else WITHOUT_COPY if self.without_copy else ""
+        return TALOS_IS_OFF if self.talos_is_off else WITHOUT_COPY if self.without_copy else OVERWRITE if self.overwrite else ""
 
     @property
     def reason(self) -> str:
-        return f"requested by the operator, who has {'stated that Talos is off' if self.talos_is_off else 'declined the copy back'}"
+        given_up = "declined the copy back" if self.without_copy else "given up the files that the copy back replaces"
+        return f"requested by the operator, who has {'stated that Talos is off' if self.talos_is_off else given_up}"
 
     def applies_to(self, row: Row | NewRow, context: Context) -> bool:
         if self.talos_is_off:
             return not is_postponed(row) and needs_talos(row, context)
-        return self.without_copy and copy_back(row) is not None
+        return (self.without_copy or self.overwrite) and copy_back(row) is not None
 
 
 @dataclass
@@ -107,6 +110,10 @@ class RollbackNeeds:
             self.preconditions.refuse_while_needed(self.subject, talos_is_off=waiver.talos_is_off)
         if self._subjects.switchover_attempted(self.subject):
             self.preconditions.refuse_unready_source(self.subject, context)
+        if waiver.option == OVERWRITE:
+            return self._overwrite(rows)
+        if claims := half_overwritten(earlier):
+            self._refuse_half_overwritten(claims, talos_is_off=waiver.talos_is_off)
         for text in filter(None, (self._loss(rows, earlier), self._second_writer() if off else "")):
             self.preconditions.say({"event": "note", "text": text})
         question = f"You state that {off} switched off." if off else f"Roll {self.subject.id} back without the writes on Talos?"
@@ -121,6 +128,24 @@ class RollbackNeeds:
             proof = items.Check("volume-has-no-writer", _WATCHER_TIMEOUT)
             out.insert(last_check, NewRow(proof.name, items.to_data(proof)))
         return out
+
+    def _overwrite(self, rows: Sequence[NewRow]) -> list[NewRow]:
+        claims = ", ".join(sorted({step.label for row in rows if (step := copy_back(row)) is not None}))
+        self.refuse_unmet(rows)
+        warning = (
+            f"Warning: the copy back overwrites claim {claims} on K3s, and saves nothing of what it replaces. If Talos fails before the copy "
+            "has ended, K3s has neither the old files nor the new ones."
+        )
+        question = f"{data_loss_warning(self.subject, self.context, self._subjects)} {warning} Roll {self.subject.id} back?".lstrip()
+        self.preconditions.ask(question, f"{self._command} {OVERWRITE}", typed=True)
+        return overwriting(rows)
+
+    def _refuse_half_overwritten(self, claims: Sequence[str], *, talos_is_off: bool) -> None:
+        """Without Talos the rollback goes on as far as it can, so that it has an end: the restore then stops at the mark of the volume."""
+        what = f"claim {', '.join(claims)} on K3s was partly overwritten, and its earlier files were not saved"
+        if not talos_is_off:
+            raise Refused(what, why="Only the rest of the copy back makes it whole", hint=f"{self._command} {OVERWRITE}")
+        self.preconditions.say({"event": "note", "text": f"Warning: {what}. {self.subject.name} does not start before you have restored a backup."})
 
     def _machines_that_are_off(self) -> str:
         """The subject of the operator's statement. Refuses one that is evidently wrong."""

@@ -154,7 +154,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
             own = operator.options  # in a lab, its prompt also tells the lab
             operator.options = replace(own, prompt=notices.asking(own.prompt, connections.ports.clock, lambda: clusters.command))
         transitions = Transitions.of(subjects, report, rehearsal=connections.name != "real")
-        transitions.waiver = Waiver(options.talos_is_off, options.without_copy)
+        transitions.waiver = Waiver(options.talos_is_off, options.without_copy, options.overwrite)
         connections.make_commands = lambda: Commands(
             connections.ports, connections.settings, folder, state, connections.contexts, report, lambda: transitions.stopping
         )

@@ -6,20 +6,46 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.images import images_of_app
 from portkey_migrate.apps.pod_problems import explain
 from portkey_migrate.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.cluster.helper_images import COPY, helper_image
 from portkey_migrate.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Observation, Ref, Side, flatten, value_at
-from portkey_migrate.model.results import LEFTOVER, CheckResult, block, not_yet, ok
+from portkey_migrate.model.results import LEFTOVER, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.volume import MakeClaim
 from portkey_migrate.text.durations import duration
-from portkey_migrate.volumes.copies import AGAIN, HAS_EARLIER_FENCE, HELPERS, LAST, RECEIVER, RESTORE, SENDER, Pass
-from portkey_migrate.volumes.helper_pods import PATIENCE
+from portkey_migrate.text.quoting import listed
+from portkey_migrate.volumes import copy_pods
+from portkey_migrate.volumes.copies import (
+    AGAIN,
+    COPY_ANYWAY,
+    FIRST,
+    HAS_EARLIER_FENCE,
+    HELPERS,
+    LAST,
+    MAY_BE_EMPTY,
+    PULL,
+    RECEIVER,
+    RESTORE,
+    SENDER,
+    TIMED,
+    Pass,
+)
+from portkey_migrate.volumes.helper_pods import CANNOT_START, HAS_CRASHED, OUT_OF_MEMORY, PATIENCE
 from portkey_migrate.volumes.volume_place import may_be_anywhere, node_of_app, place_of_app
 
-_PAUSE = 2.0  # seconds between two looks at the progress
+#: The `reason` of the program if a copy back could only go on without saving what it replaces.
+NO_ROOM_TO_KEEP = "no-room-to-keep"
+#: By `reason`: the annotation with which the operator confirms the volume.
+_CONFIRMATIONS = {"source-is-empty": MAY_BE_EMPTY, "other-volume": COPY_ANYWAY}
+#: With `seal`, the receiver ends after the pass, so the app can start without waiting for a Pod.
+_REQUESTS = {LAST: {"pass": "last", "seal": True}}
+_LONGEST_PAUSE = 2.0  # seconds between two looks at the progress
+_FIRST_REMINDER = 0.7  # seconds; a request usually arrives in 0.2
+_IDLE = 3600  # seconds for which a sender waits for the next pass, if it keeps its volume from being attached to another node
 _MIB = 1024 * 1024
 
 
@@ -31,11 +57,13 @@ class CopyVolume(Step):
     verbs: ClassVar[tuple[str, ...]] = ()
     timeout: ClassVar[float] = 86_400.0
     send_timeout: ClassVar[float] = PATIENCE
+    renews_sent_only: ClassVar[bool] = True
     namespace: str
     claim: str
     sender: Side
-    copy: str  # first, again, last or restore
+    copy: str  # first, again, timed, last or restore
     qualified: bool = False  # as in `Volume`
+    overwrites: bool = False  # of a copy back: the operator does without the files and blocks that it replaces
 
     @property
     def label(self) -> str:
@@ -48,6 +76,10 @@ class CopyVolume(Step):
     @property
     def effect(self) -> str:
         return f"copies:{self._pass.receiver}" if self.copy == LAST else ""
+
+    @property
+    def batch(self) -> str:
+        return f"copy-{self.copy}:{self.sender}"
 
     @property
     def copies_back(self) -> bool:
@@ -63,30 +95,48 @@ class CopyVolume(Step):
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         helpers = [(verb, ref) for ref in self._pass.helpers() for verb in ("get", "create", "delete")]
         verb = "get" if context.inventory is not None and context.inventory.own_name else "patch"  # `scope_earlier_fence`
-        return [*helpers, *((verb, Ref(side, "ResourceQuota", self.namespace, FENCE)) for side in ("source", "target"))]
+        sender = self._pass.pod(self.sender)
+        first = context.changes.get(f"copy-{FIRST}:source/{self.label}")
+        asks = [] if first is not None and "request" not in first.sent_only else [("patch", sender), ("get-log", sender)]  # not in earlier releases
+        return [*helpers, *asks, *((verb, Ref(side, "ResourceQuota", self.namespace, FENCE)) for side in ("source", "target"))]
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        """By side, what decides on which node the Pod of the copy runs, and the options of the sender."""
-        source = node_of_app(context, "source", self.namespace, self.claim) or self._earlier_node(context)
+        """The request to the sender, what the Pods need, and by side what decides on which node they run."""
+        sent: dict[str, Any] = {
+            "image": helper_image(context, COPY),
+            "source": node_of_app(context, "source", self.namespace, self.claim) or self._earlier_node(context),
+        }
+        if self._pass.sides()[0] == "source" and context.app is not None and context.app.keep_replaced_in:
+            sent["keep_in"] = context.app.keep_replaced_in
         if self.copy == RESTORE:
-            return {"source": source}
-        target = node_of_app(context, "target", self.namespace, self.claim) or place_of_app(context, "target", self.namespace, self.claim)
-        return {"source": source, "target": target, "options": self._options(context)}
+            return sent
+        sent["target"] = node_of_app(context, "target", self.namespace, self.claim) or place_of_app(context, "target", self.namespace, self.claim)
+        sent["request"] = {**_REQUESTS.get(self.copy, {"pass": "early"}), **self._options(context)}
+        sent["reminds"] = self._is_unheard(context)
+        if self.copy != LAST:
+            sent["app"] = images_of_app(context, self._pass.receiver, self.namespace)
+            sent["idle"] = _IDLE if may_be_anywhere(context, self.namespace, self.claim, self.sender) else 0
+        return sent
 
-    def _options(self, context: Context) -> list[str]:
+    def _options(self, context: Context) -> dict[str, Any]:
         """A copy keeps what it replaces, unless the receiver only has an earlier copy."""
         if not self.copies_back:
             has_own_files = context.target_has_writes() or (context.inventory is not None and context.inventory.installed)
-            return [*(["--mark", context.key] if self.copy == LAST else []), *(["--keep", context.key] if has_own_files else [])]
+            return {**({"mark": context.key} if self.copy == LAST else {}), **({"keep": context.key} if has_own_files else {})}
         filled = context.changes.get(f"copy-{LAST}:source/{self.label}")
-        options = [*filled.sent_only.get("options", ())] if filled is not None else []
-        mark = options[options.index("--mark") + 1] if "--mark" in options else ""
+        has_mark = filled is not None and ("request" in filled.sent_only or "--mark" in filled.sent_only.get("options", ()))
+        mark = (filled.after or {})[MADE_BY_FIELD] if filled is not None and has_mark else ""
         # Without a pass before the downtime, no checksums are known, and reading all files would take as long as the first copy.
         is_only_pass = self.copy == LAST and f"copy-{AGAIN}:target/{self.label}" not in context.changes
-        return ["--keep", context.key, f"--expect={mark}", *(["--since-mark"] if is_only_pass else [])]
+        return {
+            "keep": context.key,
+            "expect": mark,
+            **({"since_mark": True} if is_only_pass else {}),
+            **({"discard": True} if self.overwrites else {}),
+        }
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         """An app can write from its start, before any user reaches it: for example a worker that fetches mail."""
@@ -109,43 +159,103 @@ class CopyVolume(Step):
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """Only on the side that sends, so that the app can start there while the other cluster does not answer. `EndCopy` does the rest."""
-        return (self._pass.removal(SENDER),)
+        return () if self.copy == TIMED else (self._pass.removal(SENDER),)  # `again` has the same sender
 
     def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change | None:
         has_quota = any((change.ref.kind, change.ref.name) == ("ResourceQuota", FENCE) for change in recorded_changes.values())
-        earlier = {HAS_EARLIER_FENCE: True} if has_quota else {}
-        return Change(self._pass.ref, None, {MADE_BY_FIELD: "by-hand"}, earlier) if self.copy == LAST else None
+        filled = recorded_changes.get(f"copy-{LAST}:source/{self.label}")
+        image = {"image": filled.sent_only["image"]} if filled is not None and "image" in filled.sent_only else {}
+        sent = {**image, **({HAS_EARLIER_FENCE: True} if has_quota else {})}
+        return Change(self._pass.ref, None, {MADE_BY_FIELD: "by-hand"}, sent) if self.copy == LAST else None
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
-        """A pass that has failed counts as missing, so that a repeated command starts it again."""
+        """A pass that has failed, or that another transition has asked for, counts as missing: it is asked for again."""
         seen = super().observe(ref, context, attempted=attempted)
-        return Observation(None) if value_at(seen.object, "status.problem") else seen
+        status = value_at(seen.object, "status")
+        if status is None:
+            return seen
+        is_useless = status.get("error") or status.get("lost") or value_at(seen.object, MADE_BY_FIELD) != context.key
+        return Observation(None) if is_useless or (self._is_unheard(context) and "id" not in status["line"]) else seen
+
+    def _is_unheard(self, context: Context) -> bool:
+        """Whether the latest look has found that the sender has to be reminded of the pass."""
+        return bool(context.observations.get(f"unheard:{self.name}"))
+
+    def _needs_reminder(self, status: Mapping[str, Any], context: Context) -> bool:
+        """A kubelet can miss a request, and then takes a minute (facts/kubernetes#downward-api). The time between two reminders doubles."""
+        key, now = f"silent:{self.name}", context.clock.monotonic()
+        if self.copy == RESTORE or status["phase"] != "Running" or status["unread"] or "id" in status["line"]:
+            return False
+        since, patience = context.observations.setdefault(key, (now, _FIRST_REMINDER))
+        if now - since < patience:
+            return False
+        context.observations[key], context.observations[f"unheard:{self.name}"] = (now, 2 * patience), True
+        return True
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.after is None:
-            return super().verify(change, context)
+            # A sender only reads. The app has to wait for its end only if it may need the volume on another node.
+            is_in_the_way = may_be_anywhere(context, self.namespace, self.claim, self.sender)
+            return super().verify(change, context) if is_in_the_way else ok("its Pod is being deleted")
+        context.observations.pop(f"unheard:{self.name}", None)
         seen = context.get(change.ref)
         if seen.object is None or change.compare(seen) != "after":
-            return block(f"its Pod on the {self.sender} was deleted")
-        if problem := seen.object["status"]["problem"]:
-            return block(self._explained(problem, confirm, change, context) if (confirm := seen.object["status"].get("confirm")) else problem)
-        line = context.ask("copies", "progress", of=self._pass)
-        if seen.object["status"]["phase"] == "Pending" and self.is_missing(context):
-            return block(f"claim {self.namespace}/{self.claim} was deleted on the {self.sender}")
-        if seen.object["status"]["phase"] != "Succeeded":
-            progress = ", ".join(_figures(line)) if "bytes_total" in line else self._start_of(line, context)
-            return not_yet(progress, None, "the files to arrive", **{RETRY_AFTER: _PAUSE})
-        return self._result(line)
+            return block(f"its Pod on the {self.sender} was deleted", **{SEND_AGAIN: True})
+        status = seen.object["status"]
+        if status.get("done"):
+            return self._with_images(self._result(status), context)
+        if error := status.get("error"):
+            reason = status["line"].get("reason", "")
+            return block(f"{error.rstrip('.')}{self._remedy(reason, change, context)}", reason=reason)
+        if lost := status.get("lost"):
+            return self._after_loss(lost)
+        return self._while_running(status, context)
 
-    def _result(self, line: Mapping[str, Any]) -> CheckResult:
-        """`line`: the last one of a Pod that has ended."""
+    def _after_loss(self, lost: str) -> CheckResult:
+        if OUT_OF_MEMORY in lost:
+            return block(f"{lost}. It needs up to 256Mi: see the LimitRange of namespace {self.namespace}, and the free memory of the node")
+        if CANNOT_START in lost or HAS_CRASHED in lost:
+            return block(f"{lost}. Its image needs Python 3.11 or newer and `openssl`: see `helper-images` in phases/migration.yaml")
+        return block(lost, **{SEND_AGAIN: True})
+
+    def _while_running(self, status: Mapping[str, Any], context: Context) -> CheckResult:
+        if status["phase"] == "Pending" and self.is_missing(context):
+            return block(f"claim {self.namespace}/{self.claim} was deleted on the {self.sender}")
+        if status["forbidden"] and self.effect == "" and self.copy != RESTORE:
+            return warn(f"left to the last pass, because {status['unread']}", "apply the roles that `migrate roles` prints")
+        line, is_hidden = status["line"], status["unread"] and status["phase"] != "Pending"
+        warning = status.get("warning") or (f"its progress is unknown: {status['unread']}" if is_hidden else "")
+        progress = ", ".join(_figures(line)) if "bytes_total" in line else self._start_of(warning, context)
+        values = {RETRY_AFTER: self._pause(context), SEND_AGAIN: self._needs_reminder(status, context)}
+        return not_yet(progress, None, "the files to arrive", **values)
+
+    def _pause(self, context: Context) -> float:
+        """The pause grows with the pass. In the last one it is downtime."""
+        now = context.clock.monotonic()
+        passed: float = now - context.observations.setdefault(f"began:{self.name}", now)
+        return min(max(passed / 10, 0.03) if self.copy == LAST else max(passed / 4, 0.25), _LONGEST_PAUSE)
+
+    def _result(self, status: Mapping[str, Any]) -> CheckResult:
+        line = status["line"]
         if self.copy == LAST and line.get("phase") == "done" and not line.get("sha256"):
-            return block("the Pod has ended without a comparison of all files")
-        if kept := line.get("kept"):
-            return ok(self._where_kept(kept), sha256=line.get("sha256") or "", **{LEFTOVER: kept["folder"]})
+            return block("the pass has ended without a comparison of all files")
+        values = {"sha256": line.get("sha256") or "", **({"seconds": line["seconds"]} if "seconds" in line else {})}
+        if (kept := line.get("kept")) and self.copy in (LAST, RESTORE):
+            return ok(self._where_kept(kept), **values, **{LEFTOVER: kept["folder"]})
         if self.copy == RESTORE:
             return ok("the volume has its own files again")
-        return ok(f"{line.get('entries', 0)} files and folders, {_mib(line.get('bytes', 0))}", sha256=line.get("sha256") or "")
+        if "entries" not in line:
+            return ok("the receiver has ended after the comparison of all files")
+        return ok(f"{line['entries']} files and folders, {_mib(line['bytes'])}, {_mib(line.get('sent_bytes', 0))} sent", **values)
+
+    def _with_images(self, result: CheckResult, context: Context) -> CheckResult:
+        """A pass before the downtime also waits until the node has the images of the app."""
+        pod = context.get(self._pass.pull).object if self.copy in (FIRST, AGAIN) else None
+        if copy_pods.is_pulling(pod):
+            return not_yet("the files have arrived, and the node pulls the images of the app", None, "images", **{RETRY_AFTER: self._pause(context)})
+        if missing := copy_pods.missing_images(pod):
+            return result.changed(verdict="warn", message=f"{result.message}; the {self._pass.receiver} could not pull {listed(missing)}")
+        return result
 
     def is_missing(self, context: Context) -> bool:
         """Whether the claim of the sender is gone, or is being deleted: then no new Pod can mount it."""
@@ -156,26 +266,37 @@ class CopyVolume(Step):
         files = f"{kept['files']} file{'s' if kept['files'] != 1 else ''}, {_mib(kept['bytes'])}"
         what = "had arrived from Talos" if self.copy == RESTORE else "the copy has replaced or deleted"
         cluster = "K3s" if self.copies_back or self.copy == RESTORE else "Talos"
-        return f"What {what} ({files}) is kept in the folder {kept['folder']} of claim {self.namespace}/{self.claim} on {cluster}"
+        folder = kept["folder"].removeprefix(f"{copy_pods.KEPT_IN}/")
+        if folder != kept["folder"]:
+            return f"What {what} ({files}) is kept in the folder {folder} of the claim that `keep-replaced-in` names"
+        return f"What {what} ({files}) is kept in the folder {folder} of claim {self.namespace}/{self.claim} on {cluster}"
 
-    def _start_of(self, line: Mapping[str, Any], context: Context) -> str:
+    def _start_of(self, warning: str, context: Context) -> str:
         """Why no files arrive yet."""
         pods = [(ref, context.get(ref).object) for ref in map(self._pass.pod, self._pass.sides())]
         problems = [f"on the {ref.system}: {why}" for ref, pod in pods if pod is not None and (why := explain(context, ref, [pod])[0])]
-        return "; ".join([line.get("warning") or "the Pods are starting", *problems])
+        return "; ".join([warning or "the pass is starting", *problems])
 
-    def _explained(self, problem: str, confirm: str, change: Change, context: Context) -> str:
-        """The volume can be a new one, and the files on the other side the last copy. `confirm`: the annotation that says otherwise."""
+    def _remedy(self, reason: str, change: Change, context: Context) -> str:
+        """What the operator can do about an error of the program."""
+        if reason == NO_ROOM_TO_KEEP and self.copies_back:
+            return ". Free some room on K3s, or name another claim there as `keep-replaced-in` of the app in phases/apps.yaml"
+        if reason in ("no-room", NO_ROOM_TO_KEEP):
+            size = f"`volumes: {{{self.namespace}/{self.claim}: {{size: …}}}}` in phases/apps.yaml"
+            return ". Enlarge the volume on K3s" if self.copies_back else f". Free some room on Talos, or give the copy another size: {size}"
+        if reason not in _CONFIRMATIONS:
+            return ""
+        # The volume can be a new one, and the files on the other side the last copy.
         if self.sender == "source":
-            return f"{problem}. If this is correct, roll back to `planned`, which deletes the copy on Talos, and begin again"
+            return ". If this is correct, roll back to `planned`, which deletes the copy on Talos, and begin again"
         kubectl, key = context.ask(self.sender, "kubectl")["begins"], (change.after or {})[MADE_BY_FIELD]
-        command = f"{kubectl} -n {self.namespace} annotate --overwrite pvc {self.claim} {confirm}={key}"
-        return f"{problem}. If the volume on Talos is as it should be, confirm it: {command}"
+        command = f"{kubectl} -n {self.namespace} annotate --overwrite pvc {self.claim} {_CONFIRMATIONS[reason]}={key}"
+        return f". If the volume on Talos is as it should be, confirm it: {command}"
 
 
 @dataclass(frozen=True)
 class EndCopy(Step):
-    """Deletes what a pass has created in both clusters, apart from the files."""
+    """Deletes what the passes in one direction have created in both clusters, apart from the files."""
 
     kind: ClassVar[str] = "end-copy"
     verbs: ClassVar[tuple[str, ...]] = ()
@@ -237,6 +358,21 @@ class EndReceiver(EndCopy):
 
 
 @dataclass(frozen=True)
+class EndPull(EndCopy):
+    """Deletes the Pod that has pulled the images of the app. It counts as failed, which monitoring would report."""
+
+    kind: ClassVar[str] = "end-pull"
+
+    @property
+    def name(self) -> str:
+        return f"end-pull-{self.copy}:{self.sender}/{self.label}"
+
+    @property
+    def _removal(self) -> Change:
+        return Pass(self.namespace, self.claim, self.sender, self.copy).removal(PULL)
+
+
+@dataclass(frozen=True)
 class MakeEmptyClaim(MakeClaim):
     """Creates a claim like that on the source, with the class and size that the plan names. Its first Pod gives it a volume."""
 
@@ -273,6 +409,9 @@ class MakeEmptyClaim(MakeClaim):
 
 def _figures(line: Mapping[str, Any]) -> Iterator[str]:
     """What the program has written, for the operator."""
+    if not line["files_total"]:  # a scan does not know them
+        yield f"{line['phase']}: {line['files']} files"
+        return
     yield f"{line['phase']}: {line['files']} of {line['files_total']} files"
     yield f"{_mib(line['bytes'])} of {_mib(line['bytes_total'])}"
     if line.get("rate"):

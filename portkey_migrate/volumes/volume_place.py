@@ -7,6 +7,7 @@ from typing import Any
 
 from portkey_migrate.apps.node_liveness import claims_of, nodes_of
 from portkey_migrate.cluster.context import Context, is_finished
+from portkey_migrate.cluster.names import is_copy_pod
 from portkey_migrate.cluster.workloads import STOPPED_LABEL, claims_of_pods, pod_spec
 from portkey_migrate.model import AppInventory, Ref, Side, value_at
 
@@ -14,19 +15,20 @@ Place = dict[str, Any]
 
 
 def node_of_app(context: Context, side: Side, namespace: str, claim: str) -> Place:
-    """While the app runs: its volume can be attached to one node only."""
-    nodes = nodes_of([pod for pod in context.list(side, "Pod", namespace) if claim in claims_of(pod) and not is_finished(pod)])
+    """While the app runs, or else a Pod of a copy: its volume can be attached to one node only."""
+    pods = [pod for pod in context.list(side, "Pod", namespace) if claim in claims_of(pod) and not is_finished(pod)]
+    nodes = nodes_of([pod for pod in pods if not is_copy_pod(pod)]) or nodes_of(pods)
     if side == "source" and context.inventory is not None:
         nodes = nodes or [volume.node for volume in context.inventory.folders if (volume.namespace, volume.claim) == (namespace, claim)]
-    term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": nodes}]}
-    required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
+    terms = [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]} for node in nodes]  # a field takes only one value
+    required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}
     return {"affinity": {"nodeAffinity": required}, "tolerations": [{"operator": "Exists"}]} if nodes else {}
 
 
-def may_be_anywhere(context: Context, namespace: str, claim: str) -> bool:
-    """Whether the volume of K3s can be attached to any node. Another one could be on one node without saying so, such as a hostPath."""
-    found = context.get(Ref("source", "PersistentVolumeClaim", namespace, claim)).object
-    volume = context.get(Ref("source", "PersistentVolume", "", str(value_at(found, "spec.volumeName")))).object
+def may_be_anywhere(context: Context, namespace: str, claim: str, side: Side = "source") -> bool:
+    """Whether the volume can be attached to any node. Another one could be on one node without saying so, such as a hostPath."""
+    found = context.get(Ref(side, "PersistentVolumeClaim", namespace, claim)).object
+    volume = context.get(Ref(side, "PersistentVolume", "", str(value_at(found, "spec.volumeName")))).object
     return value_at(volume, "spec.csi") is not None
 
 

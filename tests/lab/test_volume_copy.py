@@ -82,7 +82,7 @@ def test_two_passes_move_an_app_without_a_lost_write_and_back(prepared: Home) ->
     home = prepared
     to = receive(home)
     first = send(home, to)
-    assert (first["phase"], first["pass"], first["sha256"], first["ended"]) == ("done", "first", None, "Succeeded")
+    assert (first["phase"], first["pass"], first["sha256"], first["ended"]) == ("done", "early", None, "Succeeded")
     home.wait(60)
     stop(home)
     last = send(home, to, "--last")

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.rehearsal.rehearse import rehearse
 from tests.inspection.conftest import answer
 from tests.inspection.test_written_plans import HomeOf, write
@@ -48,17 +47,6 @@ def test_copied_app_without_an_ingress_comes_back_with_its_new_files(home_of: Ho
     document = rehearse("app/notes", home=home, folder=tmp_path / "run", world=world, rollback_at="protected")
     assert (document["verdict"], document["reasons"]) == ("clean", [])
     assert document["apps"][-1]["serves"] == "source"
-
-
-@pytest.mark.parametrize(("point", "step"), [(127, "copy-again:source/notes"), (165, "copy-last:source/notes")])
-def test_copy_continues_after_a_kill(home_of: HomeOf, tmp_path: Path, point: int, step: str) -> None:
-    """At the first point both Pods of the copy exist, and at the second one only the receiver."""
-    home = write(home_of("attic"), tmp_path / "home")
-    document = rehearse("app/notes", home=home, folder=tmp_path / "run", world="attic", kill=str(point))
-    assert (document["verdict"], document["reasons"]) == ("clean", [])
-    journal = ReadOnlyJournal(tmp_path / "run" / "recorded" / "points" / f"{point:04d}" / "state")
-    rows = journal.rows(journal.transitions("app/notes")[-1].id)
-    assert [row.name for row in rows if row.attempt and row.done_at is None] == [step], "give the number of a crash point inside this step"
 
 
 @pytest.mark.world("fork", "subprocess", "sleep")

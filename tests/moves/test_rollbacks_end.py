@@ -164,6 +164,24 @@ def test_copy_back_that_talos_interrupts_is_undone(tmp_path, attic):
         assert "the answer was no" in move.run("rollback", "--to", "planned", "--confirm", "another-plan", typed=False, code=3)
 
 
+def test_app_does_not_start_on_a_volume_that_was_partly_overwritten(tmp_path, attic):
+    with moved(tmp_path, "notes", home=attic) as move:
+        journal = ReadOnlyJournal(move.operator.state)
+
+        def is_closed():
+            return any(row.attempt and row.item.get("effect") == "stops:target" for row in journal.rows(journal.transitions("app/notes")[-1].id))
+
+        move.operator.kill("rollback", "app", "notes", "--overwrite", "--confirm", move.plan, when=is_closed)
+        assert "partly overwritten" in move.run("rollback", "--without-copy", code=3)
+        move.happen("switch-off talos", 60)
+
+        said = move.run("rollback", "--talos-is-off", code=7)
+
+        assert "does not start before you have restored a backup" in said
+        assert "has not kept the earlier files" in said
+        assert "undo-scale-to-0:source" not in said
+
+
 def test_rollback_without_a_copy_is_offered_after_the_claim_was_deleted(tmp_path, attic):
     with moved(tmp_path, "notes", home=attic) as move:
         move.happen("delete PersistentVolumeClaim")

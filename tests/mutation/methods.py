@@ -64,7 +64,7 @@ def scale_only_the_statefulset(_: str, items: Sequence[Item]) -> Sequence[Item]:
 
 def copy_without_comparison(patch: pytest.MonkeyPatch) -> None:
     """The last pass is made like the first one."""
-    patch.setitem(copies._OPTIONS, copies.LAST, [])
+    patch.setitem(copy._REQUESTS, copies.LAST, {"pass": "early"})
 
 
 def accept_copy_without_checksum(patch: pytest.MonkeyPatch) -> None:

@@ -1,25 +1,29 @@
-"""The Pods that copy a volume: interrupted starts, Pods that fail, and Pods of other moves."""
+"""The Pods that copy a volume: one pair for all passes, Pods that fail, and Pods of other moves and releases."""
 
 from __future__ import annotations
 
 import base64
+import hashlib
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 import pytest
 
+from portkey_migrate import checks
+from portkey_migrate.apps.node_liveness import app_pods, nodes_responded
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.cluster.names import FENCE, FENCE_ON, MADE_BY_FIELD
+from portkey_migrate.cluster.names import FENCE, FENCE_ON, MADE_BY, MARK
 from portkey_migrate.errors import SendRefused, Unreachable
-from portkey_migrate.model import Change, Observation, Ref, value_at
-from portkey_migrate.model.results import CheckResult
+from portkey_migrate.model import App, Change, Observation, Ref, Volume, unflatten, value_at
+from portkey_migrate.model.results import SEND_AGAIN, CheckResult
 from portkey_migrate.steps.copy import CopyVolume, EndCopy
 from portkey_migrate.steps.workload import KeepOff
 from portkey_migrate.systems.kube import questions
 from portkey_migrate.systems.kube.http_client import ApiReply
 from portkey_migrate.volumes.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
+from portkey_migrate.volumes.copy_pods import REQUEST
 from tests.engine.toy_system import ToyClock, ToySystem
 from tests.inventories import make_inventory
 
@@ -36,6 +40,7 @@ class Cluster(ToySystem):
     log_status: int = 200
     secret_values: Sequence[str] = ("0", "1", "source")
     is_down: bool = False
+    refusal: Callable[[Change], SendRefused | None] = lambda _: None
 
     def put(self, kind: str, name: str, **fields: Any) -> None:
         metadata = {"name": name, **fields.pop("metadata", {})}
@@ -47,9 +52,19 @@ class Cluster(ToySystem):
             raise Unreachable(f"the {self.side} cluster does not answer")
         return super().read(ref)
 
+    def send(self, change: Change, seen: Observation, token: str) -> str:
+        if error := self.refusal(change):
+            raise error
+        if (change.call, change.ref.kind) == ("patch", "Pod"):  # a merge patch keeps the other annotations
+            self.objects[change.ref][0]["metadata"]["annotations"] |= unflatten(change.after)["metadata"]["annotations"]
+            return ""
+        return super().send(change, seen, token)
+
     def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
         return [
-            {**one, "metadata": {"name": ref.name, **one.get("metadata", {})}} for ref, (one, _, _) in self.objects.items() if ref.kind == kind
+            {**one, "metadata": {"name": ref.name, "namespace": APP, **one.get("metadata", {})}}
+            for ref, (one, _, _) in self.objects.items()
+            if ref.kind == kind
         ], ""
 
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
@@ -72,6 +87,7 @@ class Cluster(ToySystem):
             if "hard" in one.get("spec", {}):
                 one["status"] = {"hard": dict(one["spec"]["hard"]), "used": {"pods": "0"}}
             if "containers" in one.get("spec", {}):
+                one["spec"].setdefault("nodeName", "node")
                 one.setdefault("status", {"phase": "Running", "hostIP": "192.168.1.20"})
             if one.get("spec", {}).get("type") == "NodePort":
                 one["spec"]["ports"] = [{"port": 8474, "nodePort": 30001}]
@@ -84,6 +100,9 @@ class Home:
     clock: ToyClock = field(default_factory=ToyClock)
     clusters: dict[str, Cluster] = field(default_factory=dict)
     changes: dict[str, Change] = field(default_factory=dict)
+    app: App = field(default_factory=lambda: App(APP, "copy", (), 300.0, 0.0))
+    observations: dict[str, Any] = field(default_factory=dict)
+    attempts: int = 0
 
     def __post_init__(self) -> None:
         self.clusters = {side: Cluster(self.clock, side=side) for side in SIDES}
@@ -99,14 +118,26 @@ class Home:
 
     def context(self, key: str = KEY) -> Context:
         unused: Any = None
-        inventory = make_inventory(APP)
-        return Context(f"app/{APP}", key, self.clock, {**self.clusters, "copies": self.copies}, unused, unused, None, None, inventory, self.changes)
+        inventory = replace(make_inventory(APP), volumes=(Volume(APP, APP, "pv", "1Gi", "local-path", way="copy"),))
+        systems = {**self.clusters, "copies": self.copies}
+        return Context(
+            f"app/{APP}", key, self.clock, systems, unused, unused, self.app, None, inventory, self.changes, observations=self.observations
+        )
 
     def start(self, step: CopyVolume, key: str = KEY) -> Change:
         context = self.context(key)
         change = Change(step.ref(context), None, step.desired(Observation(None), context), step.sent_only(context))
-        self.copies.send(change, Observation(None), "3.1#1")
+        self.attempts += 1
+        self.copies.send(change, Observation(None), f"3.1#{self.attempts}")
+        self.run()
         return change
+
+    def request(self, side: str = "source") -> dict[str, Any]:
+        return json.loads(self.pod(side)["metadata"]["annotations"][REQUEST])
+
+    def answer(self, side: str = "source", **line: Any) -> None:
+        """The sender prints a line about the pass that it is asked for."""
+        self.clusters[side].log = [*self.clusters[side].log, json.dumps({"id": self.request(side)["id"], **line})]
 
     def verify(self, step: CopyVolume, change: Change) -> CheckResult:
         return step.verify(change, self.context())
@@ -115,7 +146,7 @@ class Home:
         return [one for ref, (one, _, _) in self.clusters[side].objects.items() if ref.kind == kind and ref.name.startswith("pm-copy-")]
 
     def pod(self, side: str) -> dict[str, Any]:
-        (pod,) = self.helpers(side)
+        (pod,) = (pod for pod in self.helpers(side) if "volumes" in pod["spec"])
         return pod
 
     def limit(self, side: str) -> Any:
@@ -128,38 +159,191 @@ def home() -> Home:
 
 
 FORWARD, BACK = CopyVolume(APP, APP, "source", "last"), CopyVolume(APP, APP, "target", "last")
-EXIT_1 = {"phase": "Running", "hostIP": "192.168.1.20", "containerStatuses": [{"lastState": {"terminated": {"exitCode": 1}}}]}
+FIRST, TIMED = CopyVolume(APP, APP, "source", "first"), CopyVolume(APP, APP, "source", "timed")
+DONE = {"phase": "done", "entries": 3, "bytes": 0, "sha256": "ab", "seconds": 1.5}
 
 
-def test_pod_of_another_move_is_refused(home: Home) -> None:
-    """One that has finished would look like a pass that is complete."""
+def ended(**terminated: Any) -> dict[str, Any]:
+    return {"phase": "Failed", "hostIP": "192.168.1.20", "containerStatuses": [{"state": {"terminated": terminated}}]}
+
+
+def test_all_passes_are_made_by_the_same_pods(home: Home) -> None:
+    """The result of an earlier pass is not taken for that of the next one."""
+    first = home.start(FIRST, "pm-1a2b-1")
+    home.answer(**DONE)
+    assert home.verify(FIRST, first).passes
+    for side in SIDES:
+        home.pod(side)["status"]["podIP"] = "from the first pass"
+    last = home.start(FORWARD)
+    assert [home.pod(side)["status"].get("podIP") for side in SIDES] == ["from the first pass"] * 2
+    assert home.request() == {"id": f"{KEY} last 3.1#2", "to": "192.168.1.20:30001", "pass": "last", "seal": True, "mark": KEY}
+    assert home.verify(FORWARD, last).verdict == "not-yet"
+    home.pod("target")["status"]["phase"] = "Succeeded"  # it can end before the sender has printed the result
+    assert home.verify(FORWARD, last).verdict == "not-yet"
+    home.answer(**DONE)
+    assert home.verify(FORWARD, last).passes
+
+
+def test_sender_that_has_not_heard_of_a_pass_is_reminded_with_the_same_request(home: Home) -> None:
+    home.start(FIRST)
+    change, request = home.start(FORWARD), home.request()
+    assert not home.verify(FORWARD, change).values[SEND_AGAIN]
+    home.clock.sleep(1)
+    assert home.verify(FORWARD, change).values[SEND_AGAIN]
+    assert FORWARD.observe(change.ref, home.context(), attempted=True).object is None
+    home.start(FORWARD)
+    assert (home.request(), home.pod("source")["metadata"]["annotations"][MARK]) == (request, "3.1#3")
+    home.answer(phase="scan")
+    home.clock.sleep(10)
+    assert not home.verify(FORWARD, change).values[SEND_AGAIN]
+
+
+def test_pod_of_another_journal_is_refused(home: Home) -> None:
+    home.start(FORWARD)
+    with pytest.raises(SendRefused, match=r"is from another move\..* kubectl --context target -n notes delete pod pm-copy-"):
+        home.start(FORWARD, "pm-ffff-9")
+
+
+def test_pass_of_an_earlier_transition_is_made_again(home: Home) -> None:
     change = home.start(FORWARD)
-    home.pod("source")["status"] = {"phase": "Succeeded"}
-    with pytest.raises(SendRefused, match=r"is from another move\..* kubectl --context target -n notes delete secret pm-copy-"):
-        home.start(FORWARD, "pm-1a2b-9")
-    assert home.verify(FORWARD, change).passes
-    assert not home.verify(FORWARD, replace(change, after={MADE_BY_FIELD: "pm-1a2b-9"})).passes
+    home.answer(**DONE)
+    assert FORWARD.observe(change.ref, home.context(), attempted=True).object is not None
+    assert FORWARD.observe(change.ref, home.context("pm-1a2b-9"), attempted=False).object is None
 
 
 @pytest.mark.parametrize("side", SIDES)
-def test_evicted_pod_ends_the_step_and_is_replaced_by_the_next_attempt(home: Home, side: str) -> None:
+@pytest.mark.parametrize(
+    ("status", "reason", "is_repeated"),
+    [
+        ({"phase": "Failed", "reason": "Evicted", "message": "The node was low on disk."}, "was evicted: The node was low on disk.", True),
+        (ended(exitCode=137, reason="Error"), "was killed by signal 9", True),
+        (ended(exitCode=137, reason="OOMKilled"), "ran out of memory (its node has too little). It needs up to 256Mi", False),
+        (ended(exitCode=128, reason="StartError", message="python3 not found"), "cannot start its program: python3 not found. Its image", False),
+        (ended(exitCode=1, reason="Error"), "has crashed with status 1", False),
+    ],
+)
+def test_failed_pod_is_reported_and_replaced_by_the_next_attempt(home: Home, side, status, reason, is_repeated) -> None:
     change = home.start(FORWARD)
     assert home.verify(FORWARD, change).verdict == "not-yet"
-    home.pod(side)["status"] = {"phase": "Failed", "message": "The node was low on resource: ephemeral-storage."}
+    home.pod(side)["status"] = status
     result = home.verify(FORWARD, change)
-    assert (result.verdict, result.message) == ("block", f"its Pod on the {side} has failed: The node was low on resource: ephemeral-storage.")
+    assert (result.verdict, bool(result.values.get(SEND_AGAIN))) == ("block", is_repeated)
+    assert result.message.startswith(f"its Pod on the {side} {reason}")
     assert change.compare(FORWARD.observe(change.ref, home.context(), attempted=True)) == "before"
     home.start(FORWARD)
-    home.clock.sleep(1)
     assert home.verify(FORWARD, change).verdict == "not-yet"
 
 
-def test_error_of_the_program_ends_the_step(home: Home) -> None:
+def test_error_of_a_pass_ends_the_step_and_the_next_attempt_has_another_id(home: Home) -> None:
     change = home.start(FORWARD)
-    home.clusters["source"].log = ['{"phase": "send"}', '{"error": "The volume of the receiver is full"}']
-    home.pod("source")["status"] = EXIT_1
+    home.answer(error="The volume has 5 bytes free", reason="no-room")
     result = home.verify(FORWARD, change)
-    assert (result.verdict, result.message) == ("block", "The volume of the receiver is full")
+    assert (result.verdict, result.values.get(SEND_AGAIN)) == ("block", None)
+    assert result.message.startswith("The volume has 5 bytes free. Free some room on Talos")
+    home.start(FORWARD)
+    assert home.verify(FORWARD, change).verdict == "not-yet"
+
+
+def test_last_words_of_a_receiver_are_the_reason(home: Home) -> None:
+    change = home.start(FORWARD)
+    home.clusters["target"].log = ['{"error": "No space left on device: /state"}']
+    home.pod("target")["status"] = ended(exitCode=1)
+    assert home.verify(FORWARD, change).message == "No space left on device: /state"
+
+
+def test_pods_of_an_earlier_release_are_replaced(home: Home) -> None:
+    """They have the name of their pass, and could write beside the new receiver."""
+    name = f"pm-copy-{hashlib.sha256(b'notes.source.last').hexdigest()[:10]}"
+    for cluster in home.clusters.values():
+        cluster.put("Pod", name, metadata={"annotations": {MADE_BY: KEY}}, **running("node"))
+    home.start(FORWARD)
+    assert all(cluster.read(Ref(cluster.side, "Pod", APP, name)).object is None for cluster in home.clusters.values())
+    assert home.request()["pass"] == "last"
+
+
+def test_role_of_an_earlier_release_still_ends_a_copy(home: Home) -> None:
+    """It allows neither to read a log nor to patch a Pod."""
+    source = home.clusters["source"]
+    source.log_status, source.refusal = (
+        403,
+        lambda change: SendRefused(403, "Forbidden", "no") if change.call == "patch" and change.ref.kind == "Pod" else None,
+    )
+    assert home.verify(FIRST, home.start(FIRST)).verdict == "warn"
+    change = home.start(FORWARD)
+    assert (home.request()["pass"], home.verify(FORWARD, change).verdict) == ("last", "not-yet")
+    home.pod("target")["status"]["phase"] = "Succeeded"
+    assert home.verify(FORWARD, change).verdict == "ok"
+
+
+def test_requests_that_a_limit_range_refuses_are_left_out(home: Home) -> None:
+    too_small = SendRefused(403, "Forbidden", 'pods "pm-copy" is forbidden: minimum memory usage per Container is 256Mi, but request is 64Mi')
+    home.clusters["target"].refusal = lambda change: too_small if "64Mi" in str((change.after or {}).get("spec.containers")) else None
+    home.start(FORWARD)
+    assert [home.pod(side)["spec"]["containers"][0]["resources"] for side in SIDES] == [{"requests": {"cpu": "10m", "memory": "64Mi"}}, {}]
+
+
+def test_first_pass_waits_for_the_images_of_the_app(home: Home) -> None:
+    spec = {"containers": [{"name": "web", "image": "notes:1"}], "imagePullSecrets": [{"name": "login"}]}
+    home.clusters["target"].put("Deployment", APP, spec={"replicas": 0, "template": {"spec": spec}})
+    change = home.start(FIRST)
+    home.answer(**DONE)
+    (pull,) = (pod for pod in home.helpers("target") if "volumes" not in pod["spec"])
+    assert (pull["spec"]["nodeName"], pull["spec"]["imagePullSecrets"]) == ("node", [{"name": "login"}])
+    assert home.verify(FIRST, change).verdict == "not-yet"
+    pull["status"]["containerStatuses"] = [{"image": "notes:1", "state": {"waiting": {"reason": "ImagePullBackOff"}}}]
+    assert home.verify(FIRST, change).message.endswith("the target could not pull notes:1")
+    pull["status"] = ended(exitCode=128, reason="StartError")
+    assert home.verify(FIRST, change).verdict == "ok"
+
+
+def test_copy_back_gets_the_claim_that_the_plan_names_later(home: Home) -> None:
+    home.start(BACK)
+    home.app = replace(home.app, keep_replaced_in="spare")
+    with pytest.raises(SendRefused, match="has no claim spare"):
+        home.start(BACK)
+    home.clusters["source"].put("PersistentVolumeClaim", "spare")
+    home.start(BACK)
+    assert {"name": "kept", "persistentVolumeClaim": {"claimName": "spare"}} in home.pod("source")["spec"]["volumes"]
+
+
+def test_no_pass_writes_to_a_volume_that_another_pod_uses(home: Home) -> None:
+    """Also if the Pods of the copy were there first."""
+    home.start(FIRST)
+    home.clusters["target"].put("Pod", "notes-1", **running("node"))
+    with pytest.raises(SendRefused, match="Pod notes-1 on the target uses claim notes"):
+        home.start(FORWARD)
+
+
+@pytest.mark.parametrize(("log_status", "verdict"), [(200, "ok"), (500, "not-yet")])
+def test_node_that_serves_the_log_of_the_sender_has_responded(home: Home, log_status, verdict) -> None:
+    home.start(FIRST)
+    home.clusters["source"].log_status = log_status
+    context = home.context()
+    context.observations["nodes:source"] = ["node"]
+    assert app_pods(context, "source") == []
+    assert nodes_responded(context, "source").verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("ready_at", "seconds", "verdict", "text"),
+    [
+        ("10:00:20", 1.5, "ok", "about 26s: a pass took 1.5s, and the app started in 20s"),
+        ("18:00:00", 1.5, "ok", "about 6s: a pass took 1.5s, and the start of the app is not known"),
+        ("10:00:20", 130.0, "block", "With the limit of 5m, `migrate` would roll back after 2m 30s"),
+    ],
+)
+def test_downtime_is_estimated_from_the_pass_and_the_start(home: Home, monkeypatch, ready_at, seconds, verdict, text) -> None:
+    """A Pod that became ready hours after its start has only had a failed probe."""
+    conditions = [{"type": "Ready", "status": "True", "lastTransitionTime": f"2026-01-10T{ready_at}Z"}]
+    pod = {"status": {"conditions": conditions, "containerStatuses": [{"state": {"running": {"startedAt": "2026-01-10T10:00:00Z"}}}]}}
+    monkeypatch.setattr("portkey_migrate.checks.copies.pods_of", lambda *_: [pod])
+    change = home.start(TIMED)
+    home.answer(**{**DONE, "seconds": seconds})
+    context = replace(home.context(), results={TIMED.name: home.verify(TIMED, change)}, rollback_seconds=180.0)
+    result = checks.by_id("downtime-fits-the-limit").run(context)
+    assert (result.verdict, text in result.message) == (verdict, True), result.message
+    home.pod("source")["status"]["phase"] = "Succeeded"
+    assert "would have to read all files again" in checks.by_id("downtime-fits-the-limit").run(context).message
 
 
 def test_reason_why_a_pod_does_not_start_is_shown(home: Home) -> None:
@@ -168,7 +352,7 @@ def test_reason_why_a_pod_does_not_start_is_shown(home: Home) -> None:
     home.pod("target")["status"] = {"phase": "Pending", "hostIP": "192.168.1.20", "containerStatuses": [{"name": "copy", "state": waiting}]}
     for side in SIDES:
         home.pod(side)["metadata"]["name"] = "pm-copy"
-    assert home.verify(FORWARD, change).message == "the Pods are starting; on the target: ImagePullBackOff: too many requests"
+    assert home.verify(FORWARD, change).message == "the pass is starting; on the target: ImagePullBackOff: too many requests"
 
 
 def test_deleted_pod_ends_the_step(home: Home) -> None:
@@ -223,13 +407,12 @@ def test_pass_without_a_node_for_its_pod_fails_within_a_minute(home: Home) -> No
 def test_volume_without_files_is_copied_back_only_after_a_confirmation(home: Home) -> None:
     """It could also be a new volume, and the one on K3s the last copy of the data."""
     change = home.start(BACK)
-    home.clusters["target"].log = ['{"error": "The source is empty, but this volume holds 3 files and folders. Nothing was deleted"}']
-    home.pod("target")["status"] = EXIT_1
+    home.answer("target", error="The source is empty. Nothing was deleted", reason="source-is-empty")
     message = home.verify(BACK, change).message
     assert message.endswith(f": kubectl --context target -n notes annotate --overwrite pvc notes {MAY_BE_EMPTY}={KEY}")
     home.clusters["target"].put("PersistentVolumeClaim", APP, metadata={"annotations": {MAY_BE_EMPTY: KEY}})
     home.start(BACK)
-    assert home.pod("target")["spec"]["containers"][0]["args"][-1] == "--allow-empty"
+    assert home.request("target")["allow_empty"]
 
 
 def running(node: str, claim: str = APP) -> dict[str, Any]:
@@ -273,7 +456,7 @@ def test_new_volumes_of_one_pod_are_created_where_it_can_run(home: Home) -> None
     home.start(FORWARD)
     spec = home.pod("target")["spec"]
     assert spec["nodeSelector"] == {"gpu": "yes"}
-    assert [value_at(one, "persistentVolumeClaim.claimName") for one in spec["volumes"]] == [APP, None, None, "more"]
+    assert [value_at(one, "persistentVolumeClaim.claimName") for one in spec["volumes"]] == [APP, None, None, None, "more"]
     assert "more" not in str(spec["containers"])
 
 

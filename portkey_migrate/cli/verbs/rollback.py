@@ -22,6 +22,7 @@ from portkey_migrate.report.rollback_runbooks import RollbackRunbooks
 )
 @click.option("--dry-run", is_flag=True, help="Show the rollback runbook and change nothing.")
 @click.option("--without-copy", is_flag=True, help="Do not copy volumes back: K3s starts with its files from before the move.")
+@click.option("--overwrite", is_flag=True, help="Copy volumes back without saving what that replaces on K3s, if there is no room for it.")
 @click.option("--talos-is-off", is_flag=True, help="State that Talos, or the machine of the app, is switched off. Nothing is copied back.")
 @options.confirmations
 @options.clusters

@@ -19,7 +19,7 @@ FIRED_BY: Final = {
     ADVANCE: "`migrate advance`",
     ROLLBACK: "`migrate rollback KIND NAME`",
     ABORT: "a failure before the switchover: the automatic rollback",
-    WAIVE: "`migrate rollback KIND NAME` with `--talos-is-off` or `--without-copy`",
+    WAIVE: "`migrate rollback KIND NAME` with `--talos-is-off`, `--without-copy` or `--overwrite`",
     COMPLETE: "`migrate rollback KIND NAME`, for the steps that were postponed while Talos was off",
     ADOPT: "`migrate advance`, if the operator has begun a rollback with the runbook",
     RESOLVE: "`migrate resolve ROW --as done`",

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.lab.api.message import Response, bad_request, invalid, invalid_value
+from portkey_migrate.lab.api.message import Refused, Response, bad_request, invalid, invalid_value
 from portkey_migrate.lab.api.verbs import Call
 
 _TRUE = ("true", "1", "")  # a parameter without a value means true
@@ -29,6 +29,8 @@ def read_log(call: Call) -> Response:
         raise bad_request(f"container {container} is not valid for pod {name}")
     if not spec.get("nodeName"):
         return Response(200, {"Content-Type": "text/plain"})
+    if not call.world.kubelet_answers(call.cluster, spec["nodeName"]):
+        raise Refused(500, "InternalError", f"Get the log of {name} from {spec['nodeName']}: dial tcp: i/o timeout")
     statuses = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
     previous = _reads_previous(
         name, container, next((one for one in statuses if one["name"] == container), None), wanted=call.request.query.get("previous", "0") in _TRUE

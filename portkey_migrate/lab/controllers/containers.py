@@ -67,6 +67,14 @@ class Containers(Controller):
         logs = self.logs.get((namespace, name), [[]])
         return "".join(f"{line}\n" for line in (logs[-2] if previous and len(logs) > 1 else logs[-1]))
 
+    def end_process(self, world: Simulation, pod: Object, status: int) -> None:
+        """The program of a Pod ends now, or is killed."""
+        current = self.get(world, "Pod", *key_of(pod))
+        process = self.processes.pop(pod["metadata"]["uid"], None)
+        if current is not None and process is not None:
+            process.stop(world)
+            self._ended(world, world.now, current, status)
+
     def _end(self, world: Simulation, pod: Object) -> None:
         """The Pod is gone."""
         process = self.processes.pop(pod["metadata"]["uid"], None)

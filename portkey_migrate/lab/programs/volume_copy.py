@@ -1,7 +1,8 @@
 """The program that copies a volume to the other cluster: a receiver in one Pod, a sender in another.
 
-It has the arguments, log lines and exit statuses of the real one. The sender drives both. What the volume contains when a pass begins is on the other
-side when the pass ends, and until then the target holds an unfinished copy.
+It has the arguments, requests and log lines of the real one. The sender drives both. What the volume contains when a pass begins is on the other
+side when the pass ends, and until the last one the target holds an unfinished copy. `send` makes one pass and ends: the recorded moves of earlier
+releases have such Pods.
 
 Reproduces facts/simplifications#copies-of-volumes.
 """
@@ -34,6 +35,7 @@ _LINES = 20  # the most lines about the progress of one phase
 _COPY, _COMPARE = (4e-4, 8.3e-9), (2e-4, 7.3e-9)
 #: How much of a volume a pass has to copy again if the one before it is complete, and to read again if that one has compared all files.
 _CHANGED = 0.01
+_REQUEST, _DELIVERY = "portkey-migrate.io/pass", 0.15  # the annotation, and the seconds until the kubelet has written it to its file
 
 
 class Size(NamedTuple):
@@ -48,32 +50,48 @@ class Main(Program):
     def __init__(self, cluster: str, pod: Object, arguments: Sequence[str]) -> None:
         super().__init__(cluster, pod, arguments)
         self.options: Any = None
-        self.patient_until = 0.0
+        self.request: Object = {}  # sender: the pass that it makes, or has made last
+        self.is_busy = self.has_index = False
+        self.asked_at = self.patient_until = 0.0
         self.receiver: Main | None = None  # sender: the process to which it is connected
         self.content: Records = ()  # sender: what the volume contained when the pass began
         self.phase, self.began, self.ends = "", 0.0, 0.0
 
     def step(self, world: Simulation, now: float) -> float | Exit | None:
-        if self.options is None:
-            try:
-                self.options = _parser().parse_args(self.arguments)
-            except (argparse.ArgumentError, SystemExit):
-                return Exit(WRONG_ARGUMENTS)
-            if problem := self._problem(world):
-                return self._failed(problem)
-            if self.options.side == "restore":
-                copied_data.restore(world, self.data)
-                self._write(phase="restored", kept={})
-                return Exit(0)
-            if self.options.side == "receive":
-                self._write(phase="listen", port=self.options.port)
-            self.patient_until = now + self.options.patience
+        if self.options is None and (ended := self._start(world)) is not None:
+            return ended
         if self.options.side == "receive":
             return None
+        if (request := self._current_request(world)) != self.request:
+            self.stop(world)
+            self.request, self.is_busy, self.asked_at = request, bool(request), now + _DELIVERY
+            self.patient_until = now + request.get("patience", 300.0)
+        if not self.is_busy:
+            return self._wait(now)
+        if now < self.asked_at:
+            return self.asked_at
         if self.receiver is not None and not self._is_alive(world, self.receiver):
             self._disconnect(world)
-            self._write(warning=f"No connection to {self.options.to}: the other side has closed the connection. Trying again")
+            self._write(warning=f"No connection to {self.request['to']}: the other side has closed the connection. Trying again")
         return self._connect(world, now) if self.receiver is None else self._copy(world, now)
+
+    def _start(self, world: Simulation) -> Exit | None:
+        try:
+            self.options = _parser().parse_args(self.arguments)
+        except (argparse.ArgumentError, SystemExit):
+            return Exit(WRONG_ARGUMENTS)
+        problem = self._problem(world)
+        if not problem and self.options.side == "restore":
+            if copied_data.restore(world, self.data):
+                self._write(phase="restored", kept={})
+                return Exit(0)
+            problem = "The unfinished copy has not kept the earlier files"
+        if problem:
+            self._write(error=problem)
+            return Exit(FAILED)
+        if self.options.side == "receive":
+            self._write(phase="listen", port=self.options.port)
+        return None
 
     def stop(self, world: Simulation) -> None:
         if self.receiver is not None:
@@ -92,8 +110,6 @@ class Main(Program):
             return f"No such file or directory: '{self.options.folder}'"
         if not self._key(world):
             return f"No such file or directory: '{self.options.key}'"
-        if self.options.side == "send" and self._data in copied_data.unfinished(world):
-            return "This volume holds an unfinished copy, so it cannot be the source of another one. Finish the copy to it first"
         return ""
 
     def _key(self, world: Simulation) -> str:
@@ -107,64 +123,91 @@ class Main(Program):
         return ""
 
     def _write(self, **fields: Any) -> None:
-        self.log.append(json.dumps(fields))
-
-    def _failed(self, message: str, status: int = FAILED) -> Exit:
-        self._write(error=message)
-        return Exit(status)
+        self.log.append(json.dumps({**({"id": self.request["id"]} if "id" in self.request else {}), **fields}))
 
     # ---- the sender ----
 
+    def _current_request(self, world: Simulation) -> Object:
+        options = self.options
+        if options.side == "send":
+            return {**vars(options), "pass": "last" if options.last else "early"}
+        metadata = self.pod["metadata"]
+        pod = world.store.get(self.cluster, "Pod", metadata["namespace"], metadata["name"]) or self.pod
+        return cast("Object", json.loads(pod["metadata"].get("annotations", {}).get(_REQUEST, "{}")))
+
+    def _wait(self, now: float) -> float | Exit | None:
+        """For the next request."""
+        if not self.options.idle:
+            return None
+        return Exit(0) if now >= self.ends + self.options.idle else self.ends + self.options.idle
+
+    def _end_request(self, now: float, status: int) -> float | Exit:
+        self.is_busy, self.ends = False, now
+        return Exit(status) if self.options.side == "send" else now
+
+    def _failed(self, now: float, message: str, reason: str = "failed") -> float | Exit:
+        self._write(error=message, reason=reason)
+        return self._end_request(now, NO_CONNECTION if reason == "no-connection" else FAILED)
+
     def _connect(self, world: Simulation, now: float) -> float | Exit | None:
-        host, _, port = self.options.to.rpartition(":")
+        if self.data in copied_data.unfinished(world):
+            return self._failed(now, "This volume holds an unfinished copy, so it cannot be the source of another one", "unfinished-source")
+        address = self.request["to"]
+        host, _, port = address.rpartition(":")
         found = connect(world, self.cluster, node_ip(world, self.cluster, self.pod["spec"]["nodeName"]), host, int(port))
         other = None if found is None else _containers(world, found.cluster).processes.get(found.pod["metadata"]["uid"])
         if not isinstance(other, Main) or other.options is None or other.options.side != "receive":
             if now >= self.patient_until:
-                return self._failed(f"No connection: {self.options.to} refused it", NO_CONNECTION)
-            self._write(warning=f"No connection to {self.options.to}: Connection refused. Trying again")
+                return self._failed(now, f"No connection: {address} refused it", "no-connection")
+            self._write(warning=f"No connection to {address}: Connection refused. Trying again")
             return now + 1.0
         if other._key(world) != self._key(world):  # noqa: SLF001 (a process of the same program)
             other._write(warning="A connection was refused, because the other side has another key")  # noqa: SLF001 (as above)
-            return self._failed(f"The program at {self.options.to} has another key")
-        self.receiver, self.patient_until = other, now + self.options.patience
+            return self._failed(now, f"The program at {address} has another key")
+        return self._begin_pass(world, now, other)
+
+    def _begin_pass(self, world: Simulation, now: float, receiver: Main) -> float | Exit:
         self.content = copied_data.content(world, self.data)
-        if not self.content and copied_data.content(world, other.data) and not self.options.allow_empty:
-            return self._failed("The source is empty, but this volume holds files and folders. Nothing was deleted")
-        if self.options.keep:
-            copied_data.keep(world, other.data)
-        arrived = copied_data.begin(world, other.data, (other.cluster, other.pod["spec"]["nodeName"]))
-        self._begin(now, "send", max(1.0 - arrived, _CHANGED) * self._size(world).seconds(_COPY))
+        if not self.content and copied_data.content(world, receiver.data) and not self.request.get("allow_empty"):
+            return self._failed(now, "The source is empty, but this volume holds files and folders. Nothing was deleted", "source-is-empty")
+        self.receiver, self.asked_at, self.patient_until = receiver, now, now + self.request.get("patience", 300.0)
+        if self.request.get("discard"):
+            copied_data.discard(world, receiver.data)
+        elif self.request.get("keep"):
+            copied_data.keep(world, receiver.data)
+        arrived = copied_data.begin(world, receiver.data, (receiver.cluster, receiver.pod["spec"]["nodeName"]))
+        self.has_index = self.has_index or (self.options.side == "serve" and not arrived)  # it computes the checksums of what it sends
+        self._begin(now, "send", folders(world).scan_seconds + max(1.0 - arrived, _CHANGED) * self._size(world).seconds(_COPY))
         return now
 
     def _copy(self, world: Simulation, now: float) -> float | Exit | None:
         self._progress(world, now)
         if now < self.ends:
             return min(self.ends, now + max(1.0, (self.ends - self.began) / _LINES))
-        if self.phase == "send" and (self.options.last or self.options.compare):
+        if self.phase == "send" and (self.options.side == "serve" or self.options.last or self.options.compare):
             assert self.receiver is not None  # noqa: S101 (a pass has one)
-            is_known = self.options.since_mark or self.receiver.data in folders(world).compared
+            is_known = self.has_index or self.request.get("since_mark") or self.receiver.data in folders(world).compared
             self._begin(now, "compare", (_CHANGED if is_known else 1.0) * self._size(world).seconds(_COMPARE))
             return now
-        return self._end_pass(world)
+        return self._end_pass(world, now)
 
-    def _end_pass(self, world: Simulation) -> Exit:
-        receiver = self.receiver
+    def _end_pass(self, world: Simulation, now: float) -> float | Exit:
+        receiver, is_last = self.receiver, self.request["pass"] == "last"  # noqa: S105 (a pass is no password)
         assert receiver is not None  # noqa: S101 (a pass has one)
-        if self.options.last and copied_data.content(world, self.data) != self.content:
+        if is_last and copied_data.content(world, self.data) != self.content:
             self._disconnect(world)
-            return self._failed("'data' has changed during the last pass. Something still writes to the volume")
-        if self.options.compare:
+            return self._failed(now, "'data' has changed during the last pass. Something still writes to the volume", "still-written")
+        if self.request.get("compare"):
             folders(world).compared.add(receiver.data)
-        copied_data.end(world, receiver.data, 1.0, content=self.content, is_whole=self.options.last)
-        whole = hashlib.sha256(repr(self.content).encode()).hexdigest() if self.options.last else None
-        size = self._size(world)
+        copied_data.end(world, receiver.data, 1.0, content=self.content, is_whole=is_last)
+        whole = hashlib.sha256(repr(self.content).encode()).hexdigest() if is_last else None
+        size, self.receiver, self.has_index = self._size(world), None, True
+        figures = {"pass": self.request["pass"], "entries": size.files, "bytes": size.bytes, "seconds": round(now - self.asked_at, 2)}
         for side in (self, receiver):
-            side._write(  # noqa: SLF001 (as above)
-                phase="done", **{"pass": "last" if self.options.last else "first"}, entries=size.files, bytes=size.bytes, sha256=whole
-            )
-        self.receiver = None
-        return Exit(0)
+            side._write(phase="done", **figures, sha256=whole)  # noqa: SLF001 (as above)
+        if is_last and self.request.get("seal"):
+            _containers(world, receiver.cluster).end_process(world, receiver.pod, 0)
+        return self._end_request(now, 0)
 
     def _disconnect(self, world: Simulation) -> None:
         """What has arrived stays, and is not sent again."""
@@ -197,10 +240,14 @@ def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="volume_copy", exit_on_error=False)
     parser.add_argument("--folder", required=True)
     parser.add_argument("--key", required=True)
+    parser.add_argument("--state")
     sides = parser.add_subparsers(dest="side", required=True)
-    receiver, sender = sides.add_parser("receive"), sides.add_parser("send")
+    receiver, server, sender, restore = (sides.add_parser(side) for side in ("receive", "serve", "send", "restore"))
     receiver.add_argument("--port", type=int, default=8474)
-    receiver.set_defaults(patience=0.0)
+    for writer in (receiver, restore):
+        writer.add_argument("--keep-in")
+    server.add_argument("--request", required=True)
+    server.add_argument("--idle", type=float, default=0.0)
     sender.add_argument("--to", required=True)
     sender.add_argument("--last", action="store_true")
     sender.add_argument("--compare", action="store_true")
@@ -208,7 +255,6 @@ def _parser() -> argparse.ArgumentParser:
     for option in ("--keep", "--mark", "--expect"):  # the lab's volumes have no marks, and none is refused
         sender.add_argument(option)
     sender.add_argument("--since-mark", action="store_true")
-    sides.add_parser("restore")
     sender.add_argument("--patience", type=float, default=300.0)
     return parser
 

@@ -66,13 +66,19 @@ def keep(world: Simulation, name: str) -> None:
     folders(world).before_copy.setdefault(name, content(world, name))
 
 
-def restore(world: Simulation, name: str) -> None:
-    """An unfinished copy is undone."""
+def discard(world: Simulation, name: str) -> None:
+    """A copy gives up what it has kept."""
+    folders(world).before_copy.pop(name, None)
+
+
+def restore(world: Simulation, name: str) -> bool:
+    """An unfinished copy is undone. False: it has kept nothing, so it stays."""
     if name in folders(world).before_copy:
         target = _image(world, name) or nfs(world).folders[name]
         target.base, target.since = folders(world).before_copy.pop(name), world.now
         del unfinished(world)[name]
         folders(world).compared.discard(name)
+    return name not in unfinished(world)
 
 
 def _image(world: Simulation, name: str) -> Image | None:

@@ -32,6 +32,7 @@ class Folders:
     unfinished: dict[str, float] = field(default_factory=dict)  # folder or image with an unfinished copy → how much of it has arrived
     compared: set[str] = field(default_factory=set)  # those of them that hold the checksums of an earlier pass
     before_copy: dict[str, Records] = field(default_factory=dict)  # what they contained before, if the copy keeps it
+    scan_seconds: float = 0.0  # that each pass of a copy takes in addition
 
     def create(self, world: Simulation, name: str, item: str) -> None:
         self.items[name] = item

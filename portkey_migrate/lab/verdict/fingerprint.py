@@ -65,6 +65,8 @@ def normalized(world: Simulation) -> Normal:
                 continue
             for obj in world.store.list(cluster, kind):
                 metadata = obj["metadata"]
+                if metadata["name"].startswith("pm-copy-"):
+                    continue  # a prepared app can have the Pods of its copy or not, and `leftovers` finds those that stay
                 if owner_name(obj, "CronJob") or owner_name(obj, "Job"):
                     continue  # they come and go by the clock
                 name = "/".join(part for part in (cluster, kind, metadata.get("namespace", ""), metadata["name"]) if part)

@@ -95,6 +95,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *volumes.copy(inventory, "source", "again"),
             *arrival.pin_images_again(inventory),
             *volumes.record_writer(inventory),
+            *volumes.check_downtime(inventory),
             Confirm(
                 # `engine/estimates.py` replaces the braces when the operator is asked.
                 f"{app.name}: expected downtime: {{down}}. Limit: {as_in_a_plan(app.outage)}. If a step fails before the switchover, `migrate` "
@@ -106,6 +107,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("objects-are-as-prepared"),
             *arrival.compare_images(inventory),
             *([Check("rows-are-counted")] if is_counted else []),
+            *volumes.check_downtime(inventory),
             *close_fence("source", inventory),
             *scale("source", inventory, up=False),
             Check("source-is-quiet"),
@@ -130,6 +132,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("app-answers-publicly" if inventory.is_public else "app-runs-on-target"),
         ],
         "protected": [
+            *volumes.end_copies(inventory, "last"),
             *callers.after_move(inventory),
             *arrival.give_to_helm(inventory),
             *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
@@ -174,9 +177,11 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             # Sync stays paused on the target, where the app remains prepared for the next move.
             *undo(source.gitops.pause(inventory)),
             *volumes.end_copies(inventory, "again", "last"),  # last, because it needs Talos
+            *volumes.end_copies(inventory, "last", sender="target"),
             *arrival.say_where_names_lead(inventory),
         ],
         "planned": [
+            *volumes.stop_copies(inventory, "first"),  # also if Talos has ended
             *volumes.end_copies(inventory, "first"),
             *undo(callers.after_relays(inventory)),
             *traffic.remove(stops=True),

@@ -9,12 +9,12 @@ from __future__ import annotations
 from portkey_migrate.cluster.workloads import WORKLOADS
 from portkey_migrate.model import AppInventory, Side
 from portkey_migrate.steps.ceph import Blocklist, RestorePoint
-from portkey_migrate.steps.copy import CopyVolume, EndCopy, MakeEmptyClaim
+from portkey_migrate.steps.copy import CopyVolume, EndCopy, EndPull, MakeEmptyClaim
 from portkey_migrate.steps.export import BackUpVolume, EndExport, RestoreVolume, TryRestore
 from portkey_migrate.steps.items import Check, Item, Question, undo
 from portkey_migrate.steps.node_folder import MakeFolderClaim, MakeFolderVolume, MountClaims
 from portkey_migrate.steps.volume import MakeClaim, MakeVolume, Retain
-from portkey_migrate.volumes.copies import LAST
+from portkey_migrate.volumes.copies import AGAIN, FIRST, LAST, TIMED
 from portkey_migrate.volumes.exports import RESTORE
 
 # ---- claims ----
@@ -99,8 +99,17 @@ def check_one_writer(inventory: AppInventory, side: Side) -> list[Item]:
 
 
 def copy(inventory: AppInventory, sender: Side, name: str) -> list[Item]:
-    """One pass of the copy to the other cluster. `name`: `first` and `again` while the app runs, then `last`."""
-    return [step(volume.namespace, volume.claim, sender, name, volume.qualified) for volume in inventory.copied for step in (CopyVolume, EndCopy)]
+    """Copies all volumes to the other cluster at the same time. `name`: `first` and `again` while the app runs, then `last`.
+
+    `again` can have days to catch up with. So a short pass follows, which leaves little to the last one and shows how long that takes.
+    """
+    steps = [(CopyVolume, name), *([(EndPull, name)] if name == FIRST else []), *([(CopyVolume, TIMED)] if name == AGAIN else [])]
+    return [step(volume.namespace, volume.claim, sender, copy, volume.qualified) for step, copy in steps for volume in inventory.copied]
+
+
+def check_downtime(inventory: AppInventory) -> list[Item]:
+    """Estimates the downtime from the pass before it."""
+    return [Check("downtime-fits-the-limit")] if inventory.copied else []
 
 
 def hand_over(inventory: AppInventory, sender: Side) -> list[Item]:
@@ -113,13 +122,13 @@ def _restore_points(inventory: AppInventory, tag: str) -> list[Item]:
 
 
 def stop_copies(inventory: AppInventory, *names: str) -> list[Item]:
-    """Stops passes that were interrupted from reading the volumes on K3s."""
+    """Stops the copies from reading the volumes on K3s."""
     return undo(CopyVolume(volume.namespace, volume.claim, "source", name, volume.qualified) for name in names for volume in inventory.copied)
 
 
-def end_copies(inventory: AppInventory, *names: str) -> list[Item]:
-    """Removes what is left of interrupted passes, on both clusters."""
-    return [EndCopy(volume.namespace, volume.claim, "source", name, volume.qualified) for name in names for volume in inventory.copied]
+def end_copies(inventory: AppInventory, *names: str, sender: Side = "source") -> list[Item]:
+    """Removes the Pods of the copies on both clusters. It waits for them, so it belongs after the downtime."""
+    return [EndCopy(volume.namespace, volume.claim, sender, name, volume.qualified) for name in names for volume in inventory.copied]
 
 
 # ---- exports ----

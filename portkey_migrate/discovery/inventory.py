@@ -6,7 +6,6 @@ here, before anything is changed.
 
 from __future__ import annotations
 
-import os
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
@@ -16,7 +15,6 @@ from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import is_off
 from portkey_migrate.discovery.arrival import with_arrival
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
-from portkey_migrate.discovery.calls import read_calls
 from portkey_migrate.discovery.hosts import read_hosts
 from portkey_migrate.discovery.network_needs import read_network_needs
 from portkey_migrate.discovery.open_ports import read_open_ports
@@ -44,7 +42,6 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     assignment = read_assignment(context, app)
     assigned, workloads = assignment.apps[app.name], read_workloads(app, assignment)
     hosts = read_hosts(app, assignment, workloads, context)
-    called, calls = read_calls(app, assignment, workloads, context)
     tls = {(host.namespace, host.tls_secret) for host in hosts}
     secrets = {(one.namespace, name) for one in workloads for name in required_secrets(one, assignment)}
     inventory = AppInventory(
@@ -56,8 +53,6 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         target_address=target.ingress.address(context),
         installed=app.installed,
         strategy=app.strategy,
-        called=called,
-        calls=calls,
         platforms=products,
         deployed_by=tuple(str(key) for key in assigned.deployed_by if key.kind in source.gitops.deployer_kinds),
         owned=tuple(map(str, assigned.owned)),
@@ -65,11 +60,11 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         open_ports=read_open_ports(app, assignment, workloads, context),
         network_needs=read_network_needs(assigned, assignment, context),
         route_namespaces=_other_namespaces(assigned, assignment),
+        traffic=BY_RELAYS,
+        relays=read_relays(workloads, assignment) if app.strategy == ROLLING else (),
         **read_data(app, assignment, workloads, context, data),
     )
-    if os.environ.get("PKM_RELAYS"):
-        inventory = replace(inventory, traffic=BY_RELAYS, relays=read_relays(workloads, assignment) if app.strategy == ROLLING else ())
-        inventory = replace(inventory, calls=(), called=called_by_earlier_moves(inventory, context))
+    inventory = replace(inventory, called=called_by_earlier_moves(inventory, context))
     _refuse_unmoved_claims(app, assigned, workloads, inventory)
     _refuse_equal_names(app, inventory)
     inventory = replace(inventory, databases=_running_databases(inventory))

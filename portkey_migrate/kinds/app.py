@@ -13,8 +13,9 @@ from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.kinds import Kind
 from portkey_migrate.kinds.lifecycles.app import ALL_AT_ONCE, ONE_BY_ONE
 from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
-from portkey_migrate.model import App, AppInventory, CalledService, Database, Entry, Host, Member, Plan, Volume, tasks
+from portkey_migrate.model import App, AppInventory, Database, Entry, Host, Member, Plan, Volume, tasks
 from portkey_migrate.model.inventory import BY_POLICY
+from portkey_migrate.model.relays import BY_RELAYS, Relay, RelayPort
 from portkey_migrate.model.ways import COPY, REBIND
 from portkey_migrate.steps.object_rules import USUAL_KINDS
 
@@ -51,10 +52,10 @@ class Apps(Kind[AppInventory]):
 
     def typical(self, name: str, data: str) -> AppInventory:
         members = tuple(Member(kind, name, 1, name) for kind in ("Deployment", "StatefulSet"))
-        service = CalledService(name, name, {"http": 80}, (f"Deployment {name}",))
+        relay = Relay(name, name, {"app": name}, {"app": name}, (RelayPort(80),))
         host, secret = Host(name, "/", name, name, name, 80, name), f"{name}/{name}"
         objects = tuple(f"{kind}/{name}/{name}" for kind in (*USUAL_KINDS, *(member.kind for member in members), host.kind))
-        app = AppInventory((name,), members, (host,), (secret,), "", "", called=(service,), calls=(service,), objects=objects)
+        app = AppInventory((name,), members, (host,), (secret,), "", "", objects=objects, owned=objects, traffic=BY_RELAYS, relays=(relay,))
         app = replace(app, own_name=own_name(name), fences={"source": BY_POLICY, "target": BY_POLICY})
         if data == "none":
             return app

@@ -50,7 +50,6 @@ def kill_after(case, command, step):
 
 
 def test_address_moves_with_its_app_and_never_has_two_holders(pools, case, guest):
-    case.environment["PKM_RELAYS"] = "1"
     case.deploy("hub.yaml", users={URL: "hub", "http://192.168.1.10:30081/": "hub"})
     assert guest.call(ask, "GET", URL, patience=1).status == 0
     case.init()

@@ -39,7 +39,6 @@ def set_middleware_on_talos(case, name, status):
 
 
 def test_app_behind_a_login_moves_only_if_it_answers_alike(case, database):
-    case.environment["PKM_RELAYS"] = "1"
     case.site.set_address("desk.home.arpa", case.source.machine.address)
     case.deploy("desk.yaml", users={DESK: "desk"})
     case.init(desk={"http": "/call"})
@@ -74,7 +73,6 @@ def test_app_behind_a_login_moves_only_if_it_answers_alike(case, database):
 
 def test_names_are_followed_through_a_move_and_a_rollback(case):
     k3s, talos = (cluster.machine.address for cluster in case.clusters)
-    case.environment["PKM_RELAYS"] = "1"
     case.deploy("blog.yaml")
     case.init()
     said = case.migrate("advance app blog --to protected -y")

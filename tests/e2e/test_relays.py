@@ -12,9 +12,8 @@ def served_through_both(case, url):
 
 
 def test_apps_are_reached_through_both_clusters_in_each_state(case):
-    case.environment["PKM_RELAYS"] = "1"
     case.deploy("notes.yaml", "blog.yaml")
-    case.init(notes={"http": {"notes": None}}, blog={"http": {"blog": None}})
+    case.init()
     for app, url in (("notes", NOTES), ("blog", BLOG)):
         case.migrate(f"advance app {app} --to prepared -y")
         wait_for("the route of Talos", lambda url=url: served_through_both(case, url) == ["attic", "attic"])

@@ -57,6 +57,7 @@ class AddressPools:
             self._announce(cluster, set())
             for plural in KINDS.values():
                 cluster.request("DELETE", f"{DEFINITIONS}/{plural}.metallb.io")
+                wait_for(f"the end of {plural}", lambda cluster=cluster, plural=plural: not cluster.get(f"{DEFINITIONS}/{plural}.metallb.io"))
 
     def names(self, cluster):
         """Of its pools and advertisements."""

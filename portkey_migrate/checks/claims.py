@@ -9,6 +9,7 @@ from typing import Any
 from portkey_migrate.checks import WITH_DATA, check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.workloads import is_stateful_set
 from portkey_migrate.model import Ref, Volume, escape_key, value_at
 from portkey_migrate.model.results import CheckResult, block, first_problem, ok
 from portkey_migrate.text.quoting import shell_line
@@ -24,15 +25,16 @@ _CLUSTER = {"source": "K3s", "target": "Talos"}
 @check(data=WITH_DATA, real_case=_CASE, needs_target=False, sources="facts/kubernetes#claims-of-a-statefulset")
 def statefulsets_keep_their_claims(context: Context) -> CheckResult:
     """No StatefulSet of the app deletes its claims when it is scaled to 0 or deleted. A move and its rollback do both."""
-    members = [member for member in inventory_of(context).members if member.kind == "StatefulSet"]
+    members = [member for member in inventory_of(context).members if is_stateful_set(member.kind)]
     for side in ("target",) if context.rolling_back else context.sides:  # a rollback stops nothing on K3s
         for member in members:
             spec = value_at(context.get(member.ref(side)).object, "spec") or {}
             deletes = [when for when in _RETAIN if value_at(spec, f"{_POLICY}.{when}") == "Delete"]
-            if deletes and spec.get("volumeClaimTemplates"):
-                patch = ["patch", "statefulset", member.name, "--type=merge", "-p", json.dumps({"spec": {_POLICY: _RETAIN}})]
+            if deletes and (spec.get("volumeClaimTemplates") or value_at(spec, "storage.volumeClaimTemplate")):
+                patch = ["patch", member.kind.lower(), member.name, "--type=merge", "-p", json.dumps({"spec": {_POLICY: _RETAIN}})]
                 fix = ["set Retain where the app is defined (Git, or the values of its chart), or:", _kubectl(context, side, member.namespace, patch)]
-                what = f"StatefulSet {member.name} on {_CLUSTER[side]} would delete its claims: its {_POLICY} has {deletes[0]}: Delete"
+                kind = member.kind.partition(".")[0]
+                what = f"{kind} {member.name} on {_CLUSTER[side]} would delete its claims: its {_POLICY} has {deletes[0]}: Delete"
                 return block(what, fix, value="Delete", threshold="Retain", cluster=side)
     return ok("no StatefulSet deletes its claims", cluster="both")
 

@@ -14,6 +14,7 @@ from portkey_migrate.cluster.relay_names import is_relay
 from portkey_migrate.model import Fields, Member, Ref, escape_key, value_at
 
 REPLICAS = "spec.replicas"
+PROMETHEUS = "Prometheus.monitoring.coreos.com"  # part of the platform, unless the plan names it
 LAST_RUN = "status.lastScheduleTime"  # of a CronJob
 #: A DaemonSet is stopped by asking for a label that no node has (facts/kubernetes#daemonsets).
 STOPPED_LABEL = "portkey-migrate.io/stopped"
@@ -41,6 +42,7 @@ WORKLOADS: Mapping[str, WorkloadKind] = {
     "DaemonSet": WorkloadKind({ON_NO_NODE: "true"}, "spec.template"),
     "CronJob": WorkloadKind({"spec.suspend": True}, "spec.jobTemplate.spec.template"),
     "Alertmanager": WorkloadKind({REPLICAS: 0}, pod_label="app.kubernetes.io/instance", creates="StatefulSet", program="alertmanager"),
+    PROMETHEUS: WorkloadKind({REPLICAS: 0}, pod_label="app.kubernetes.io/instance", creates="StatefulSet", program="prometheus"),
     "AutoscalingRunnerSet": WorkloadKind({"spec.minRunners": 0, "spec.maxRunners": 0}, "spec.template", "actions.github.com/scale-set-name"),
     # Its StatefulSet is scaled as a member of its own, while the operator is suspended.
     "MariaDB": WorkloadKind({"spec.suspend": True}),
@@ -75,6 +77,11 @@ def node_folders(pods: Mapping[str, Any]) -> list[str]:
     return [
         str(volume["hostPath"]["path"]).rstrip("/") for volume in pods.get("volumes") or [] if volume.get("hostPath") and not is_device_folder(volume)
     ]
+
+
+def is_stateful_set(kind: str) -> bool:
+    """Whether a workload is a StatefulSet, or its operator makes one from it and passes on its settings for claims."""
+    return "StatefulSet" in (kind, WORKLOADS[kind].creates)
 
 
 def is_on(workload: Mapping[str, Any]) -> bool:

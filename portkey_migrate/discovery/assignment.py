@@ -12,6 +12,7 @@ from typing import Literal, NamedTuple
 
 from portkey_migrate.apps.routes import ROUTE_KINDS
 from portkey_migrate.cluster.names import ARGOCD
+from portkey_migrate.cluster.workloads import PROMETHEUS
 from portkey_migrate.discovery.deployers import DEPLOYER_KINDS, Deployers
 from portkey_migrate.discovery.grouping import Grouping
 from portkey_migrate.discovery.object_index import CLAIM, Object, ObjectIndex, Pods
@@ -174,6 +175,12 @@ def propose(objects: ClusterObjects) -> Assignment:
     """The assignment for a cluster without a plan. Every workload is in an app or is platform, except a Pod without an owner."""
     cluster = _Cluster(objects)
     groups = Grouping(cluster.index, cluster.references, cluster.deployers, cluster.platform).apps()
+    for prometheus in cluster.index.of_kind(PROMETHEUS):
+        # Its Alertmanager makes an app that Talos has installed, and its history can move with that one.
+        has_history = any(key.kind == CLAIM for key in cluster.references.companions[prometheus])
+        beside = (group for group in groups.values() if any((key.kind, key.namespace) == ("Alertmanager", prometheus.namespace) for key in group))
+        if has_history and (group := next(beside, None)) is not None:
+            group.append(prometheus)
     order = {name: sorted(group, key=lambda key: (key.kind == "CronJob", key.name != name, key.name)) for name, group in groups.items()}
     return Assignment(cluster, {name: Selection(workloads) for name, workloads in order.items()}, (), {})
 

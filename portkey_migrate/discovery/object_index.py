@@ -23,7 +23,6 @@ CONTROLLERS = ("Deployment", "StatefulSet", "DaemonSet", "CronJob", "ReplicaSet"
 _OPERATED = frozenset(
     {
         *WORKLOADS,
-        "Prometheus.monitoring.coreos.com",
         "Cluster.postgresql.cnpg.io",
         "CronWorkflow.argoproj.io",
         "ScaledJob.keda.sh",

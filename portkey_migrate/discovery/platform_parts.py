@@ -10,6 +10,7 @@ from functools import cache
 from typing import Any
 
 from portkey_migrate.apps.routes import ROUTE_KINDS
+from portkey_migrate.cluster.workloads import PROMETHEUS
 from portkey_migrate.discovery.deployers import Deployers
 from portkey_migrate.discovery.object_index import CLAIM, CONTROLLERS, ObjectIndex, Pods, annotations_of, labels_of, prefixes, short_kind
 from portkey_migrate.discovery.objects import ObjectKey
@@ -98,7 +99,6 @@ _GROUPS = (".longhorn.io", ".ceph.rook.io", ".metallb.io", ".k3s.cattle.io", ".u
 _RENAMED_KINDS = frozenset({"Replica", "IPAddressPool", "CiliumLoadBalancerIPPool"})  # of those groups, but with a bare name
 #: The label of the proxies that the operator of Tailscale creates. They have no owner, because their route can be in another namespace.
 _MADE_FOR_TAILSCALE = "tailscale.com/managed"
-PROMETHEUS = "Prometheus.monitoring.coreos.com"
 
 
 def image_name(image: str) -> str:

@@ -68,7 +68,7 @@ class Selecting:
         selectors = []
         for namespace in sorted({key.namespace for key in workloads}):
             own = [key for key in workloads if key.namespace == namespace]
-            is_alone = all(key in own or key in self._platform for key in self._index.workloads_in[namespace])
+            is_alone = all((key in own) != (key in self._platform) for key in self._index.workloads_in[namespace])
             names = tuple(key.name if self._named(Selector(namespace), key.name, []) == [key] else f"{key.kind}/{key.name}" for key in own)
             # Other apps will come to a namespace that every cluster has.
             selectors.append(Selector(namespace, names=() if is_alone and not is_common_namespace(namespace) else names))

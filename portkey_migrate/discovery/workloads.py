@@ -95,5 +95,5 @@ def _refuse_operators_outside(app: App, assigned: AssignedApp, assignment: Assig
 
 def members_of(workloads: Sequence[Workload]) -> tuple[Member, ...]:
     """The members to record. An operator's object can have the name of what it has created: their steps differ all the same."""
-    names = [(workload.name, "" if workload.kind in BUILT_IN else workload.kind) for workload in workloads]
+    names = [(workload.name, "" if workload.kind in BUILT_IN or WORKLOADS[workload.kind].has_replicas else workload.kind) for workload in workloads]
     return tuple(replace(workload.member, qualified=names.count(name) > 1) for workload, name in zip(workloads, names, strict=True))

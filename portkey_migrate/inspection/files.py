@@ -8,6 +8,7 @@ from typing import Any
 
 from portkey_migrate.apps.routes import ANY_HOST
 from portkey_migrate.cluster.names import ARGOCD
+from portkey_migrate.cluster.workloads import PROMETHEUS
 from portkey_migrate.discovery.custom_kinds import proposed_kinds
 from portkey_migrate.discovery.object_index import CLAIM
 from portkey_migrate.inspection import installs
@@ -148,13 +149,15 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
     """The lines of one app."""
     proposal = home.proposals[app.name]
     notes = [proposal.reason, f"it calls {', '.join(app.calls)}" if app.calls else "", f"it runs only on {', '.join(app.nodes)}" if app.nodes else ""]
-    notes += [f"clients reach it at {', '.join(app.addresses)}, and on Talos at another address"] if app.addresses else []
+    notes += [f"clients reach it at {', '.join(app.addresses)}"] if app.addresses else []
     lines = ["  " + entry(app.name, None, "; ".join(note for note in notes if note)), "    " + entry("method", proposal.method)]
     if app.select:
         lines.append("    " + entry("select", [_selector(selector) for selector in app.select]))
     lines += ["    " + entry(key, setting) for key, setting in proposal.settings.items()]
     if app.installed:
-        lines.append("    installed: true # each cluster has its own Prometheus, and on Talos its Alertmanager has 0 replicas")
+        with_history = "Talos has it with 0 replicas. To give up the history of Prometheus, take that out of `select`"
+        alone = "each cluster has its own Prometheus, and on Talos its Alertmanager has 0 replicas"
+        lines.append(f"    installed: true # {with_history if any(key.kind == PROMETHEUS for key in app.workloads) else alone}")
     if proposal.uncopied_folders:
         advice = "Otherwise put their files into a volume claim"
         question = f"[{', '.join(proposal.uncopied_folders)}] if the app does not need these folders of its K3s node. {advice}"

@@ -7,7 +7,8 @@ from itertools import filterfalse
 from typing import Any, NamedTuple
 
 from portkey_migrate.cluster.names import ARGOCD, ROOK_CSI_SECRETS
-from portkey_migrate.discovery.object_index import Object
+from portkey_migrate.cluster.workloads import BUILT_IN
+from portkey_migrate.discovery.object_index import Object, short_kind
 from portkey_migrate.discovery.platform_parts import PRODUCTS
 from portkey_migrate.inspection.addresses import gives_addresses
 from portkey_migrate.inspection.applications import can_be_written
@@ -104,7 +105,7 @@ def tasks(home: Home) -> Iterator[Item]:
     yield from _gitops(home, installs=any(one.name in _GITOPS for one in found))
     for app in home.apps:
         if app.installed:
-            stopped = ", ".join(key.kind if key.kind == "Alertmanager" else key.name for key in app.workloads)
+            stopped = ", ".join(key.name if key.kind in BUILT_IN else short_kind(key) for key in app.workloads)
             yield Item({"task": f"{app.name}-is-installed", "ask": f"Does Talos have {app.name}, as K3s has it, but with 0 replicas of {stopped}?"})
     others = [one for one in home.missing if one not in _NOT_NEEDED and one not in {component.name for component in COMPONENTS}]
     on_talos = {key.name for key in home.target.cluster} if home.target is not None else set()

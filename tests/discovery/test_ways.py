@@ -208,7 +208,7 @@ def test_plan_decides_whether_the_history_of_a_prometheus_is_copied():
     assert history_with() == [("copy", ())]
     assert history_with("PersistentVolumeClaim/history") == [("copy", ("metrics",))]
     assert history_with(leave_behind={"claims": ("metrics/history",)}) == [("left-behind", ())]
-    assert history_with("Prometheus/main") == [("operator", ("metrics",))]
+    assert history_with("Prometheus/main") == [("copy", ("metrics",))]
 
 
 def test_app_that_only_reads_a_share_may_name_it_as_concurrent():

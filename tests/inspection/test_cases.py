@@ -158,6 +158,14 @@ def test_route_leads_to_an_alertmanager_by_the_labels_that_its_operator_sets(tmp
     assert [host.name for host in Case("prometheus-history", tmp_path, parts).inventory("main").hosts] == ["alerts.example"]
 
 
+def test_history_of_a_prometheus_moves_with_its_alertmanager_into_a_claim_that_the_move_creates(tmp_path):
+    case = Case("prometheus-history", tmp_path, [manifest("Alertmanager/metrics/main", {"replicas": 1})])
+    steps = case.steps("main")
+    assert case.assignment.unaccounted() == []
+    stops = [f"scale-to-0:source/{kind}/metrics/main" for kind in ("Alertmanager", "Prometheus.monitoring.coreos.com")]
+    assert {"claim:target/history", *stops, "copy-last:source/history"} <= set(steps)
+
+
 def test_ceph_that_ends_with_k3s_is_not_set_up_for_talos(tmp_path):
     tasks = Case("ceph-inside-k3s", tmp_path).plan.tasks
     assert ("install-local-path-provisioner" in tasks, "seed-ceph-access" in tasks) == (True, False)

@@ -13,7 +13,7 @@ from portkey_migrate.cluster.names import FENCE
 from portkey_migrate.model import App, AppInventory
 from portkey_migrate.model.tasks import ALL_AT_ONCE
 from portkey_migrate.recipes import Method
-from portkey_migrate.recipes.apps import addresses, arrival, volumes
+from portkey_migrate.recipes.apps import addresses, arrival, installed, volumes
 from portkey_migrate.recipes.apps.stop_and_start import (
     OUTAGE_STATES,
     SOURCE_HAS_ENDED,
@@ -58,6 +58,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *prepare_fence("target", inventory, closed=True),
             *(Fence("target", namespace, on=True) for namespace in _fenced_for_calls(inventory)),
             *([] if inventory.installed else copy_secrets(inventory)),
+            *(installed.create_claims(inventory) if inventory.installed else []),
             *volumes.restore(inventory),
             *([] if inventory.installed else target.gitops.create_app(inventory)),
             *volumes.mount_claims(inventory),

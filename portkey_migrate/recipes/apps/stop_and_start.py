@@ -7,8 +7,9 @@ above it. Items that an app does not need, such as those for backups or an Ingre
 from __future__ import annotations
 
 from portkey_migrate import platforms
+from portkey_migrate.cluster.workloads import is_stateful_set
 from portkey_migrate.model import App, AppInventory
-from portkey_migrate.recipes.apps import addresses, arrival, callers, volumes
+from portkey_migrate.recipes.apps import addresses, arrival, callers, installed, volumes
 from portkey_migrate.recipes.apps.traffic import traffic_of
 from portkey_migrate.steps.command import SnapshotFiles
 from portkey_migrate.steps.database import DumpDatabase, TryDump
@@ -35,7 +36,7 @@ def _start_target(inventory: AppInventory) -> list[Scale | Suspend]:
 
 def keeps_claims(inventory: AppInventory) -> tuple[str, ...]:
     """The check before an app is scaled to 0. Only a StatefulSet can delete its claims."""
-    return ("statefulsets-keep-their-claims",) if inventory.volumes and any(member.kind == "StatefulSet" for member in inventory.members) else ()
+    return ("statefulsets-keep-their-claims",) if inventory.volumes and any(is_stateful_set(member.kind) for member in inventory.members) else ()
 
 
 def start_source(inventory: AppInventory) -> list[Item]:
@@ -75,7 +76,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *prepare_namespaces(inventory),
             *prepare_fence("source", inventory, closed=False),  # now, so that the downtime needs only a patch to close it
             *callers.before_objects(inventory),
-            *([] if inventory.installed else _create(inventory)),
+            *([*volumes.prepare_source(inventory), *installed.create_claims(inventory)] if inventory.installed else _create(inventory)),
             *scale("target", inventory, up=False),
             *addresses.prepare(inventory),
             Check("node-selectors-match"),
@@ -188,7 +189,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *addresses.remove(inventory),
             *undo(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
-            *([] if inventory.installed else _delete(inventory)),
+            *([*volumes.delete_claims(inventory), *volumes.release_source(inventory)] if inventory.installed else _delete(inventory)),
             *undo(prepare_fence("source", inventory, closed=False)),
             *([] if inventory.installed else undo(target.gitops.pause(inventory))),
             *callers.after_objects(inventory),

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 import yaml
@@ -174,6 +175,12 @@ class Document:
 
     def _add_fault(self, node: Any, loc: Loc, what: str, got: str = "") -> None:
         self.faults.append(Fault(self.file, node.start_mark.line + 1, node.start_mark.column + 1, ".".join(map(str, loc)), what, got))
+
+
+def first_bytes(path: Path) -> bytes:
+    """The content of a file, or just enough of it for `read` to refuse it."""
+    with path.open("rb") as file:
+        return file.read(_MAX_SIZE + 1)
 
 
 def read(file: str, data: bytes) -> Document:

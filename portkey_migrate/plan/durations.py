@@ -1,19 +1,22 @@
-"""Durations such as `3m`, `1h30m` and `7d`. A number without a unit is refused, because it could mean seconds or minutes."""
+"""Durations such as `3m`, `1h30m`, `90 min` and `1.5h`. A number without a unit is refused, because it could mean seconds or minutes."""
 
 from __future__ import annotations
 
 import re
 
-PATTERN = r"^(?=\d)(\d+d)?(\d+h)?(\d+m)?(\d+s)?$"
+#: The seconds of each unit, and its names.
+_UNITS = {86_400: "d|days?", 3_600: "h|hrs?|hours?", 60: "m|mins?|minutes?", 1: "s|secs?|seconds?"}
+PATTERN = r"^(?=\d)" + "".join(rf"(?:(\d+(?:\.\d+)?) ?(?:{names}) ?)?" for names in _UNITS.values()) + "$"
 _SHAPE = re.compile(PATTERN)
-_LONGEST = 20  # characters; Python cannot convert a text with thousands of digits to a number
-_UNITS = (86_400, 3_600, 60, 1)
+_LONGEST = 40  # characters
+_CENTURY = 36_500 * 86_400  # a date cannot be much further away
 EXPECTED = "should be a duration such as 3m, 1h30m or 7d"
 
 
 def seconds(text: object) -> float:
-    """Parses a duration. Raises `ValueError` with the expected format."""
-    match = _SHAPE.fullmatch(text) if isinstance(text, str) else None
-    if match is None or len(match[0]) > _LONGEST:
+    """Parses a duration, to whole seconds. Raises `ValueError` with the expected format."""
+    match = _SHAPE.fullmatch(text) if isinstance(text, str) and len(text) <= _LONGEST else None
+    total = round(sum(float(number) * unit for number, unit in zip(match.groups(), _UNITS, strict=True) if number)) if match else None
+    if total is None or total > _CENTURY:
         raise ValueError(EXPECTED)
-    return float(sum(int(part[:-1]) * unit for part, unit in zip(match.groups(), _UNITS, strict=True) if part))
+    return float(total)

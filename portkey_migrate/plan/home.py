@@ -7,8 +7,8 @@ from pathlib import Path
 
 from portkey_migrate.errors import NoPlan
 
-PHASE_FILE = re.compile(r"(?P<name>(?P<number>\d+)-[a-z0-9]+(?:-[a-z0-9]+)*)\.yaml")
-SHARED = ("migration.yaml", "apps.yaml")
+PHASE_FILE = re.compile(r"(?P<name>(?P<number>\d+)-[a-z0-9]+(?:-[a-z0-9]+)*)\.ya?ml")
+SHARED = ("migration", "apps")
 
 
 def find_home(start: Path) -> Path:
@@ -18,6 +18,12 @@ def find_home(start: Path) -> Path:
         if (folder / "phases").is_dir():
             return folder
     raise NoPlan("no plan found", why=f"neither {start} nor a folder above it contains a folder phases/", hint="migrate init")
+
+
+def shared_file(phases: Path, name: str) -> Path:
+    """The file of one of `SHARED`. It can end with `.yml`."""
+    usual, short = phases / f"{name}.yaml", phases / f"{name}.yml"
+    return short if short.exists() and not usual.exists() else usual
 
 
 def phase_files(phases: Path) -> list[Path]:
@@ -31,5 +37,6 @@ def unexpected_files(phases: Path) -> list[Path]:
 
     Hidden files are not among them: macOS and editors write those beside the real ones.
     """
+    shared = [shared_file(phases, name) for name in SHARED]
     visible = (path for path in phases.iterdir() if not path.name.startswith("."))
-    return sorted(path for path in visible if path.suffix in (".yaml", ".yml") and path.name not in SHARED and not PHASE_FILE.fullmatch(path.name))
+    return sorted(path for path in visible if path.suffix in (".yaml", ".yml") and path not in shared and not PHASE_FILE.fullmatch(path.name))

@@ -96,8 +96,8 @@ class _Loader:
         for path in home.unexpected_files(phases):
             what = "is not a file of a plan; use migration.yaml, apps.yaml, or N-name.yaml (lower case) for a phase"
             self.faults.append(Fault(f"phases/{path.name}", 1, 1, "", what))
-        migration_document = self._read(phases / "migration.yaml")
-        apps_document = self._read(phases / "apps.yaml")
+        migration_document = self._read(home.shared_file(phases, "migration"))
+        apps_document = self._read(home.shared_file(phases, "apps"))
         phase_documents = [(path.stem, self._read(path)) for path in home.phase_files(phases)]
         if not phase_documents:
             self.faults.append(Fault("phases/", 1, 1, "", "contains no phase; create one, for example 1-name.yaml"))
@@ -169,7 +169,7 @@ class _Loader:
     def _read(self, path: Path) -> Document:
         file = f"phases/{path.name}"
         try:
-            data = path.read_bytes()
+            data = document.first_bytes(path)
         except FileNotFoundError:
             self.faults.append(Fault(file, 1, 1, "", "file is missing"))
             return Document(file)

@@ -24,7 +24,7 @@ def by_kind(migration: Document, apps: Document, phases: Sequence[tuple[str, Doc
 def read(folder: Path, kinds: Iterable[str]) -> list[str]:
     """Each subject of the plan in `folder`, as `KIND/NAME`."""
     phases = folder / "phases"
-    migration, apps = (_read(phases / name) for name in home.SHARED)
+    migration, apps = (_read(home.shared_file(phases, name)) for name in home.SHARED)
     found = by_kind(migration, apps, [(path.stem, _read(path)) for path in home.phase_files(phases)], kinds)
     return [f"{kind}/{name}" for kind, names in found.items() for name in names]
 
@@ -42,4 +42,4 @@ def _items(phase: Document) -> list[dict[str, Any]]:
 
 
 def _read(path: Path) -> Document:
-    return document.read(path.name, path.read_bytes()) if path.is_file() else Document(path.name)
+    return document.read(path.name, document.first_bytes(path)) if path.is_file() else Document(path.name)

@@ -34,11 +34,11 @@ def write(home: Path, into: Path, apps: Collection[str], left_out: Collection[st
         if entry.name not in ("phases", "state"):
             (into / entry.name).symlink_to(entry)
     empty = dict[str, dict[str, str]]()  # phase without items → what it needs, which the next ones need instead
-    for file in sorted((home / "phases").glob("*.yaml")):
+    for file in sorted((home / "phases").glob("[!.]*.y*ml")):
         content = document.read(str(file), file.read_bytes()).value
-        if file.name == "apps.yaml":
+        if file.stem == "apps":
             content["apps"] = {name: _without_absent_needs(entry, apps) for name, entry in content["apps"].items() if name in apps}
-        elif file.name == "migration.yaml":
+        elif file.stem == "migration":
             for side in ("source", "target"):
                 content[side] = {key: value for key, value in content[side].items() if key not in _PLACES}
         elif "do" in content:

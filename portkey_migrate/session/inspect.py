@@ -27,6 +27,7 @@ from portkey_migrate.model import API_VERSION, Cluster, Plan, Ref, value_at
 from portkey_migrate.plan import document
 from portkey_migrate.plan.drafts import draft_app, texts_at
 from portkey_migrate.plan.entries import NAME
+from portkey_migrate.plan.home import shared_file
 from portkey_migrate.session.connections import Connections, environment
 from portkey_migrate.session.plan_files import load_plan
 from portkey_migrate.session.prompts import Options
@@ -56,6 +57,9 @@ class Result(NamedTuple):
     not_simulated: Sequence[str] = ()  # what `migrate rehearse` leaves out, with reasons
 
 
+_NOT_FOR_GIT = "# The journal with its key, and credentials that may be copied here.\n/state/\n/k3s.yaml\n/secrets.yaml\nkubeconfig*\ntalosconfig*\n"
+
+
 def init(folder: Path, state: Path, options: Options, name: str = "", *, all_at_once: bool = False) -> Result:
     """Writes a plan into `folder`, or compares the clusters with what was there when the plan was written."""
     name = name or _name_for(folder)
@@ -74,7 +78,7 @@ def init(folder: Path, state: Path, options: Options, name: str = "", *, all_at_
         )
     seen = f"K3s {version} on {_count(home.machines, 'machine')}, with {_count(home.apps, 'app')}"
     contexts = {side: connections.context(side) for side in ("source", *(["target"] if home.target is not None else []))}
-    if any((folder / "phases").glob("*.yaml")):
+    if any((folder / "phases").glob("[!.]*.y*ml")):
         connections.settings.remember(contexts)
         return _compare(home, folder, state, seen)
     written, kept = _write(folder, files(home))
@@ -151,7 +155,7 @@ def _timezone() -> str:
 
 def _name_for(folder: Path) -> str:
     """The name of the plan that exists, else that of the folder."""
-    if isinstance(name := _values(folder / "phases" / "migration.yaml").get("name"), str):
+    if isinstance(name := _values(shared_file(folder / "phases", "migration")).get("name"), str):
         return name
     return re.sub(r"[^a-z0-9]+", "-", folder.absolute().name.lower())[:40].strip("-") or "home"
 
@@ -174,6 +178,8 @@ def _write(folder: Path, texts: Mapping[str, str]) -> tuple[list[str], list[str]
             continue
         place.parent.mkdir(exist_ok=True)
         place.write_text(text, encoding="utf-8")
+    with suppress(FileExistsError), (folder / ".gitignore").open("x", encoding="utf-8") as file:
+        file.write(_NOT_FOR_GIT)
     with suppress(FileNotFoundError):
         (folder / "phases").rmdir()  # an empty one
     new.rename(folder / "phases")
@@ -220,7 +226,9 @@ def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
     not_simulated = _save(state, home, seen)
     entries = [line for app in home.apps if app.name not in in_plan for line in app_entry(home, app)]
     differences = list(changes({"apps": before, "machines": machines}, now))
-    if home.target is not None and f"task: {TALOS_RUNS}" in "".join(file.read_text(encoding="utf-8") for file in (folder / "phases").glob("*.yaml")):
+    if home.target is not None and f"task: {TALOS_RUNS}" in "".join(
+        file.read_text(encoding="utf-8") for file in (folder / "phases").glob("[!.]*.y*ml")
+    ):
         differences.append("Talos runs now. To plan with what it has, delete phases/ and talos/, and run `migrate init` again")
     undecided, faults = _faults(folder)
     return Result(
@@ -231,10 +239,10 @@ def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
 
 def _planned_apps(home: Home, folder: Path) -> tuple[set[str], set[str]]:
     """The apps of K3s that the plan covers or leaves behind, under any name, and the apps of the plan that select nothing."""
-    entries = _values(folder / "phases" / "apps.yaml").get("apps")
+    entries = _values(shared_file(folder / "phases", "apps")).get("apps")
     if not isinstance(entries, dict):
         raise Usage("the apps of the plan cannot be read from phases/apps.yaml", hint="migrate lint")
-    settings = _values(folder / "phases" / "migration.yaml")
+    settings = _values(shared_file(folder / "phases", "migration"))
     plan = replace(
         _empty_plan(home.name, folder),
         source=Cluster("k3s", products={"gitops": str(value_at(settings, "source.gitops") or home.products[0].gitops)}),
@@ -248,7 +256,7 @@ def _planned_apps(home: Home, folder: Path) -> tuple[set[str], set[str]]:
 
 def _values(file: Path) -> dict[str, Any]:
     """The content of a file of the plan, which can still have undecided values. Empty if it cannot be read."""
-    found = document.read(file.name, file.read_bytes()).value if file.is_file() else None
+    found = document.read(file.name, document.first_bytes(file)).value if file.is_file() else None
     return found if isinstance(found, dict) else {}
 
 

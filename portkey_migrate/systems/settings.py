@@ -32,6 +32,7 @@ import yaml
 
 from portkey_migrate.errors import MigrateError, NoKubeconfig, Usage
 from portkey_migrate.ports import RunCommand
+from portkey_migrate.systems.local import kubeconfig_files
 from portkey_migrate.systems.local.credential_files import require_private
 from portkey_migrate.text import yaml_writer
 from portkey_migrate.text.quoting import shell_word
@@ -42,7 +43,6 @@ _CLUSTER_KEYS = frozenset({"kubeconfig", "context"})
 _PROXMOX_KEYS = frozenset({"url", "token", "fingerprint"})
 _SSH = ("ssh", "root@{address}")
 #: Keys of a user in a kubeconfig.
-_SECRET_KEYS = frozenset({"token", "password", "client-key-data"})
 _load = partial(yaml.load, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))  # ten times as fast as `yaml.safe_load`
 _SHORTEST_SECRET = 6  # characters; hiding a shorter text would hide parts of other words
 _SECRET_TIMEOUT = 30.0  # seconds; the command may wait until the operator touches a security key
@@ -123,7 +123,8 @@ class Settings:
     def current_context(self) -> str:
         """The current context of the kubeconfig; "" if it has none. Only for commands that change nothing."""
         path = self.kubeconfig or self.default_kubeconfig
-        return next((str(name) for file in _files(path) if (name := _yaml(file).get("current-context"))), "") if path and _contexts_in(path) else ""
+        names = (kubeconfig_files.content(file).get("current-context") for file in kubeconfig_files.files_of(path))
+        return str(next(filter(None, names), "")) if path and kubeconfig_files.context_names(path) else ""
 
     def remember(self, contexts: Mapping[str, KubeContext]) -> bool:
         """Adds the contexts that the settings file does not have, so that later commands find the clusters. Returns whether it did.
@@ -193,10 +194,10 @@ class Settings:
 
         Raises `NoKubeconfig` if a name in it means something else than in the kubeconfig of its own cluster, because the first file wins.
         """
-        own = {side: _files(context.kubeconfig) for side, context in contexts.items()}
+        own = {side: kubeconfig_files.files_of(context.kubeconfig) for side, context in contexts.items()}
         files = list(dict.fromkeys(file for side in contexts for file in own[side]))
         for side, context in contexts.items():
-            if _access_of(files, context.name) != _access_of(own[side], context.name):
+            if kubeconfig_files.entries_of(files, context.name) != kubeconfig_files.entries_of(own[side], context.name):
                 raise NoKubeconfig(
                     f"the context {context.name} of the {side} has a name, a cluster or a user that is also in the other cluster's kubeconfig",
                     why="commands of the plan get both kubeconfigs, so their names must differ", hint="kubectl config rename-context OLD NEW",
@@ -211,9 +212,9 @@ class Settings:
                 with suppress(MigrateError):
                     found.add(resolve_secret(reference, run, self.path))
         for context in contexts.values():
-            for file in _files(context.kubeconfig):
-                for user in _yaml(file).get("users") or []:
-                    found.update(str(value) for key, value in (user.get("user") or {}).items() if key in _SECRET_KEYS and value)
+            for file in kubeconfig_files.files_of(context.kubeconfig):
+                for user in kubeconfig_files.content(file).get("users") or []:
+                    found.update(str(value) for key, value in (user.get("user") or {}).items() if key in kubeconfig_files.SECRET_KEYS and value)
         return tuple(sorted((one for one in found if len(one) >= _SHORTEST_SECRET), key=len, reverse=True))
 
     def channels(self) -> dict[str, str]:
@@ -290,7 +291,7 @@ class Settings:
             raise NoKubeconfig(
                 "no kubeconfig found", why=f"KUBECONFIG is not set, and neither ~/.kube/config nor {self.path} exists", hint="export KUBECONFIG=FILE"
             )
-        known = _contexts_in(path)
+        known = kubeconfig_files.context_names(path)
         contexts = f"contexts in {path}: {', '.join(known) or 'none'}"
         if not name:
             raise NoKubeconfig(f"no context is set for the {side}", why=contexts, hint=f"migrate preflight --{side}-context NAME")
@@ -309,7 +310,7 @@ def _names_machine(word: str) -> bool:
 
 def created_context(kubeconfig: Path) -> KubeContext:
     """The context of a kubeconfig that Talos has made. It has exactly one."""
-    names = _contexts_in(str(kubeconfig))
+    names = kubeconfig_files.context_names(str(kubeconfig))
     if len(names) != 1:
         raise NoKubeconfig(f"{kubeconfig} should have one context", why=f"contexts: {', '.join(names) or 'none'}", hint="kubectl config view")
     return KubeContext(str(kubeconfig), names[0], needs_option=True)
@@ -379,44 +380,6 @@ def _read(path: Path, home: Path) -> dict[str, Any]:
         if own.startswith("~/"):
             values[side]["kubeconfig"] = str(home / own[2:])
     return values
-
-
-def _contexts_in(kubeconfig: str) -> list[str]:
-    """The names of the contexts in all files, merged as kubectl does it."""
-    names: dict[str, None] = {}
-    files = [Path(part).expanduser() for part in kubeconfig.split(os.pathsep) if part]
-    if not any(file.is_file() for file in files):
-        raise NoKubeconfig(f"no kubeconfig at {kubeconfig}", hint="export KUBECONFIG=FILE")
-    for file in files:
-        require_private(file)
-        try:
-            values = _load(file.read_text(encoding="utf-8")) if file.is_file() else {}
-            names.update((str(one["name"]), None) for one in values.get("contexts") or [])
-        except (OSError, yaml.YAMLError, ValueError, TypeError, KeyError, AttributeError) as error:
-            # The error itself is not shown, because it can quote tokens and keys.
-            raise NoKubeconfig(f"{file} is not a kubeconfig", why=type(error).__name__, hint="kubectl config view") from None
-    return sorted(names)
-
-
-def _files(kubeconfig: str) -> list[Path]:
-    return [Path(part).expanduser() for part in kubeconfig.split(os.pathsep) if part]
-
-
-def _yaml(file: Path) -> dict[str, Any]:
-    """The content of a kubeconfig that `_contexts_in` has already checked."""
-    values = _load(file.read_text(encoding="utf-8")) if file.is_file() else {}
-    return values if isinstance(values, dict) else {}
-
-
-def _access_of(files: list[Path], context: str) -> list[tuple[Path, Any] | None]:
-    """The entries of a context, its cluster and its user, each with its file. As in kubectl, the first file that has a name wins."""
-
-    def entry(kind: str, name: str) -> tuple[Path, Any] | None:
-        return next(((file, one) for file in files for one in _yaml(file).get(kind) or [] if one.get("name") == name), None)
-
-    found = entry("contexts", context)
-    about = (found[1].get("context") or {}) if found else {}
-    return [found, entry("clusters", str(about.get("cluster"))), entry("users", str(about.get("user")))]
 
 
 def _texts(value: Any) -> Iterator[str]:

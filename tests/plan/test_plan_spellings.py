@@ -4,7 +4,8 @@ import re
 
 import pytest
 
-from portkey_migrate.plan import windows
+from portkey_migrate.plan import load, windows
+from portkey_migrate.session.plan_files import names
 
 MERGED = """\
 apps:
@@ -54,3 +55,11 @@ def test_window_with_a_missing_part_is_refused(text):
 
 def test_large_file_is_refused_before_it_is_parsed(faults):
     assert "phases/1-first.yaml:1:1: is larger than 4 MiB, the limit for a file of a plan" in faults({"1-first.yaml": "[" * (5 * 2**20)})
+
+
+def test_files_can_end_with_yml(load_plan, tmp_path):
+    plan = load_plan({})
+    for file in list(tmp_path.glob("**/phases/*.yaml")):
+        file.rename(file.with_suffix(".yml"))
+    renamed = load(file.parents[1], names())
+    assert (list(renamed.apps), [phase.name for phase in renamed.phases]) == (list(plan.apps), [phase.name for phase in plan.phases])

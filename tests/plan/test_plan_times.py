@@ -17,7 +17,12 @@ def test_duration_is_converted_to_seconds_and_back(text: str, amount: float) -> 
     assert as_in_a_plan(amount) == text
 
 
-@pytest.mark.parametrize("text", ["", "3", 3, "m", "3 m", "-3m", "3m1h", "1.5h", None, True, "9" * 40 + "d", "3m\n"])
+@pytest.mark.parametrize(("text", "amount"), [("90 min", 5400), ("1.5h", 5400), ("1 hour 30 minutes", 5400), ("2 days", 172_800), ("10 sec", 10)])
+def test_duration_can_be_written_in_words(text, amount):
+    assert durations.seconds(text) == amount
+
+
+@pytest.mark.parametrize("text", ["", "3", 3, "m", "3 months", "3ms", "-3m", "3m1h", "1,5h", "99999999d", None, True, "9" * 40 + "d", "3m\n"])
 def test_invalid_duration_is_refused(text: object) -> None:
     """Also a number without a unit."""
     with pytest.raises(ValueError, match="should be a duration"):

@@ -224,6 +224,7 @@ class Server:
     requested: threading.Event = field(default_factory=threading.Event)
     test_ended: threading.Event = field(default_factory=threading.Event)
     tokens: list[str] = field(default_factory=list)
+    headers: list[tuple[str, str]] = field(default_factory=list)  # of the last request
     replies: dict[str, Any] = field(default_factory=dict)
 
     def kubeconfig(self, folder: Path, user: dict[str, Any], *contexts: str) -> Path:
@@ -248,6 +249,7 @@ def server() -> Iterator[Server]:
 
         def do_GET(self) -> None:
             new_server.tokens.append(str(self.headers["Authorization"]))
+            new_server.headers = self.headers.items()
             new_server.requested.set()
             if new_server.silent:
                 new_server.test_ended.wait(30)

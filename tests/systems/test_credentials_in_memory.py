@@ -206,20 +206,10 @@ def test_renewed_certificate_that_is_invalid_is_no_answer(server: Server, tmp_pa
     client.close()
 
 
-def test_key_stays_in_memory_on_an_old_kernel(server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """An old kernel does not know the flag that a hardened one requires."""
-    original, flags_used = os.memfd_create, []
-
-    def old_memfd_create(name: str, flags: int = os.MFD_CLOEXEC) -> int:
-        flags_used.append(flags)
-        if flags != os.MFD_CLOEXEC:
-            raise OSError(22, "Invalid argument")
-        return original(name, flags)
-
-    monkeypatch.setattr(os, "memfd_create", old_memfd_create)
-    client = wire(server.kubeconfig(tmp_path, embedded_credentials(PEM)))
+def test_chain_that_is_larger_than_a_pipe_is_loaded(server, tmp_path):
+    (tmp_path / "long.pem").write_text("a comment\n" * 20_000 + PEM.read_text())
+    client = wire(server.kubeconfig(tmp_path, embedded_credentials(tmp_path / "long.pem")))
     assert client.call("GET", "/", timeout=5).json == [common_name(PEM)]
-    assert len(flags_used) == 2
     client.close()
 
 

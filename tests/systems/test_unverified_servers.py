@@ -130,7 +130,7 @@ def test_server_without_tls_verification_is_rejected(tmp_path: Path, cluster: di
 def test_kubeconfig_that_others_can_read_is_rejected(tmp_path: Path, mode: int) -> None:
     """The error contains the command that fixes it."""
     real, link = tmp_path / "real config", tmp_path / "link"
-    real.write_text("contexts: [{name: a}]\n", encoding="utf-8")
+    real.write_text("contexts: [{name: a}]\nusers: [{name: a, user: {token: example}}]\n", encoding="utf-8")
     real.chmod(mode)
     link.symlink_to(real)
 
@@ -173,4 +173,4 @@ def test_file_of_root_can_be_shared_with_a_group(monkeypatch: pytest.MonkeyPatch
         return
     with pytest.raises(Usage) as caught:
         credential_files.require_private(Path("/etc/k3s.yaml"))
-    assert caught.value.hint == "install -D -m 600 /etc/k3s.yaml ~/.kube/k3s.yaml"
+    assert caught.value.hint == "install -D -m 600 -o 1000 /etc/k3s.yaml ~/.kube/k3s.yaml"

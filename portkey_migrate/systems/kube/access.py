@@ -12,26 +12,28 @@ import os
 import re
 import ssl
 import threading
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 from kubernetes.config.config_exception import ConfigException
 from kubernetes.config.dateutil import parse_rfc3339
 from kubernetes.config.exec_provider import ExecProvider
-from kubernetes.config.kube_config import ConfigNode, KubeConfigMerger
+from kubernetes.config.kube_config import ConfigNode
 from urllib3.util import create_urllib3_context
 
 from portkey_migrate.errors import NoKubeconfig, Usage
 from portkey_migrate.ports import Clock
 from portkey_migrate.systems.local.credential_files import require_private
+from portkey_migrate.systems.local.kubeconfig_files import entries_of, files_of
 
 RENEW_BEFORE = timedelta(minutes=5)  # credentials are renewed this long before they expire
 RENEW_INTERVAL = timedelta(seconds=30)  # the shortest time between two attempts, because a plugin can take seconds
 _TOKEN_FILE = timedelta(minutes=6)  # minus RENEW_BEFORE: a token file is read again after a minute, as kubectl does
-_NOEXEC_SEAL = 0x0008  # MFD_NOEXEC_SEAL in linux/memfd.h; `os` does not define it
 _PRIVATE_FILES = ("client-key", "tokenFile")
 _PEM = re.compile(r"-----BEGIN CERTIFICATE-----(.+?)-----END CERTIFICATE-----", re.DOTALL)
 
@@ -51,16 +53,11 @@ class Access:
     def __init__(self, kubeconfig: str, context: str, clock: Clock, *, unverified: bool = False) -> None:
         """`unverified`: accepts a server whose identity is not verified by TLS. By default, it is refused before anything is sent."""
         self._where, self._clock = f"context {context} of {kubeconfig}", clock
-        try:
-            merged = KubeConfigMerger(kubeconfig).config
-            named = merged["contexts"].get_with_name(context)["context"]
-            cluster = merged["clusters"].get_with_name(named["cluster"])
-            user = merged["users"].get_with_name(named["user"]) if named.safe_get("user") else ConfigNode("user", {}, cluster.path)
-        except (ConfigException, KeyError, TypeError, AttributeError):
-            raise NoKubeconfig(f"{self._where} cannot be used", hint="kubectl config get-contexts") from None
-        self._cluster: Mapping[str, Any] = cluster.value.get("cluster") or {}
-        self._user: Mapping[str, Any] = user.value.get("user") or {}
-        self._folder = Path(user.path).absolute().parent  # relative paths are relative to the file that contains them
+        named, cluster, user = entries_of(files_of(kubeconfig), context)
+        if named is None or cluster is None or (user is None and named.values.get("user")):
+            raise NoKubeconfig(f"{self._where} cannot be used", hint="kubectl config get-contexts")
+        self._cluster, self._user = cluster.values, user.values if user else {}
+        self._folder = (user or cluster).file.absolute().parent
         self.server = str(self._cluster.get("server") or "").rstrip("/")
         self.proxy = str(self._cluster.get("proxy-url") or "")
         self.tls_server_name = str(self._cluster.get("tls-server-name") or "")
@@ -72,7 +69,7 @@ class Access:
                 why="another server could get your credentials. Set its CA as certificate-authority-data, or accept the risk",
                 hint="migrate pin --replace --insecure-skip-tls-verify",
             )
-        self._authority = self._text(self._cluster, "certificate-authority", Path(cluster.path).absolute().parent)
+        self._authority = self._text(self._cluster, "certificate-authority", cluster.file.absolute().parent)
         self._lock = threading.Lock()
         self._credentials = self._sign_in()
         self._last_attempt, self._rejected = clock.now(), False
@@ -83,6 +80,15 @@ class Access:
         """SHA-256 of all CA certificates in the kubeconfig (DER). "": it contains none, or the server is not verified."""
         found = _PEM.findall(self._authority) if self.verified else []
         return hashlib.sha256(b"".join(base64.b64decode("".join(one.split())) for one in found)).hexdigest() if found else ""
+
+    @property
+    def impersonation(self) -> list[tuple[str, str]]:
+        """The headers with which the user acts as another one (kubernetes.io, "User impersonation")."""
+        user = self._user
+        extra = [(f"Impersonate-Extra-{quote(key, safe='')}", value) for key, values in (user.get("as-user-extra") or {}).items() for value in values]
+        groups = [("Impersonate-Group", group) for group in user.get("as-groups") or ()]
+        headers = [("Impersonate-User", user.get("as")), ("Impersonate-Uid", user.get("as-uid")), *groups, *extra]
+        return [(name, str(value)) for name, value in headers if value]
 
     @property
     def renewable(self) -> bool:
@@ -130,7 +136,7 @@ class Access:
                 context.load_default_certs()
             if certificate:
                 _load(context, certificate)
-        except (ssl.SSLError, ValueError) as error:
+        except (OSError, ValueError) as error:  # after a fault, OpenSSL tries to read the pipe again
             why = getattr(error, "reason", "") or type(error).__name__
             raise NoKubeconfig(f"a certificate or key of {self._where} cannot be used", why=why, hint="kubectl config view") from None
         return context
@@ -186,16 +192,24 @@ class Access:
 
 
 def _load(context: ssl.SSLContext, certificate: str) -> None:
-    """Loads a client certificate and its key. OpenSSL reads them only from a path, so they are written to a file that exists only in memory."""
-    with os.fdopen(_memory_file(), "w", encoding="utf-8") as file:
-        file.write(certificate)
-        file.flush()
-        context.load_cert_chain(f"/proc/self/fd/{file.fileno()}", password="")  # without a password, OpenSSL would ask for it on the terminal
+    """Loads a client certificate and its key. OpenSSL reads each from a path, and without a password it would ask for one on the terminal."""
+    with _as_pipe(certificate) as chain, _as_pipe(certificate) as key:
+        context.load_cert_chain(chain, key, password="")
 
 
-def _memory_file() -> int:
-    """Creates a file in memory. Kernels with `vm.memfd_noexec=2` require the flag, and kernels before 6.3 do not know it."""
+@contextmanager
+def _as_pipe(text: str) -> Iterator[str]:
+    """A path from which the text can be read once. A thread writes it, because a pipe holds only some kilobytes."""
+    reader, writer = os.pipe()
+
+    def write() -> None:
+        with suppress(BrokenPipeError), os.fdopen(writer, "w", encoding="utf-8") as stream:
+            stream.write(text)
+
+    thread = threading.Thread(target=write, daemon=True)
+    thread.start()
     try:
-        return os.memfd_create("client-certificate", os.MFD_CLOEXEC | _NOEXEC_SEAL)
-    except OSError:
-        return os.memfd_create("client-certificate")
+        yield f"/dev/fd/{reader}"
+    finally:
+        os.close(reader)
+        thread.join()

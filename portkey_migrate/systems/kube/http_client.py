@@ -7,6 +7,7 @@ The `kubernetes` library has no default timeout and repeats PUT and DELETE by it
 from __future__ import annotations
 
 import json
+import socket
 import ssl
 import threading
 from collections.abc import Callable, Iterator, Mapping
@@ -14,7 +15,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from http.client import HTTPException
 from typing import Any
-from urllib.parse import quote, urlencode, urlsplit
+from urllib.parse import quote, unquote, urlencode, urlsplit
 
 import urllib3
 from kubernetes.client.api_client import ApiClient
@@ -96,7 +97,7 @@ class HttpClient:
         self._transport, self._clock, self._context = transport, clock, context
         self._thread = threading.local()
         self.host = self.access.server
-        if self._configuration.proxy and urlsplit(self.host).scheme != "https":
+        if (self.access.proxy or self._configuration.proxy) and urlsplit(self.host).scheme != "https":
             raise NoKubeconfig(f"context {context}: {self.host} is behind a proxy and does not use TLS", why="the proxy could read the token")
         self._path = urlsplit(self.host).path.rstrip("/")  # a server can have a path: https://rancher.example/k8s/clusters/c-1
 
@@ -161,6 +162,8 @@ class HttpClient:
         preload_content: bool = True,
     ) -> Any:
         authorization = self.access.credentials().authorization
+        all_headers = urllib3.HTTPHeaderDict({"Accept": "application/json", "User-Agent": f"portkey-migrate/{__version__}", **headers})
+        all_headers.extend([*self.access.impersonation, *([("authorization", authorization)] if authorization else [])])
         calls, watches = self._pools()
         # A watch that ends early closes its connection. It has its own pool, so that the next call needs no new TLS handshake during a downtime.
         verb = method if preload_content else "WATCH"
@@ -171,12 +174,7 @@ class HttpClient:
                 method,
                 quote(f"{self._path}{path}", safe=_UNQUOTED) + (f"?{urlencode(query)}" if query else ""),
                 None if body is None else json.dumps(body).encode(),
-                {
-                    "Accept": "application/json",
-                    "User-Agent": f"portkey-migrate/{__version__}",
-                    **headers,
-                    **({"authorization": authorization} if authorization else {}),
-                },
+                all_headers,
                 retries=False,
                 redirect=False,
                 timeout=urllib3.Timeout(connect=CONNECT, read=timeout),
@@ -191,9 +189,10 @@ class HttpClient:
         if not getattr(self._thread, "pools", ()) or self._thread.certificate != certificate:
             self.close()
             managers = [ApiClient(self._configuration).rest_client.pool_manager for _ in range(2)]
-            for one in managers:
-                one.pool_classes_by_scheme = {"http": HTTPConnectionPool, "https": pool_over(self._transport, self.access.tls)}
-            self._thread.pools, self._thread.certificate = tuple(one.connection_from_url(self.host) for one in managers), certificate
+            pool = pool_over(self._transport, self.access.tls, self.access.proxy if _is_socks(self.access.proxy) else "")
+            for manager in managers:
+                manager.pool_classes_by_scheme = {"http": HTTPConnectionPool, "https": pool}
+            self._thread.pools, self._thread.certificate = tuple(manager.connection_from_url(self.host) for manager in managers), certificate
         pools: tuple[Any, ...] = self._thread.pools
         return pools
 
@@ -207,11 +206,26 @@ def _configured(access: Access) -> Any:
     if access.tls_server_name:
         configuration.tls_server_name = access.tls_server_name
     if access.proxy:
-        configuration.proxy = access.proxy
+        configuration.proxy = None if _is_socks(access.proxy) else access.proxy
     return configuration
 
 
-def pool_over(transport: Transport, tls: Callable[[], ssl.SSLContext] | None = None) -> type[HTTPSConnectionPool]:
+def _is_socks(proxy: str) -> bool:
+    return urlsplit(proxy).scheme in ("socks5", "socks5h")
+
+
+def _through_socks(proxy: str, host: str, port: int) -> socket.socket:
+    """The proxy looks the name up, as it does for kubectl."""
+    import socks
+
+    address = urlsplit(proxy)
+    user, password = (unquote(text) if text else None for text in (address.username, address.password))
+    place = {"proxy_type": socks.SOCKS5, "proxy_addr": address.hostname, "proxy_port": address.port, "proxy_rdns": True}
+    connection: socket.socket = socks.create_connection((host, port), CONNECT, proxy_username=user, proxy_password=password, **place)
+    return connection
+
+
+def pool_over(transport: Transport, tls: Callable[[], ssl.SSLContext] | None = None, socks_proxy: str = "") -> type[HTTPSConnectionPool]:
     """A pool class that asks `transport` for connections. `tls` returns the TLS context of real ones; without it, the pool's arguments apply."""
 
     class Connection(HTTPSConnection):
@@ -235,6 +249,9 @@ def pool_over(transport: Transport, tls: Callable[[], ssl.SSLContext] | None = N
                 return
             # The transport's connection carries plain HTTP, and urllib3 should not warn about that.
             self.sock, self.from_transport, self.is_verified = sock, True, True
+
+        def _new_conn(self) -> socket.socket:
+            return _through_socks(socks_proxy, self.host, self.port) if socks_proxy else super()._new_conn()
 
         @property
         def is_connected(self) -> bool:

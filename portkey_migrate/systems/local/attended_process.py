@@ -33,8 +33,8 @@ def run(argv: Sequence[str], timeout: float, attended: Attended) -> CommandResul
     try:
         interrupted = _attend(process, time.monotonic() + timeout, attended)
     finally:
-        # Its process id is not free before `wait`, so the group is still its own. A process that it left in the background would keep the lock.
-        with suppress(ProcessLookupError):
+        # A process that it left in the background would keep the lock. While there is one, no other group can get this id.
+        with suppress(ProcessLookupError, PermissionError):  # macOS refuses a signal to a group that has ended
             os.killpg(process.pid, signal.SIGKILL)
         status = process.wait()
         assert process.stdout is not None  # noqa: S101 (a pipe, see above)
@@ -49,8 +49,7 @@ def _attend(process: subprocess.Popen[bytes], ends: float, attended: Attended) -
     with selectors.DefaultSelector() as selector:
         selector.register(process.stdout, selectors.EVENT_READ)
         while True:
-            # Not `poll`, which would free its process id. Its output can stay open in a process that it left in the background.
-            ended = os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
+            ended = process.poll() is not None  # its output can stay open in a process that it left in the background
             if selector.select(0 if ended else _TICK):
                 data = os.read(process.stdout.fileno(), 1 << 16)
                 lines.feed(data)
@@ -65,7 +64,7 @@ def _attend(process: subprocess.Popen[bytes], ends: float, attended: Attended) -
             if not reason and not ended and (attended.stopping() or now >= ends):
                 reason, killed_at = (INTERRUPTED if attended.stopping() else TIMED_OUT), now + GRACE
                 os.killpg(process.pid, signal.SIGINT)
-            elif reason and now >= killed_at:
+            elif reason and not ended and now >= killed_at:
                 os.killpg(process.pid, signal.SIGKILL)
 
 

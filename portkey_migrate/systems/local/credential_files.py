@@ -24,5 +24,10 @@ def require_private(path: Path) -> None:
     raise Usage(
         f"{path} contains credentials, and other users of this machine can read it (mode {state.st_mode & 0o777:04o})",
         why="" if can_change else "it belongs to another user; make your own copy outside of any Git repository, and name that one instead",
-        hint=shell_line(["chmod", mode, path]) if can_change else f"install -D -m 600 {shell_word(path)} ~/.kube/{shell_word(path.name)}",
+        hint=shell_line(["chmod", mode, path]) if can_change else copy_command(path),
     )
+
+
+def copy_command(path: Path) -> str:
+    """Gives this user a private copy. It is outside the folder of the plan, which may be in Git."""
+    return f"install -D -m 600 -o {os.geteuid()} {shell_word(path)} ~/.kube/{shell_word(path.name)}"

@@ -1,4 +1,4 @@
-"""Output whose reader has ended, such as `head`, or `tee` after Ctrl-C. A move must not stop in its downtime because of that."""
+"""Output whose reader has ended, such as `head`, `tee` after Ctrl-C, or a closed terminal. A move must not stop in its downtime because of that."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ def write_to_stderr(text: str) -> None:
     try:
         sys.stderr.write(text)
         sys.stderr.flush()
-    except BrokenPipeError:
+    except OSError:  # also a terminal that was closed
         discard(sys.stderr)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from datetime import UTC
 from typing import Any
 
@@ -49,7 +50,8 @@ def prompt(*, no_input: bool) -> Callable[[str], str] | None:
 
     def ask(question: str) -> str:
         printing.question(question)
-        with interrupts.interruptible_question():
+        with interrupts.interruptible_question(), suppress(OSError):  # the terminal was closed
             return sys.stdin.readline()
+        return ""
 
     return ask

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from datetime import UTC
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -103,16 +103,22 @@ def journal_knows(state_folder: Path, subject: str) -> bool:
 def run(verb: str, shared: SharedOptions, subject: str | None, do: Callable[[Session], Any]) -> int:
     """Runs the command under the lock, with progress on stderr and the result on stdout. Returns the exit status."""
     from portkey_migrate import session
+    from portkey_migrate.cli.lost_terminal import LostTerminal
 
     printer = progress_output.ProgressPrinter(utc=shared.utc, events=shared.events)
-    options = shared.options()
-    with session.open(shared.plan_folder, shared.state_folder, options, printer.show, rolls_back=verb == "rollback") as opened:
+    options, terminal = shared.options(), LostTerminal(shared.state_folder)
+
+    def show(event: Mapping[str, Any]) -> None:
+        terminal.on_event(event)
+        printer.show(event)
+
+    with session.open(shared.plan_folder, shared.state_folder, options, show, rolls_back=verb == "rollback") as opened:
         world = opened.connections.name
         if words.world(world):
             printer.show({"event": "note", "text": words.world(world)})
         warn_unverified(shared.state_folder)
         try:
-            with interrupts.finish_current_step(opened.stop):
+            with interrupts.finish_current_step(opened.stop), terminal.ends_downtime(opened.apps_down(), opened.stop):
                 outcome = do(opened)
         except Interrupted as stopped:
             outcome = _after_interrupt(stopped, opened, printer, options, subject)

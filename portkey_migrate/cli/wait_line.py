@@ -2,21 +2,29 @@
 
 from __future__ import annotations
 
+import io
 import sys
 
 from rich.live_render import LiveRender
 from rich.text import Text
 
+from portkey_migrate.cli.closed_pipes import write_to_stderr
 from portkey_migrate.report.terminal import plain_console, terminal_of
 
 _CUT = "..."
+
+
+class _Stderr(io.TextIOBase):
+    def write(self, text: str) -> int:
+        write_to_stderr(text)
+        return len(text)
 
 
 class WaitLine:
     """One line on stderr that is updated in place. rich's `Live` is not used, because it hides the cursor, also beyond a killed command."""
 
     def __init__(self) -> None:
-        self._console = plain_console(stderr=True, force_terminal=True, color_system=None)
+        self._console = plain_console(file=_Stderr(), force_terminal=True, color_system=None)
         self._live = LiveRender("")
 
     def show(self, line: str) -> None:

@@ -1,4 +1,4 @@
-"""`state/guard.json`: what `migrate guard` has told, and which apps can no longer be rolled back without loss.
+"""`state/guard.json`: what `migrate guard` has told, what it has found wrong, and which apps can no longer be rolled back without loss.
 
 It is not in the journal, because only the command that holds the lock writes there.
 """
@@ -19,10 +19,21 @@ from portkey_migrate.journal import state_files
 if TYPE_CHECKING:
     from portkey_migrate.journal.rows import Transition
 
+#: How the keys of two findings go on after the subject: the app does not answer, and a command has left it down.
+DOWN, LEFT_DOWN = "down", "left-down"
+
 
 class GuardRecord(NamedTuple):
     told: frozenset[str]  # the keys of the findings that people know
     rollback_ended: dict[str, tuple[str, str]]  # subject → when (ISO 8601) and why a rollback can lose data
+    wrong: dict[str, tuple[str, str]] = {}  # noqa: RUF012 - never changed. The key of a finding of the last run → since when, and what
+
+    def still_wrong(self, subject: str, moves: Iterable[Transition]) -> dict[str, tuple[datetime, str]]:
+        """The same for one subject, by the end of the key, without what was found before its last transition."""
+        latest = max((move.ended or move.begun for move in moves), default=None)
+        own = {key.partition(":")[2]: found for key, found in self.wrong.items() if key.partition(":")[0] == subject}
+        times = {key: (datetime.fromisoformat(at), what) for key, (at, what) in own.items()}
+        return {key: found for key, found in times.items() if latest is None or found[0] >= latest}
 
     def why_ended(self, subject: str, moves: Iterable[Transition]) -> tuple[str, str]:
         """The same for one subject, ("", "") if there is no reason, or if the subject was rolled back since. `moves`: its transitions."""
@@ -51,11 +62,12 @@ def load(state: Path) -> GuardRecord:
     try:
         values: Any = json.loads(state_files.read(state / "guard.json"))
         ended = {str(subject): (datetime.fromisoformat(at).isoformat(), str(why)) for subject, (at, why) in values["rollbackEnded"].items()}
-        return GuardRecord(frozenset(map(str, values["told"])), ended)
+        wrong = {str(key): (datetime.fromisoformat(at).isoformat(), str(what)) for key, (at, what) in values.get("wrong", {}).items()}
+        return GuardRecord(frozenset(map(str, values["told"])), ended, wrong)
     except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError):
         return GuardRecord(frozenset(), {})
 
 
 def save(state: Path, record: GuardRecord) -> None:
-    values = {"told": sorted(record.told), "rollbackEnded": record.rollback_ended}
+    values = {"told": sorted(record.told), "rollbackEnded": record.rollback_ended, "wrong": record.wrong}
     state_files.replace(state / "guard.json", json.dumps(values, indent=1).encode())

@@ -63,3 +63,8 @@ def _finished(transitions: Sequence[Any], began: str, ended: str) -> list[Outage
 def _newest(seconds: Iterable[float]) -> float | None:
     measured = list(seconds)
     return measured[-1] if measured else None
+
+
+def is_down(moves: Iterable[Any]) -> bool:
+    """Whether one of the transitions of an app has begun a downtime that has not ended."""
+    return any(move.down_from and not move.down_to for move in moves)

@@ -72,6 +72,7 @@ class Report(NamedTuple):
     tz: tzinfo | None = None
     products: str = ""  # of both clusters
     untrusted: str = ""  # why no command acts on this journal
+    not_working: tuple[str, ...] = ()  # the moved apps that did not answer `migrate guard`
 
     def down(self) -> list[str]:
         """A sentence for each app that is down, the longest outage first, and one for all that wait for the machines."""

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN
 from portkey_migrate.model.tasks import method_text, waits_for_talos
 from portkey_migrate.report import next_commands, rollback_end, serving, words
 from portkey_migrate.report.rollback_end import RollbackEnd
@@ -57,6 +58,7 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     apps = [one for one in statuses if one.subject.startswith("app/")]
     chosen = [one for one in statuses if one.subject == only] if only else statuses
     moves = {id_: move for id_, move in moving.items() if id_ == only} if only else moving
+    found = {id_: guard.still_wrong(id_, known[id_].moves()) for id_ in known} if guard and guard.wrong and not snapshot.untrusted else {}
     return Report(
         plan=str(snapshot.plan.get("name", "")),
         world=snapshot.world,
@@ -64,7 +66,8 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         state_folder=state_folder,
         now=now,
         headline=_headline(apps, serving_, known, (now, tz), locked=locked),
-        sentences=_sentences(snapshot, moving, statuses, now, tz, locked=locked),
+        sentences=_sentences(snapshot, moving, statuses, now, tz, locked=locked) + _found_by_guard(found, tz),
+        not_working=tuple(id_ for id_, findings in found.items() if DOWN in findings),
         phases=[one for one in statuses if one.subject.startswith("phase/")],
         apps=apps,
         others=[one for one in statuses if not one.subject.startswith(("app/", "phase/")) and (one.symbol != "○" or one.subject == only)],
@@ -79,6 +82,12 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         tz=tz,
         untrusted=snapshot.untrusted,
     )
+
+
+def _found_by_guard(found: Mapping[str, Mapping[str, tuple[datetime, str]]], tz: tzinfo | None) -> list[str]:
+    """That an app was left down is in the journal, and is shown from there."""
+    findings = (finding for of_app in found.values() for kind, finding in of_app.items() if not kind.startswith(LEFT_DOWN))
+    return [f"{what} (found by `migrate guard`, {words.moment(at, tz)})." for at, what in findings]
 
 
 def newest(snapshot: Any) -> datetime | None:

@@ -206,6 +206,8 @@ def _headline(report: Report, down: Sequence[str], uncertain: Sequence[str], com
         return "unknown", "It is unknown whether all apps are available"
     if down:
         return "down", f"{down[0]} is not available" if len(down) == 1 else f"{len(down)} apps are not available"
+    if broken := [subject.partition("/")[2] for subject in report.not_working]:
+        return "down", f"{broken[0]} did not answer at the last check" if len(broken) == 1 else f"{len(broken)} apps did not answer at the last check"
     if uncertain:
         return "unknown", f"{uncertain[0]} may not be available" if len(uncertain) == 1 else f"{len(uncertain)} apps may not be available"
     if report.apps and not coming:

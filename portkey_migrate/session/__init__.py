@@ -23,7 +23,7 @@ from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.engine.waivers import Waiver
 from portkey_migrate.errors import MigrateError, Unreachable, Usage
-from portkey_migrate.journal import formats, seal
+from portkey_migrate.journal import formats, outages, seal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Plan
 from portkey_migrate.session import notifications, recorded_plan
@@ -96,6 +96,10 @@ class Session:
         self.clusters.command = what
         self.journal.set_activity(what)
         self.journal.flush()
+
+    def apps_down(self) -> list[str]:
+        """The apps that an earlier command has left down in the middle of a transition."""
+        return [move.subject for move in self.journal.open_transitions() if outages.is_down(self.journal.transitions(move.subject))]
 
     def stop(self) -> None:
         """Ends the command after the current step."""

@@ -16,10 +16,10 @@ from portkey_migrate.checks.app import pods_of
 from portkey_migrate.engine.rollback_question import new_images
 from portkey_migrate.engine.waiting import repeat_until_final
 from portkey_migrate.errors import MigrateError, Unreachable
-from portkey_migrate.journal import guard_file
-from portkey_migrate.journal.guard_file import GuardRecord
+from portkey_migrate.journal import guard_file, lock, outages
+from portkey_migrate.journal.guard_file import LEFT_DOWN, GuardRecord
 from portkey_migrate.model import AppInventory
-from portkey_migrate.report import messages
+from portkey_migrate.report import messages, words
 from portkey_migrate.report.messages import Message
 from portkey_migrate.session.notifications import Notifications
 from portkey_migrate.steps import Step
@@ -63,7 +63,7 @@ class Guard:
     def run(self, due: Sequence[Finding]) -> None:
         """`due`: findings that need no cluster. Tells people about each finding once."""
         known = guard_file.load(self.state)
-        findings, unchecked = [*due, *self._soaks()], list[str]()
+        findings, unchecked = [*due, *self._soaks(), *self._left_down()], list[str]()
         for subject in self._moved_apps():
             try:
                 findings += self._app(subject)
@@ -76,7 +76,7 @@ class Guard:
         unsent = self._tell()
         told = {finding.key for finding in findings if finding.message not in unsent}
         told |= {key for key in known.told if key.startswith(tuple(unchecked))}
-        record = GuardRecord(frozenset(told), self._ended(known, findings))
+        record = GuardRecord(frozenset(told), self._ended(known, findings), self._wrong(known, findings, unchecked))
         if record != known:
             guard_file.save(self.state, record)
 
@@ -99,6 +99,15 @@ class Guard:
         old = {subject.id: known.why_ended(subject.id, journal.transitions(subject.id)) for subject in self._moved_apps()}
         return {subject: why if why[0] else new[subject] for subject, why in old.items() if why[0] or subject in new}
 
+    def _wrong(self, known: GuardRecord, findings: Sequence[Finding], unchecked: Sequence[str]) -> dict[str, tuple[str, str]]:
+        """For `status`. A finding keeps the time at which it was first made, unless its app has moved since."""
+        wrong = {key: found for key, found in known.wrong.items() if key.startswith(tuple(unchecked))}
+        for finding in (finding for finding in findings if finding.is_wrong):
+            subject, _, kind = finding.key.partition(":")
+            since, _ = known.still_wrong(subject, self.viewer.subjects.journal.transitions(subject)).get(kind, (self._now, ""))
+            wrong[finding.key] = since.isoformat(), finding.message.title
+        return wrong
+
     # ---- findings ----
 
     @property
@@ -109,6 +118,15 @@ class Guard:
         for subject in self.viewer.subjects.journal.subjects():
             if subject.gate == "soak" and subject.soak_until is not None and subject.soak_until <= self._now:
                 yield Finding(f"soak:{subject.id}:{subject.soak_until.isoformat()}", messages.soak_over(subject.id))
+
+    def _left_down(self) -> Iterator[Finding]:
+        """The apps that an interrupted command has left down. If everything moves at once, apps wait between two commands by design."""
+        journal = self.viewer.subjects.journal
+        for move in journal.open_transitions():
+            if move.subject.startswith("app/") and outages.is_down(journal.transitions(move.subject)) and not lock.is_held(self.state):
+                title = f"{move.subject.partition('/')[2]} is down, and no command is running"
+                text = f"Run `migrate advance {words.arguments(move.subject)}` or `migrate rollback {words.arguments(move.subject)}`."
+                yield Finding(f"{move.subject}:{LEFT_DOWN}:{move.id}", messages.problem(move.subject, title, text), is_wrong=True)
 
     def _moved_apps(self) -> list[Subject]:
         """The apps that Talos serves. An app that is moving now is left to the command that moves it."""

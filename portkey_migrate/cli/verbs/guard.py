@@ -28,8 +28,9 @@ _NOTICE = timedelta(days=1)
 def command(**values: Any) -> int:
     """Checks the apps that have moved, and tells people once about what is new. For cron or a systemd timer.
 
-    It finds an app that does not answer, runs on K3s again or is synced there again, a new image after which a rollback can lose data, and a soak
-    that is over. It also announces the next window, one day before. It changes no cluster. Exit 9 as long as something is wrong.
+    It finds an app that does not answer, that an interrupted command has left down, or that runs or is synced on K3s again. It finds a new image
+    after which a rollback can lose data, and a soak that is over. It also announces the next window, one day before.
+    It changes no cluster. Exit 9 as long as something is wrong.
     """
     from portkey_migrate import session
     from portkey_migrate.journal import guard_file, seal

@@ -1,0 +1,49 @@
+"""SIGHUP and SIGTERM end a command at once, unless an app is down."""
+
+import signal
+import subprocess
+import sys
+
+import pytest
+
+pytestmark = pytest.mark.world("subprocess")
+
+_COMMAND = """
+import signal, sys
+from pathlib import Path
+from portkey_migrate.cli.lost_terminal import LostTerminal
+
+signal.signal(signal.SIGHUP, signal.SIG_DFL)
+terminal = LostTerminal(Path.cwd())
+with terminal.ends_downtime(sys.argv[1].split(), lambda: print("stop", flush=True)):
+    for word in sys.argv[2:]:
+        if word.startswith("SIG"):
+            signal.raise_signal(signal.Signals[word])
+        else:
+            print(word, flush=True)
+            terminal.on_event({"event": word, "subject": "app/notes"})
+"""
+
+
+def run(folder, events, down=""):
+    ended = subprocess.run([sys.executable, "-c", _COMMAND, down, *events.split()], cwd=folder, capture_output=True, text=True, check=False)
+    return ended.returncode, " ".join(ended.stdout.split())
+
+
+@pytest.mark.parametrize(
+    ("down", "events", "result"),
+    [
+        ("", "down up SIGHUP state", (-signal.SIGHUP, "down up")),
+        ("", "down SIGTERM state up state", (0, "down state up state stop")),
+        ("app/notes", "SIGTERM up state", (0, "up state stop")),
+        ("", "down SIGTERM SIGTERM up", (-signal.SIGTERM, "down")),
+    ],
+)
+def test_command_ends_when_no_app_is_down(tmp_path, down, events, result):
+    assert run(tmp_path, events, down) == result
+
+
+def test_output_goes_to_a_file_after_the_terminal_was_closed(tmp_path):
+    assert run(tmp_path, "down SIGHUP SIGHUP up state") == (0, "down")
+    logged = (tmp_path / "runs" / "without-terminal.log").read_text().split("\n")
+    assert logged == ["", "SIGHUP: going on until the users of app/notes are served.", "up", "state", "stop", ""]

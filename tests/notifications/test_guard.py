@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -87,3 +87,16 @@ def test_checked_apps_are_counted(guard: Guard, monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setattr(Guard, "_app", lambda *_: [])
     guard.run([])
     assert (guard.checked, guard.new) == (1, [])
+
+
+def test_finding_keeps_its_time_until_its_app_moves_or_works_again(guard, monkeypatch):
+    earlier = NOW - timedelta(hours=1)
+    guard_file.save(guard.state, GuardRecord(frozenset({DOWN.key}), {}, {DOWN.key: (earlier.isoformat(), DOWN.message.title)}))
+    monkeypatch.setattr(Guard, "_app", lambda *_: [DOWN])
+    guard.run([])
+    record = guard_file.load(guard.state)
+    assert record.still_wrong("app/grocy", []) == {"down": (earlier, DOWN.message.title)}
+    assert record.still_wrong("app/grocy", [SimpleNamespace(ended=NOW)]) == {}
+    monkeypatch.setattr(Guard, "_app", lambda *_: [])
+    guard.run([])
+    assert guard_file.load(guard.state).wrong == {}

@@ -6,7 +6,18 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from portkey_migrate.apps.ingress_address import controller_address, is_controller_service, published_addresses
-from portkey_migrate.apps.routes import ANY_HOST, GATEWAY_API, GATEWAY_ROUTES, Manifest, covers, entry_points_of, protocol_of, tls_of
+from portkey_migrate.apps.routes import (
+    ANY_HOST,
+    GATEWAY_API,
+    GATEWAY_ROUTES,
+    ROUTE_KINDS,
+    Manifest,
+    covers,
+    entry_points_of,
+    protocol_of,
+    rules_of,
+    tls_of,
+)
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import NotServed, Unreachable
 from portkey_migrate.model import Host, Side, value_at
@@ -175,6 +186,16 @@ def current_address(context: Context, side: Side, host: Host) -> str:
     """The address at which a cluster serves a host now; "" if none is found."""
     servers = route_servers(context, side)
     return servers.address(host.served_by, servers.get(ObjectKey("Ingress", host.namespace, host.ingress)) if host.kind == "Ingress" else None)
+
+
+def host_names(context: Context, side: str) -> set[str]:
+    """The hosts of all routes of a cluster."""
+    routes = {
+        ObjectKey(kind, route["metadata"]["namespace"], route["metadata"]["name"]): route
+        for kind in ROUTE_KINDS
+        for route in readable(context, side, kind) or ()
+    }
+    return {rule.host for key in routes for rule in rules_of(key, routes)}
 
 
 def readable(context: Context, side: str, kind: str) -> Sequence[Manifest] | None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from urllib.parse import urlsplit
 
 from portkey_migrate.apps.downtime import estimate
+from portkey_migrate.apps.route_addresses import host_names
+from portkey_migrate.apps.routes import ANY_HOST, covers
 from portkey_migrate.checks import check
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Unreachable
@@ -37,8 +39,7 @@ def exports_are_elsewhere(context: Context) -> CheckResult:
     services = context.list("source", "Service")
     served = {str(one.get("ip")) for service in services for one in value_at(service, "status.loadBalancer.ingress") or []}
     served |= {str(address) for service in services for address in value_at(service, "spec.externalIPs") or []}
-    names = {str(rule.get("host")) for ingress in context.list("source", "Ingress") for rule in ingress["spec"].get("rules") or []}
-    if host and host in served | names:
+    if host and (host in served or any(name != ANY_HOST and covers(name, host) for name in host_names(context, "source"))):
         return block(f"K3s serves {host}, where the exports are", "phases/migration.yaml: all-at-once: exports", **values)
     place = f"the exports are on {host}" if host else "the exports are in a folder of this machine"
     return _warning_about_key(context) or ok(place, **values)

@@ -25,7 +25,7 @@ def rollback_is_possible(context: Context) -> CheckResult:
     schedulable = [node for node in nodes if is_node_ready(node) and not node["spec"].get("unschedulable")]
     if not schedulable:
         missing.append(f"none of {len(nodes)} nodes of the source can run Pods")
-    wanted = [ref for host in inventory.hosts for ref in (host.ref("source"), Ref("source", "Service", host.namespace, host.service))]
+    wanted = [*inventory.routes, *dict.fromkeys(host.service_ref("source") for host in inventory.hosts if host.service)]
     wanted += [context.application("source", name) for name in inventory.applications] if context.uses("source", ARGOCD) else []
     wanted += [Ref("source", *name.split("/")) for name in inventory.deployed_by]
     wanted += [member.ref("source") for member in inventory.members]

@@ -20,7 +20,10 @@ def read_open_ports(app: App, assignment: Assignment, workloads: Sequence[Worklo
     created = [key for key in assigned.created if key.kind == "Service" and any(selects(objects[key], workload) for workload in workloads)]
     keys = [key for key in (*assigned.of_kind("Service"), *created) if value_at(objects[key], "spec.type") in ("NodePort", "LoadBalancer")]
     own = [key for key in keys if key in assigned.owned and not app.installed]
-    return tuple(port for key in keys for port in _ports_of(key, assignment, moves=key in own and _can_move(key, own, assignment, context)))
+    moving = [key for key in own if can_move(key, own, assignment)]
+    if moving and context.has_target and not pools_of(context, "target") and not unread_pool_kinds(context, "target"):
+        moving = []
+    return tuple(port for key in keys for port in _ports_of(key, assignment, moves=key in moving))
 
 
 def _ports_of(key: ObjectKey, assignment: Assignment, *, moves: bool) -> Iterator[OpenPort]:
@@ -31,8 +34,8 @@ def _ports_of(key: ObjectKey, assignment: Assignment, *, moves: bool) -> Iterato
         yield OpenPort(key.namespace, key.name, protocol, int(port["port"]), node_port, addresses, moves, is_local)
 
 
-def _can_move(key: ObjectKey, own: Sequence[ObjectKey], assignment: Assignment, context: Context) -> bool:
-    """Whether a Service has one address from a pool, which no other app has, and Talos can give it to a Service too."""
+def can_move(key: ObjectKey, own: Sequence[ObjectKey], assignment: Assignment) -> bool:
+    """Whether a Service has one address from a pool, which only Services among `own` have."""
     index, addresses = assignment.index, published_addresses(assignment.objects[key])
     if len(addresses) != 1:
         return False
@@ -41,6 +44,4 @@ def _can_move(key: ObjectKey, own: Sequence[ObjectKey], assignment: Assignment, 
     if addresses[0] in of_nodes or not any(pool.contains(addresses[0]) for pool in pools):
         return False
     holders = {other: held for other in index.of_kind("Service") if addresses[0] in (held := published_addresses(assignment.objects[other]))}
-    if any(other not in own or held != addresses for other, held in holders.items()):
-        return False
-    return not context.has_target or bool(pools_of(context, "target") or unread_pool_kinds(context, "target"))
+    return all(other in own and held == addresses for other, held in holders.items())

@@ -19,6 +19,7 @@ from portkey_migrate.engine.rollback_question import data_loss_warning
 from portkey_migrate.errors import Refused, Unreachable
 from portkey_migrate.journal.rows import NewRow, Row, Subject
 from portkey_migrate.model import AppInventory, Host, Inventory, Ref, value_at
+from portkey_migrate.model.inventory import HTTP
 from portkey_migrate.nodes.machine_data import only_node, selects_node
 from portkey_migrate.steps import items
 
@@ -154,8 +155,9 @@ class RollbackNeeds:
             if silent := self._silent_nodes():
                 return f"{' and '.join(silent)} {'is' if len(silent) == 1 else 'are'}"
             raise Refused(f"Talos is not off: it answers, and all nodes that {self.subject.id} uses are ready", hint=self._command)
-        if inventory is not None and inventory.target_address and any(_answers(context, inventory.target_address, host) for host in inventory.hosts):
-            what = f"Talos is not off: its API server is silent, but {self.subject.name} answers at {inventory.target_address}"
+        places = ((inventory.address_of(host, "target"), host) for host in inventory.hosts if host.protocol == HTTP) if inventory is not None else ()
+        if address := next((address for address, host in places if address and _answers(context, address, host)), ""):
+            what = f"Talos is not off: its API server is silent, but {self.subject.name} answers at {address}"
             raise Refused(what, why="The app can still write there. Switch off all machines of Talos", hint=f"{self._command} {TALOS_IS_OFF}")
         return "all machines of Talos are"
 
@@ -217,7 +219,7 @@ def _nodes_of_volumes(context: Context) -> list[str]:
 def _answers(context: Context, address: str, host: Host) -> bool:
     """A load balancer in front of Talos can send errors of its own."""
     try:
-        status = context.fetch(address, host.name, host.path or "/", port=host.public_port).status
+        status = context.fetch(address, host.asked_name, host.path or "/", port=host.public_port).status
     except Unreachable:
         return False
     return HTTPStatus.OK <= status < HTTPStatus.INTERNAL_SERVER_ERROR and status != HTTPStatus.NOT_FOUND

@@ -6,11 +6,13 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from portkey_migrate.apps.ingress_address import published_addresses
 from portkey_migrate.apps.routes import Backend, rules_of
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.mounts import Mount, pod_specs, volume_of
 from portkey_migrate.discovery.object_index import labels_of
 from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.discovery.open_ports import can_move
 from portkey_migrate.discovery.selection import Selecting
 from portkey_migrate.model import Selector, value_at
 from portkey_migrate.plan.secrets import hide
@@ -56,6 +58,7 @@ class FoundApp:
     calls: tuple[str, ...]  # other apps
     nodes: tuple[str, ...]  # a node selector: the only nodes that can run it; (): any
     addresses: tuple[str, ...]  # of its Services of type LoadBalancer
+    moving_addresses: tuple[str, ...] = ()  # those of them that move with it, if Talos has a pool
 
     @property
     def namespaces(self) -> tuple[str, ...]:
@@ -80,6 +83,7 @@ def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount],
     called = (assignment.places[service].apps for workload in app.workloads for service in assignment.calls_of(workload))
     services = (assignment.objects[key] for key in app.of_kind("Service"))
     addresses = (place.get("ip") for service in services for place in value_at(service, "status.loadBalancer.ingress") or [])
+    own_services = [key for key in app.owned if key.kind == "Service"]
     return FoundApp(
         name=app.name,
         workloads=app.workloads,
@@ -91,6 +95,7 @@ def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount],
         calls=tuple(sorted({name for apps in called if app.name not in apps for name in apps})),
         nodes=_nodes(app, assignment),
         addresses=tuple(dict.fromkeys(filter(None, addresses))),
+        moving_addresses=tuple(published_addresses(assignment.objects[key])[0] for key in own_services if can_move(key, own_services, assignment)),
     )
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from portkey_migrate.apps.address_pools import LOAD_BALANCERS
 from portkey_migrate.inspection import installs
 from portkey_migrate.inspection.apps import FoundApp
 from portkey_migrate.inspection.home import Home
@@ -132,7 +133,10 @@ def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
     # The conversion of the last server checks the names too.
     if any(app.hosts for app in home.apps) and not (address_moves and machines):
         yield Item({"task": "names-lead-to-talos"}, "says which DNS records to change, and checks them")
-    if moved := [f"{app.name} ({', '.join(app.addresses)})" for app in home.apps if app.addresses]:
+    has_pool = home.target is None or home.target.all(*(product.pool_kind for product in LOAD_BALANCERS))
+    moving = {address for app in home.apps if has_pool and not app.installed for address in app.moving_addresses}
+    ending = {app.name: [address for address in app.addresses if address not in moving] for app in home.apps}
+    if moved := [f"{name} ({', '.join(addresses)})" for name, addresses in ending.items() if addresses]:
         question = f"These apps have an address of their own, which ends with K3s: {', '.join(moved)}. Do their clients use the one on Talos?"
         yield Item({"task": "clients-use-new-addresses", "ask": question})
     if machines:

@@ -155,6 +155,14 @@ def test_route_of_traefik_brings_all_that_it_names_also_through_other_objects():
     assert (inventory.route_namespaces, inventory.hosts[0].service) == (("auth", "net-guard"), "wiki")
 
 
+def test_redirect_and_route_in_another_namespace_do_not_block_a_rollback():
+    rules = [{"backendRefs": [{**BACKEND[0], "namespace": "wiki"}]}]
+    ready = manifest("Node//first", status={"conditions": [{"type": "Ready", "status": "True"}]})
+    redirect = traefik_route("Host(`old.test`)", rule={"services": []})
+    result = clusters_with(gateway_route(namespace="web", rules=rules), redirect, ready).check("rollback-is-possible")
+    assert result.verdict == "ok", result.message
+
+
 def test_only_ingresses_of_the_replaced_controller_change_their_class():
     routes = [
         {**ingress("wiki", name, "wiki"), "spec": {**ingress("wiki", name, "wiki")["spec"], "ingressClassName": name}} for name in ("traefik", "vpn")

@@ -228,15 +228,16 @@ def test_applications_are_listed_on_talos_as_on_k3s(home_of: HomeOf, tmp_path: P
     assert "other-apps-are-listed" in load(folder).tasks
 
 
-def test_new_addresses_of_services_are_asked_for_before_k3s_ends(home_of: HomeOf, tmp_path: Path) -> None:
+@pytest.mark.parametrize(("address", "is_in_a_pool"), [("10.1.0.207", True), ("10.1.0.99", False)])
+def test_address_that_cannot_move_is_asked_for_before_k3s_ends(home_of: HomeOf, tmp_path: Path, address: str, *, is_in_a_pool: bool) -> None:
     def change(objects: dict[str, Any]) -> None:
         service = next(one for one in objects["Service"] if one["metadata"]["name"] == "wiki")
         service["spec"]["type"] = "LoadBalancer"
-        service["status"] = {"loadBalancer": {"ingress": [{"ip": "10.1.0.207"}]}}
+        service["status"] = {"loadBalancer": {"ingress": [{"ip": address}]}}
 
     folder = write(changed(home_of("rack"), change, with_target=True), tmp_path)
-    assert "clients reach it at 10.1.0.207" in (folder / "phases" / "apps.yaml").read_text()
-    assert "clients-use-new-addresses" in [item.subject.partition("/")[2] for row in load(folder).phases[-1].items for item in row]
+    assert f"clients reach it at {address}" in (folder / "phases" / "apps.yaml").read_text()
+    assert ("clients-use-new-addresses" in load(folder).tasks) != is_in_a_pool
 
 
 def test_charts_of_the_operator_can_contain_what_is_there_already(home_of: HomeOf, tmp_path: Path) -> None:

@@ -162,11 +162,11 @@ def permissions_suffice(context: Context) -> CheckResult:
         return unknown("neither an app nor a node is known here", cluster="both")
     checked, lacking, optional = 0, [], []
     # A cluster that does not exist yet will give `migrate` all permissions.
+    rules = {side: context.ask(side, "rules")["rules"] for side in context.sides}  # they save a request for each permission that they contain
     for permission in (one for one in permissions_of(context) if one.side in context.sides):
         checked += 1
-        if context.ask(
-            permission.side, "can-i", verb=permission.verb, kind=permission.kind, namespace=permission.namespace, subresource=permission.subresource
-        )["allowed"]:
+        wanted = {"verb": permission.verb, "kind": permission.kind, "namespace": permission.namespace, "subresource": permission.subresource}
+        if context.ask(permission.side, "can-i", **wanted, rules=rules[permission.side])["allowed"]:
             continue
         if permission.without_it:
             optional.append(f"{permission}: without it, {permission.without_it}")

@@ -123,6 +123,8 @@ class Cluster:
         match question:
             case "version":
                 return {"gitVersion": self.version}
+            case "rules":
+                return {"rules": []}
             case "can-i":
                 resource = "/".join(filter(None, (values["kind"], values["subresource"])))
                 return {"allowed": (values["verb"], resource) not in self.denied, "reason": ""}

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from portkey_migrate.journal.rows import Row
 
 
 @dataclass
@@ -13,7 +17,7 @@ class Hooks:
     stopping: Callable[[], bool] = lambda: False
     has_outage: bool = False  # the steps after the operator's confirmation take the app down
 
-    def before_attempt_is_sent(self) -> None:
+    def before_attempt_is_sent(self, row: Row) -> None:
         """Called after the attempt is written to disk and before its request is sent."""
 
     def before_confirmation(self) -> None:

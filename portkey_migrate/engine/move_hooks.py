@@ -12,11 +12,12 @@ from portkey_migrate.engine.estimates import fill_in
 from portkey_migrate.engine.hooks import Hooks
 from portkey_migrate.engine.rollback_rows import is_switchover
 from portkey_migrate.model.results import FOR_THE_QUESTION
+from portkey_migrate.steps.stand_ins import is_stand_in
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.preconditions import Preconditions
     from portkey_migrate.engine.subjects import Subjects
-    from portkey_migrate.journal.rows import Subject, Transition
+    from portkey_migrate.journal.rows import Row, Subject, Transition
     from portkey_migrate.recipes import Method
 
 
@@ -56,6 +57,7 @@ class MoveHooks(Hooks):
     over_limit_at_start: dict[str, bool] = field(kw_only=True)  # by subject: whether its outage was too long when this command began
 
     def __post_init__(self) -> None:
+        self._has_runbook = False
         subjects = self.preconditions.subjects
         has_limit = bool(subjects.entry(self.subject).outage) and self.has_outage and self.transition.direction == "forward"
         applies = has_limit and not subjects.switchover_attempted(self.subject)
@@ -65,8 +67,11 @@ class MoveHooks(Hooks):
             left = self._limit.seconds_left()
             self.over_limit_at_start[self.subject.id] = left is not None and left <= 0
 
-    def before_attempt_is_sent(self) -> None:
-        self.write_runbook()
+    def before_attempt_is_sent(self, row: Row) -> None:
+        """A rollback adds nothing to the runbook. Stand-ins are added with the next step, because there can be thousands."""
+        if not self._has_runbook or not (self.transition.direction == "back" or is_stand_in(row.item)):
+            self.write_runbook()
+        self._has_runbook = True
 
     def before_confirmation(self) -> None:
         self.preconditions.refuse_while_others_unfinished(self.subject)

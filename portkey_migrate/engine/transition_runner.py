@@ -426,7 +426,7 @@ class TransitionRunner:
             doubt_until = row.sent_at + timedelta(seconds=SERVER_TIMEOUT)
         self._record_outage_start(item)
         row = self.journal.attempt(row, change, undo, under, doubt_until)
-        self.hooks.before_attempt_is_sent()
+        self.hooks.before_attempt_is_sent(row)
         log.attempt(self.context.clock, row.attempt, call=sending.call, object=str(sending.ref))
         token = f"{row.transition}.{row.n}#{row.attempt}"
         try:

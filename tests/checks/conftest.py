@@ -117,14 +117,12 @@ class Cluster:
         if question == "all-objects":
             served = [obj for obj in self.objects.values() if obj["kind"] not in self.unserved]
             return all_objects(served, dict.fromkeys(self.hidden, "forbidden"))
-        return self._answer(question, values)
+        return {"rules": []} if question == "rules" else self._answer(question, values)
 
     def _answer(self, question: str, values: Mapping[str, Any]) -> Mapping[str, Any]:
         match question:
             case "version":
                 return {"gitVersion": self.version}
-            case "rules":
-                return {"rules": []}
             case "can-i":
                 resource = "/".join(filter(None, (values["kind"], values["subresource"])))
                 return {"allowed": (values["verb"], resource) not in self.denied, "reason": ""}

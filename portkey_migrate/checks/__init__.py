@@ -96,6 +96,7 @@ def check(
 def _load() -> None:
     for module in pkgutil.iter_modules(__path__):
         importlib.import_module(f"{__name__}.{module.name}")
+    importlib.import_module("portkey_migrate.rerouting.checks")  # those that only moves of earlier releases have
 
 
 def registry() -> dict[str, CheckDefinition]:

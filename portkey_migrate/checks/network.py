@@ -11,7 +11,7 @@ from portkey_migrate.apps.answer_differences import Difference, Severity, descri
 from portkey_migrate.apps.answer_record import Comparison, Recorded, Request
 from portkey_migrate.apps.dns_names import look_up
 from portkey_migrate.apps.places import Place, ready_pods_behind
-from portkey_migrate.checks import check, probe_route
+from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of, pods_are_ready
 from portkey_migrate.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.cluster.names import MADE_BY_FIELD
@@ -19,6 +19,7 @@ from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Ref, Side, value_at
 from portkey_migrate.model.results import RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.model.tasks import ROLLING
+from portkey_migrate.rerouting import probe_checks
 from portkey_migrate.text.quoting import listed, shell_word, visible
 
 #: On the way forward, every difference is waited for.
@@ -33,8 +34,8 @@ _SHORTEST_PAUSE, _PAUSE = 0.03, 0.5
 @check(scenario="host-not-answering", reads=("source",), sources="facts/kubernetes#requests-through-the-api-server")
 def hosts_answer_before_the_move(context: Context) -> CheckResult:
     """Records how each host, path and port answers on K3s. None fails, and behind a login or a redirect the app's Service answers too."""
-    if probe_route.is_used(context):
-        return probe_route.hosts_answer_before_the_move(context)
+    if probe_checks.is_used(context):
+        return probe_checks.hosts_answer_before_the_move(context)
     inventory = inventory_of(context)
     recorded, without_address = answer_record.read_answers(context, inventory)
     shown = {entry.place.backend for entry in recorded if entry.answer.is_success}
@@ -77,8 +78,8 @@ def _doubts(hidden: Sequence[Recorded]) -> Iterator[str]:
 @check(scenario="target-ingress-down", timeout=30.0, sources="facts/kubernetes#requests-through-the-api-server")
 def target_ingress_answers(context: Context) -> CheckResult:
     """The routes and ports of Talos answer as those of K3s did. Until the switchover they lead to the app on K3s, through its relay."""
-    if probe_route.is_used(context):
-        return probe_route.target_ingress_answers(context)
+    if probe_checks.is_used(context):
+        return probe_checks.target_ingress_answers(context)
     comparison = Comparison(context, inventory_of(context), context.subject, addresses_as_now=True)
     requests = [*comparison.at_addresses("target", comparison.places, serves=False), *comparison.at_services("target", comparison.hidden, own=False)]
     result = compare(comparison, "target-ingress-answers", requests, ANY_DIFFERENCE, "target")
@@ -96,8 +97,8 @@ def target_ingress_answers(context: Context) -> CheckResult:
 )
 def app_answers_on_target(context: Context) -> CheckResult:
     """The app on Talos answers as it did on K3s, before the users of K3s are led to it."""
-    if probe_route.is_used(context):
-        return probe_route.app_answers_on_target(context)
+    if probe_checks.is_used(context):
+        return probe_checks.app_answers_on_target(context)
     comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
     # While the app still runs on K3s, a relay may be what answers through the routes of Talos.
     places = comparison.backends if _runs_on_k3s(comparison) else comparison.hidden
@@ -108,8 +109,8 @@ def app_answers_on_target(context: Context) -> CheckResult:
 @check(confirms="serves:target", scenario="route-not-taken", when="moving", sources="facts/kubernetes#endpoints")
 def app_answers_publicly(context: Context) -> CheckResult:
     """After the switchover, the app answers as recorded at the addresses of both clusters."""
-    if probe_route.is_used(context):
-        return probe_route.app_answers_publicly(context)
+    if probe_checks.is_used(context):
+        return probe_checks.app_answers_publicly(context)
     comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
     if not any(place.path for place in comparison.places) and not (ready := pods_are_ready(context, "target")).passes:
         return ready
@@ -134,8 +135,8 @@ def app_answers_on_new_address(context: Context) -> CheckResult:
 
 def differences_since_the_move(context: Context) -> CheckResult:
     """For `migrate guard`. The value `severity` is the worst one. K3s is asked only for names that can still lead to it."""
-    if probe_route.is_used(context):
-        return probe_route.app_answers_publicly(context)
+    if probe_checks.is_used(context):
+        return probe_checks.app_answers_publicly(context)
     comparison = Comparison(context, inventory_of(context), context.subject, addresses_as_now=True)
     on_k3s: list[Place] = []
     if comparison.inventory.strategy == ROLLING and "source" in context.sides:
@@ -198,8 +199,8 @@ def _has_ready_endpoint(context: Context, service: Ref) -> bool:
 @check(confirms="serves:source", scenario="route-not-given-back", when="moving", reads=("source",), sources="facts/kubernetes#endpoints")
 def source_answers_publicly(context: Context) -> CheckResult:
     """After a rollback, the app answers at the addresses of K3s, and at that of Talos for each name that leads there."""
-    if probe_route.is_used(context):
-        return probe_route.source_answers_publicly(context)
+    if probe_checks.is_used(context):
+        return probe_checks.source_answers_publicly(context)
     comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
     if not any(place.path for place in comparison.places) and not (ready := pods_are_ready(context, "source")).passes:
         return ready

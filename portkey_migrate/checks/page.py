@@ -30,6 +30,11 @@ def linked(facts: str) -> str:
     return re.sub(r"facts/([a-z0-9-]+)#([a-z0-9-]+)", lambda fact: f"[{fact[2].replace('-', ' ')}](facts/{fact[1]}.md#{fact[2]})", facts)
 
 
+def _link_to_test(file: str) -> str:
+    """`file`: relative to tests/e2e."""
+    return f"[in a test](../tests/{file.removeprefix('../')})" if file.startswith("../") else f"[on real programs](../tests/e2e/{file})"
+
+
 def row(check: CheckDefinition) -> str:
     """The row of one check."""
     data = {NO_DATA: "apps without data", SAME_VOLUME: "apps on the same volume", WITH_DATA: "apps with data"}.get(check.data, "")
@@ -39,7 +44,7 @@ def row(check: CheckDefinition) -> str:
         check.summary,
         ", ".join(filter(None, only_for)),
         "blocks" if check.blocks else "warns",
-        f"`{check.scenario}`" if check.scenario else f"[on real programs](../tests/e2e/{check.real_case.partition('::')[0]})",
+        f"`{check.scenario}`" if check.scenario else _link_to_test(check.real_case.partition("::")[0]),
         check.when,
         ", ".join(check.reads),
         linked(check.sources),

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from portkey_migrate.apps.calls import READ
 from portkey_migrate.apps.neighbours import TEMPLATES
 from portkey_migrate.apps.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.apps.route_addresses import GATEWAY, GATEWAY_CLASS
@@ -64,12 +63,11 @@ def optional_permissions(context: Context) -> list[Permission]:
     logs = [Permission("get", side, "Pod", namespace, "log", "messages about Pods do not include the end of their log") for side, namespace in places]
     operated = [Permission("list", "source", kind, without_it="apps that an operator runs are not found") for kind in OPERATED]
     drivers = Permission("get", "target", "CSIDriver", without_it="a volume whose driver has no StorageClass on Talos is refused")
-    callers = [Permission("list", "source", kind, without_it="callers of the app are not found") for kind in READ]
     of_helm = [
         Permission("patch", "target", kind, namespace, without_it="the first `helm upgrade` on Talos needs --force-conflicts")
         for kind, namespace, _ in (name.split("/", 2) for name in inventory_of(context).helm_objects)
     ]
-    return [*events, *logs, drivers, *operated, *callers, *of_helm]
+    return [*events, *logs, drivers, *operated, *of_helm]
 
 
 def uses_rbd(context: Context) -> bool:

@@ -15,6 +15,8 @@ from portkey_migrate.model.results import CheckResult, block, not_yet, ok, skip
 from portkey_migrate.relays.observed import CLOSED_FIELD, entrance_pods, relay_pods
 from portkey_migrate.text.quoting import listed
 
+_QUOTA = "exceeded quota: "
+
 
 @check(scenario="relay-deleted", when="between", timeout=300.0, sources="facts/haproxy#health-checks")
 def relays_are_ready(context: Context) -> CheckResult:
@@ -27,10 +29,15 @@ def relays_are_ready(context: Context) -> CheckResult:
         return block(f"somebody has {listed(problems)}", again, value=len(problems), threshold=0, cluster="both")
     workloads = {Ref(side, "Deployment", ENTRANCE, ENTRANCE): entrance_pods(context, side) for side in OTHER_SIDE}
     workloads |= {_replica_set(side, relay): relay_pods(context, side, relay) for relay in relays for side in OTHER_SIDE}
+    # A Pod that a quota refuses now would take the room of the app as soon as that stops.
+    wanted = {_replica_set(side, relay): relay.replicas for relay in relays for side in OTHER_SIDE}
     for workload, pods in workloads.items():
-        if not any(map(is_ready, pods)):
+        is_complete = len(pods) >= wanted.get(workload, 1)
+        if not is_complete and (refusal := _refusal_by_quota(context, workload)):
+            return block(f"{workload} cannot create its Pods: {refusal}", "raise the quota of the namespace until K3s ends", cluster=workload.system)
+        if not is_complete or not any(map(is_ready, pods)):
             why, commands = explain(context, workload, pods)
-            message = f"no Pod of {workload} is ready{f': {why}' if why else ''}{_what_it_needs(context, workload) if commands else ''}"
+            message = f"{workload} is not ready{f': {why}' if why else ''}{_what_it_needs(context, workload) if commands else ''}"
             watch = Ref(workload.system, "Pod", workload.namespace, "")
             return not_yet(message, watch, "relays to be ready", cluster=workload.system, **{RETRY_AFTER: 10.0}).changed(fix=commands)
     return ok(f"{2 * len(relays)} relays reach the entrance of the other cluster", value=0, threshold=0, cluster="both")
@@ -38,6 +45,11 @@ def relays_are_ready(context: Context) -> CheckResult:
 
 def _replica_set(side: str, relay: Relay) -> Ref:
     return Ref(side, "ReplicaSet", relay.namespace, relay_name(relay.name))
+
+
+def _refusal_by_quota(context: Context, workload: Ref) -> str:
+    messages = (str(condition.get("message")) for condition in value_at(context.get(workload).object, "status.conditions") or [])
+    return next((message[message.index(_QUOTA) :] for message in messages if _QUOTA in message), "")
 
 
 def _missing_entrances(context: Context) -> Iterator[str]:

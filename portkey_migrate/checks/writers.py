@@ -11,11 +11,10 @@ from typing import Any
 
 from portkey_migrate.apps.node_liveness import allow_silent_node, app_pods, claims_of, copy_pods, nodes_of, nodes_responded, record_nodes
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of, of_all_hosts
+from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context, is_ready
 from portkey_migrate.cluster.workloads import WORKLOADS
-from portkey_migrate.errors import Unreachable
-from portkey_migrate.model import Host, Ref, matches, value_at
+from portkey_migrate.model import Ref, matches, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.nodes.folder_users import pods_in_folders
 
@@ -253,21 +252,3 @@ def _addresses(context: Context, side: str, node: str) -> set[str]:
                 str(address["address"]) for address in value_at(item, "status.addresses") or [] if address["type"] in ("InternalIP", "ExternalIP")
             }
     return set()
-
-
-@check(scenario="close-not-taken", when="moving", reads=("source",), timeout=60.0, sources="facts/ingress-nginx#services-without-endpoints")
-def route_is_closed(context: Context) -> CheckResult:
-    """Users get 503 at the source's address, on each host, so they cannot write while the app changes clusters."""
-    inventory = inventory_of(context)
-    return of_all_hosts(inventory.hosts, lambda host: _is_closed(context, inventory.source_address, host))
-
-
-def _is_closed(context: Context, address: str, host: Host) -> CheckResult:
-    try:
-        reply = context.fetch(address, host.name, host.path, port=host.public_port)
-    except Unreachable as error:
-        return not_yet(error.what, waits_for="the ingress to reload")
-    values: Mapping[str, Any] = {"value": reply.status, "threshold": 503, "address": address, "cluster": "source"}
-    if reply.status == 503:  # noqa: PLR2004 (an HTTP status)
-        return ok(f"{host.name}{host.path} answers 503", **values)
-    return not_yet(f"{host.name}{host.path} {reply.result}", waits_for="the source's ingress to load the closed route", **values)

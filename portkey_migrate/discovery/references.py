@@ -11,7 +11,6 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.apps.calls import config_maps_of
 from portkey_migrate.apps.routes import GATEWAY_API, OF_TRAEFIK, ROUTE_KINDS, TRAEFIK_GROUPS, other_backends, parts_of, rules_of
 from portkey_migrate.cluster.workloads import containers_of
 from portkey_migrate.discovery.object_index import CLAIM, LabelIndex, Object, ObjectIndex, annotations_of, labels_of, short_kind
@@ -108,7 +107,7 @@ class References:
             for container in containers_of(pods.spec):
                 texts = [*(container.get("command") or []), *(container.get("args") or []), *(env.get("value") for env in container.get("env") or [])]
                 called.update(service for text in texts if text for service in self._services_in(str(text), workload.namespace))
-            for name in config_maps_of(pods.spec):
+            for name in _config_maps_of(pods.spec):
                 called |= self._calls_of_config_map(ObjectKey("ConfigMap", workload.namespace, name))
         return called
 
@@ -255,7 +254,7 @@ def _needs_of_pods(pods: Object) -> Iterator[tuple[str, Any]]:
     """The kind and the name of each object without which the Pods do not start."""
     yield "ServiceAccount", pods.get("serviceAccountName") or "default"
     yield "PriorityClass", pods.get("priorityClassName")
-    yield from (("ConfigMap", name) for name in config_maps_of(pods))
+    yield from (("ConfigMap", name) for name in _config_maps_of(pods))
     yield from (("Secret", secret.get("name")) for secret in pods.get("imagePullSecrets") or [])
     for container in containers_of(pods):
         yield from (("Secret", value_at(source, "secretRef.name")) for source in container.get("envFrom") or [])
@@ -309,3 +308,13 @@ def _kind_in(field: str) -> str:
     if word.endswith(("secret", "secretname", "secretref", "secretkeyref", "secrets")):
         return "Secret"
     return _FIELDS.get(word) or _FIELDS.get(stem := _SUFFIX.sub("", word)) or stem
+
+
+def _config_maps_of(pods: Mapping[str, Any]) -> set[str]:
+    """The names of the ConfigMaps that the Pods use."""
+    found = {value_at(volume, "configMap.name") for volume in pods.get("volumes") or []}
+    found |= {value_at(part, "configMap.name") for volume in pods.get("volumes") or [] for part in value_at(volume, "projected.sources") or []}
+    for container in containers_of(pods):
+        found |= {value_at(source, "configMapRef.name") for source in container.get("envFrom") or []}
+        found |= {value_at(env, "valueFrom.configMapKeyRef.name") for env in container.get("env") or []}
+    return {str(name) for name in found if name}

@@ -209,11 +209,9 @@ def _scenario_state(document: dict[str, Any]) -> str:
     return str(scenarios.registry()[document["request"]["scenario"]].after or "")
 
 
-#: Scenarios that another check detects first: an ingress that does not load the opened route does not load the closed one either, and the step
-#: that scales down already waits for the Pods to end.
+#: Scenarios that another check detects first: the step that scales down already waits for the Pods to end.
 MASKED = {
     "node-frozen-400": ("scale-to-0", "source-is-quiet"),
-    "route-not-given-back": ("route-is-closed", "source-answers-publicly"),
     "target-pod-lingers": ("undo-scale-up:target", "target-is-quiet"),
 }
 

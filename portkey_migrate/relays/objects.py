@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.cluster.names import MADE_BY
+from portkey_migrate.cluster.pod_resources import Resources
 from portkey_migrate.cluster.relay_names import AUTHORITY, CLOSED_LABEL, ENTRANCE, ENTRANCE_LABEL, RELAY_LABEL, RELAY_STATE_LABEL, relay_name, to_name
 from portkey_migrate.model import Fields
 from portkey_migrate.model.relays import ACTIVE, OTHER_SIDE, Relay
@@ -15,9 +16,8 @@ from portkey_migrate.relays import haproxy
 ENTRANCE_REPLICAS = 2
 #: The node ports of the entrances, or the next free ones. They differ, so that a relay is refused at once by a node of its own cluster.
 NODE_PORTS = {"source": 30475, "target": 30476}
-#: A limit for the CPU would slow downloads down, so it is set only where a quota demands one.
-_RESOURCES = {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"memory": "256Mi"}}
-_CPU_LIMIT = "500m"
+#: A limit for the CPU would slow downloads down.
+RESOURCES: Resources = {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"memory": "256Mi"}}
 _USER = 65532
 _FIRST_UNPRIVILEGED_PORT = 1024
 _TOLERATIONS = (
@@ -66,7 +66,7 @@ def relay_secret(relay: Relay, side: str, addresses: Sequence[str], node_port: i
 
 
 def relay_replica_set(
-    relay: Relay, state: str, image: str, key: str, *, priority_class: str = "", limits_cpu: bool = False, nodes: Sequence[str] = ()
+    relay: Relay, state: str, image: str, key: str, *, priority_class: str = "", resources: Resources = RESOURCES, nodes: Sequence[str] = ()
 ) -> Fields:
     """A Deployment would replace its Pods when their labels change.
 
@@ -76,8 +76,7 @@ def relay_replica_set(
     ports = [{**({"name": port.name} if port.name else {}), "containerPort": port.number, "protocol": "TCP"} for port in relay.ports]
     container = _container("relay", image, haproxy.RELAY_COMMAND, ports, haproxy.status_port(relay.port_numbers))
     container["readinessProbe"]["initialDelaySeconds"] = 2  # HAProxy counts an entrance as working until its first check has failed
-    if limits_cpu:
-        container["resources"] = {**_RESOURCES, "limits": {**_RESOURCES["limits"], "cpu": _CPU_LIMIT}}
+    container["resources"] = resources
     pod = _pod(container, relay_name(relay.name), own)
     if relay.port_numbers[0] < _FIRST_UNPRIVILEGED_PORT:
         pod["securityContext"]["sysctls"] = [{"name": "net.ipv4.ip_unprivileged_port_start", "value": "0"}]
@@ -103,7 +102,7 @@ def _container(name: str, image: str, command: Sequence[str], ports: Sequence[Ma
         "command": list(command),
         "ports": list(ports),
         "readinessProbe": {"httpGet": {"path": haproxy.READY, "port": status_port}, "periodSeconds": 2, "timeoutSeconds": 5},
-        "resources": _RESOURCES,
+        "resources": RESOURCES,
         "securityContext": {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True, "capabilities": {"drop": ["ALL"]}},
         "volumeMounts": [{"name": "relay", "mountPath": haproxy.FOLDER, "readOnly": True}],
     }

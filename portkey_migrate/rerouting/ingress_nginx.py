@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 from urllib.parse import unquote
 
-from portkey_migrate.apps import probe_path
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url, nginx_annotation, of_app
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Fields, Host, Observation, Ref, Side, escape_key
+from portkey_migrate.rerouting import probe_path
 from portkey_migrate.steps import Step, inventory_of
 
 EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"

@@ -9,10 +9,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
-from portkey_migrate.apps import probe_path
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url
 from portkey_migrate.model import Change, Fields, Host, Observation, Ref, Side, escape_key
+from portkey_migrate.rerouting import probe_path
 from portkey_migrate.rerouting.ingress_nginx import EXCLUDE, ProbeIngress, ProxyService, closed_service, own, redirected, rule, tls
 from portkey_migrate.steps import Step, inventory_of
 

@@ -14,7 +14,7 @@ from typing import Any, ClassVar
 from portkey_migrate.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.cluster.relay_names import RELAY_PRIORITY, relay_name, to_name
 from portkey_migrate.errors import Blocked
-from portkey_migrate.model import Change, Fields, Observation, Ref, Side, value_at
+from portkey_migrate.model import Change, Fields, Observation, Ref, Side
 from portkey_migrate.model.inventory import BY_QUOTA
 from portkey_migrate.model.relays import ACTIVE, OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.model.results import CheckResult, not_yet, ok, warn
@@ -22,6 +22,7 @@ from portkey_migrate.relays import objects
 from portkey_migrate.relays.observed import CLOSED_FIELD, entrance_addresses, relay_pods
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.entrance import MakeOnce, image_of, node_port_of
+from portkey_migrate.steps.relay_resources import resources_beside
 from portkey_migrate.systems.kube.relay import KIND, LABELS, NAME, STATE
 
 
@@ -105,18 +106,20 @@ class MakeRelay(OfRelay, MakeOnce):
         return self.object_ref("ReplicaSet")
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        lists = [("list", Ref(self.side, kind, self.relay.namespace, "")) for kind in ("Pod", "ResourceQuota")]
+        kinds = ((self.side, "Pod"), ("source", "ResourceQuota"), ("source", "LimitRange"))
+        lists = [("list", Ref(side, kind, self.relay.namespace, "")) for side, kind in kinds]
         return [*super().possible_calls(context), *lists]
 
     def sent_only(self, context: Context) -> Fields:
-        quotas = context.list(self.side, "ResourceQuota", self.relay.namespace)
+        """Talos has the quotas and LimitRanges of K3s, or gets them when the app of the relay is prepared."""
+        quotas, limit_ranges = (context.list("source", kind, self.relay.namespace) for kind in ("ResourceQuota", "LimitRange"))
         return objects.relay_replica_set(
             self.relay,
             ACTIVE if self.side == "target" else STANDBY,
             image_of(context),
             context.key,
             priority_class=RELAY_PRIORITY if context.inventory is not None and context.inventory.fence(self.side) == BY_QUOTA else "",
-            limits_cpu=any("limits.cpu" in (value_at(quota, "spec.hard") or {}) for quota in quotas),
+            resources=resources_beside(quotas, limit_ranges),
             nodes=self.relay.source_nodes if self.side == "source" else (),
         )
 

@@ -20,7 +20,7 @@ from .conftest import KEY, NAME, VOLUME, Clusters, attachment, backup, lease, ma
 
 Fault = Callable[[Clusters], Any]
 MODULES = ("writers", "storage", "backups", "images", "secrets")
-IDS = sorted(id_ for id_, check in registry().items() if check.run.__module__.rpartition(".")[2] in MODULES)
+IDS = sorted(id_ for id_, check in registry().items() if check.run.__module__.rpartition(".")[2] in MODULES or id_ == "route-is-closed")
 LATER = "2026-01-10T13:30:05.000000Z"
 
 

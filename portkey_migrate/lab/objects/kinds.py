@@ -51,6 +51,7 @@ _TABLE = (
     Kind("Endpoints", "", "v1", "endpoints", (), ("ep",), counts=False),
     Kind("Event", "", "v1", "events", (), ("ev",), counts=False),
     Kind("ResourceQuota", "", "v1", "resourcequotas", _S, ("quota",), counts=False),
+    Kind("LimitRange", "", "v1", "limitranges", (), ("limits",), counts=False),
     Kind("PersistentVolume", "", "v1", "persistentvolumes", _S, ("pv",), counts=False, namespaced=False),
     Kind("PersistentVolumeClaim", "", "v1", "persistentvolumeclaims", _S, ("pvc",), counts=False),
     # workloads

@@ -1,4 +1,4 @@
-"""What the checks of `network.py` do for a move of an earlier release, which has a probe route and rewrites the app's routes on K3s.
+"""What the checks of `checks/network.py` do for a move of an earlier release, which has a probe route and rewrites the app's routes on K3s.
 
 All requests go to the source's address, whose ingress forwards to the target after the switchover.
 """
@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.apps import probe_path
 from portkey_migrate.checks.app import inventory_of, of_all_hosts
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import MADE_BY_FIELD, key_path, key_url
@@ -15,6 +14,7 @@ from portkey_migrate.model import Host, Ref, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.ports import HttpReply
+from portkey_migrate.rerouting import probe_path
 
 _KNOWN_KEY = "probe-key"
 

@@ -25,6 +25,7 @@ class Request(NamedTuple):
     """One request of a comparison. `send` reads no list, so that it can run in a thread."""
 
     name: str
+    label: str  # what is asked, for a message
     send: Callable[[], list[Difference]]
 
 
@@ -146,7 +147,7 @@ class Comparison:
                 # While K3s runs, users can go on reaching a host there. A controller on the nodes' own network publishes no address.
                 severity = Severity.NOTICE if self.inventory.strategy == ROLLING and not moves else Severity.DOWN
                 missing = Difference(severity, f"{place.label} on {CLUSTERS[side]}", "an answer", "no address to ask", remedy)
-                requests.append(Request(f"{side} {place.key}", partial(list, [missing])))
+                requests.append(Request(f"{side} {place.key}", place.label, partial(list, [missing])))
         return requests
 
     def at_address(self, place: Place, side: Side, address: str) -> Request:
@@ -159,7 +160,7 @@ class Comparison:
         def send() -> list[Difference]:
             return list(differences(place, side, before, answer_requests.ask(self.context, place, address, listen), has_https=has_https))
 
-        return Request(f"{side} {place.key}", send)
+        return Request(f"{side} {place.key}", place.label, send)
 
     @cached_property
     def hidden(self) -> list[Place]:
@@ -180,7 +181,8 @@ class Comparison:
             if before is None or before.service_status:
                 pod = pod_to_ask(self.context, self.inventory, place, side, own=own)
                 ask = pod_request(self.context, place, side, pod) if pod is not None else partial(PodAnswer, 0, "it has no ready Pod")
-                requests.append(Request(f"{side} Service of {place.key}", partial(self._compare_service, place, side, ask)))
+                label = f"Service {place.backend[0].name}" if place.backend is not None else place.label
+                requests.append(Request(f"{side} Service of {place.key}", label, partial(self._compare_service, place, side, ask)))
         return requests
 
     def _compare_service(self, place: Place, side: Side, ask: Callable[[], PodAnswer]) -> list[Difference]:

@@ -243,7 +243,7 @@ def compare(comparison: Comparison, name: str, requests: Sequence[Request], wait
     else:
         values["without_route"] = True
     if not found:
-        asked = listed(list(dict.fromkeys(place.label for place in comparison.places)), _SHOWN)
+        asked = listed(list(dict.fromkeys(request.label for request in requests)), _SHOWN)
         return ok(f"the same answers as before the move: {asked}", **values)
     awaited = [difference for difference in found if difference.severity in waits_for]
     result = _reported(awaited or found, {**values, "severity": found[0].severity.name})

@@ -193,11 +193,11 @@ class Preconditions:
         self.subjects.journal.flush()
         return measured.result.message
 
-    def refuse_unsafe_rollback(self, subject: Subject, id_: str, context: Context) -> None:
-        """Refuses a rollback if this check of it does not pass."""
+    def refuse_unsafe_rollback(self, subject: Subject, id_: str, context: Context, to: str = "") -> None:
+        """Refuses a rollback if this check of it does not pass. `to`: the state that the command has to name."""
         result = check_until(context, id_, LEASE_TIMEOUT)
         if not result.passes:
-            hint = f"migrate rollback {subject.id} (when this check passes)"
+            hint = f"migrate rollback {subject.id}{to and f' --to {to}'} (when this check passes)"
             raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
 
     def refuse_step_without_undo(self, subject: Subject, to_state: str) -> None:

@@ -17,9 +17,9 @@ from portkey_migrate.engine.rollback_question import new_images
 from portkey_migrate.engine.waiting import repeat_until_final
 from portkey_migrate.errors import MigrateError, Unreachable
 from portkey_migrate.journal import guard_file, lock, outages
-from portkey_migrate.journal.guard_file import LEFT_DOWN, GuardRecord
+from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord
 from portkey_migrate.model import AppInventory
-from portkey_migrate.report import messages, words
+from portkey_migrate.report import fixes, messages, words
 from portkey_migrate.report.messages import Message
 from portkey_migrate.session.notifications import Notifications
 from portkey_migrate.steps import Step
@@ -36,7 +36,7 @@ _RESTART = 30.0  # seconds for which an app may not answer, for example while it
 _FINDINGS = {
     Severity.CHANGED: ("changed", "{} answers otherwise than before its move"),
     Severity.CERTIFICATE: ("certificate", "{} has no valid certificate since its move"),
-    Severity.DOWN: ("down", "{} does not work since its move"),
+    Severity.DOWN: (DOWN, "{} does not work since its move"),
     Severity.EXPOSED: ("exposed", "{} admits clients that it kept out before its move"),
 }
 
@@ -170,7 +170,8 @@ def _answers(subject: Subject, context: Context) -> Iterator[Finding]:
     severity = Severity[result.values["severity"]] if "severity" in result.values else Severity.NOTICE if result.passes else Severity.DOWN
     if severity in _FINDINGS:
         key, title = _FINDINGS[severity]
-        text = f"{result.message}.{f' Likely remedy: {result.fix.splitlines()[0]}' if result.fix else ''}"
+        remedy = fixes.split(result.fix.partition("\n")[0])[0].removesuffix(":")
+        text = f"{result.message}." + (f" Likely remedy: {remedy}." if remedy else "")
         yield Finding(f"{subject.id}:{key}", messages.problem(subject.id, title.format(subject.name), text), is_wrong=severity > Severity.CHANGED)
 
 

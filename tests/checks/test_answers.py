@@ -13,8 +13,9 @@ import trustme
 from portkey_migrate.apps import answer_requests
 from portkey_migrate.checks import by_id, ingress_address
 from portkey_migrate.checks.network import differences_since_the_move
-from portkey_migrate.model import OpenPort
+from portkey_migrate.model import App, OpenPort
 from portkey_migrate.model.inventory import TCP
+from portkey_migrate.session import guard
 from portkey_migrate.systems.local.http_get import fetch
 
 from .conftest import HOST, make_object, node, pod
@@ -260,6 +261,7 @@ def test_demand_for_a_client_certificate_is_a_login(home):
 
 
 def test_host_without_http_gets_no_request_and_keeps_its_certificate(home):
+    assert [App("a", "copy", (), 0, 0, http=http).path_of(HOST) for http in (None, {"speedtest": None}, {"other": None})] == ["", "", "/"]
     home.serve({"https": True, "path": ""})
     home.k3s.tls, home.talos.tls = tls(HOST), tls("traefik.default")
     home.record()
@@ -360,6 +362,24 @@ def test_address_of_the_ingress_serves_each_app_after_it_has_moved(home, monkeyp
     settings = {"plan": SimpleNamespace(apps=["speedtest"]), "recorded": lambda _: home.clusters.inventory}
     assert home.check("apps-answer-at-the-ingress-address", **settings).verdict == verdict
     assert set(home.k3s.requests) == {(HOST, "/")}
+
+
+@pytest.mark.parametrize(
+    ("reply", "title", "is_wrong"),
+    [
+        (OK, "speedtest admits clients that it kept out before its move", True),
+        (redirect("/login"), "speedtest answers otherwise than before its move", False),
+    ],
+)
+def test_guard_tells_a_lost_login_from_a_changed_one(home, reply, title, is_wrong):
+    home.both(reply=LOGIN)
+    home.record()
+    subject = SimpleNamespace(id="app/speedtest", name="speedtest")
+    assert list(guard._answers(subject, home.context())) == []
+    home.talos.reply = reply
+    (finding,) = guard._answers(subject, home.context())
+    assert (finding.message.title, finding.is_wrong) == (title, is_wrong)
+    assert "on Talos: before 401 (Basic login), now" in finding.message.text
 
 
 def test_guard_asks_k3s_until_the_name_leads_to_talos(home):

@@ -127,7 +127,7 @@ class Rollback(_Back):
             # Each undo step runs these checks again. If all apps move together, the first one says whether K3s runs.
             ids = ids[:1] if self.method.outage_task else ()
         if self.subject.state == self.life.prepared and self.dest == self.life.first:
-            ids = (*ids, "no-name-needs-talos")
+            self.keep_refusal(partial(self.preconditions.refuse_unsafe_rollback, self.subject, "no-name-needs-talos", self._context, self.dest))
         for id_ in ids:
             self.keep_refusal(partial(self.preconditions.refuse_unsafe_rollback, self.subject, id_, self._context))
 

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from portkey_migrate.model import AppInventory, Host, Member, Volume
 from portkey_migrate.model.kind_names import BARE_KINDS, kind_name_of
+from portkey_migrate.model.relays import BY_RELAYS, Relay, RelayPort
 
 
 def make_inventory(
@@ -22,6 +25,13 @@ def make_inventory(
     hosts = (Host(host or f"{name}.example", path, name, name, name, port, tls_secret),)
     backups = (f"{name}/{name}",) if backup else ()
     return AppInventory((name,), members, hosts, tuple(f"{name}/{secret}" for secret in secrets), *addresses, volumes, backups)
+
+
+def with_relay(inventory: AppInventory) -> AppInventory:
+    """As a new move records it. Without this, an inventory is that of a move which an earlier release has begun."""
+    (name,) = inventory.namespaces
+    relay = Relay(name, name, {"app": name}, {"app": name}, (RelayPort(80),))
+    return replace(inventory, traffic=BY_RELAYS, relays=(relay,))
 
 
 def make_image(name: str, image: str, *, pool: str = "ceph-block", csi_secrets: tuple[str, ...] = ()) -> Volume:

@@ -36,6 +36,7 @@ class Environment:
     broken_apps: dict[tuple[str, str], str | int] = field(default_factory=dict)
     #: (cluster, namespace) → what the app's containers write, in place of a line about their start
     logs: dict[tuple[str, str], str] = field(default_factory=dict)
+    stuck_services: set[tuple[str, str, str]] = field(default_factory=set)  # cluster, namespace and name; their endpoints do not change
     silent_nodes: dict[tuple[str, str], float] = field(default_factory=dict)  # (cluster, node) → time at which the node froze
     #: silent nodes that are not frozen → "kubelet" if only that has stopped, "all" if no process runs
     stopped_nodes: dict[tuple[str, str], str] = field(default_factory=dict)

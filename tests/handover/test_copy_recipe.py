@@ -5,15 +5,16 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import chain
 
-from portkey_migrate.model import App, AppInventory, CalledService, Change, Ref
+from portkey_migrate.model import App, AppInventory, Change, Ref
 from portkey_migrate.recipes import applicable, methods
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.items import Confirm
+from tests.inventories import with_relay
 
 from .conftest import APP, INVENTORY, VOLUME
 
 METHOD = methods()["copy"]
-COPIED = replace(INVENTORY, backups=(), volumes=(replace(VOLUME, pool="", image="", way="copy"),))
+COPIED = replace(with_relay(INVENTORY), backups=(), volumes=(replace(VOLUME, pool="", image="", way="copy"),))
 
 
 def rollback_after(last: str, inventory: AppInventory = COPIED, app: App = APP) -> list[str]:
@@ -31,38 +32,38 @@ def test_app_starts_on_k3s_before_talos_has_to_answer() -> None:
     assert names[: names.index("undo-scale-to-0:source/vaultwarden") + 1] == [
         "undo-copy-last:source/vaultwarden",
         "undo-fence-on:source/vaultwarden",
+        "undo-activate-relay:source/vaultwarden/vaultwarden",
         "undo-scale-to-0:source/vaultwarden",
     ]
     assert names.index("source-answers-publicly") < names.index("end-copy-last:source/vaultwarden")
 
 
 def test_files_of_an_app_are_copied_back_from_its_start_on_talos() -> None:
-    unrouted = replace(COPIED, hosts=())
+    unrouted = replace(COPIED, hosts=(), relays=())
     assert "copy-last:target/vaultwarden" in rollback_after("scale-up:target/vaultwarden", unrouted)
     assert "copy-last:target/vaultwarden" not in rollback_after("fence-off:target/vaultwarden", unrouted)
     assert "copy-last:target/vaultwarden" in rollback_after("scale-up:target/vaultwarden")
     assert "copy-last:target/vaultwarden" not in rollback_after("fence-off:target/vaultwarden")
 
 
-def test_files_that_callers_on_talos_have_written_are_copied_back() -> None:
-    """They need no route, so they write as soon as the app has started."""
-    called = replace(COPIED, called=(CalledService("vaultwarden", "vaultwarden", {"http": 80}, ("Deployment other/caller",)),))
-    assert "copy-last:target/vaultwarden" in rollback_after("scale-up:target/vaultwarden", called)
-
-
 def test_start_without_data_is_rolled_back_automatically() -> None:
-    without_data = replace(COPIED, hosts=(), volumes=())
+    without_data = replace(COPIED, hosts=(), relays=(), volumes=())
     steps = chain.from_iterable(METHOD.forward(APP, without_data).values())
     assert not any(item.switchover for item in steps if isinstance(item, Step))
 
 
 def test_device_is_asked_back_before_the_app_starts_on_k3s() -> None:
     names = rollback_after("copy-last:source/vaultwarden", app=replace(APP, while_stopped={"talos": "Is it there?", "k3s": "Is it back?"}))
-    assert names.index("question") + 1 == names.index("undo-scale-to-0:source/vaultwarden")
+    assert names.index("undo-copy-last:source/vaultwarden") < names.index("question") < names.index("undo-scale-to-0:source/vaultwarden")
 
 
 def test_files_are_copied_back_first_while_the_app_still_runs_on_talos() -> None:
-    names = rollback_after("route:source/vaultwarden")
-    order = ["copy-again:target/vaultwarden", "close:source/vaultwarden", "undo-scale-up:target/vaultwarden", "copy-last:target/vaultwarden"]
+    names = rollback_after("open-to:target/vaultwarden/vaultwarden")
+    order = [
+        "copy-again:target/vaultwarden",
+        "undo-open-to:target/vaultwarden/vaultwarden",
+        "undo-scale-up:target/vaultwarden",
+        "copy-last:target/vaultwarden",
+    ]
     assert [name for name in names if name in order] == order
     assert "copy-again:target/vaultwarden" not in rollback_after("copy-last:source/vaultwarden")

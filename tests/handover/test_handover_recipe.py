@@ -12,16 +12,20 @@ from portkey_migrate.model import Change, Ref
 from portkey_migrate.recipes import applicable, methods
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.items import Check, Confirm, Item, Undo, from_data, to_data
+from tests.inventories import with_relay
 
-from .conftest import APP, INVENTORY
+from . import conftest
+from .conftest import APP
 
+INVENTORY = with_relay(conftest.INVENTORY)
 METHOD = methods()["handover"]
 FORWARD = {state: list(items) for state, items in METHOD.forward(APP, INVENTORY).items()}
 BACK = {state: list(items) for state, items in METHOD.back(APP, INVENTORY).items()}
 #: Not undone on purpose: restore points, and the paused sync on the target, because the app can move again.
 KEPT = ("restore-point-t0:ceph/csi-vol-1", "pause-sync:target/vaultwarden")
-#: Removed with another object: the Deployment is deleted, and scaling it up would wait for Pods that the quota blocks.
-REMOVED_WITH_ANOTHER = ("scale-to-0:target/vaultwarden",)
+#: Removed with another object: the Deployment is deleted, and scaling it up would wait for Pods that the quota blocks. The stand-ins go
+#: with `remove-stand-ins`.
+REMOVED_WITH_ANOTHER = ("scale-to-0:target/vaultwarden", "add-stand-ins")
 
 
 def _names(items: list[Item]) -> list[str]:
@@ -84,14 +88,15 @@ def test_source_starts_only_after_its_pods_have_ended() -> None:
 @pytest.mark.parametrize(
     ("first", "second"),
     [
-        ("pause-sync:target/vaultwarden", "close:source/vaultwarden"),
-        ("route-is-closed", "undo-fence-off:target/vaultwarden"),
+        ("pause-sync:target/vaultwarden", "undo-open-to:target/vaultwarden/vaultwarden"),
+        ("undo-open-to:target/vaultwarden/vaultwarden", "undo-fence-off:target/vaultwarden"),
         ("undo-fence-off:target/vaultwarden", "undo-scale-up:target/vaultwarden"),
         ("target-node-is-responsive", "restore-point-rb:ceph/csi-vol-1"),
         ("restore-point-rb:ceph/csi-vol-1", "undo-blocklist:ceph/csi-vol-1"),
         ("undo-blocklist:ceph/csi-vol-1", "undo-fence-on:source/vaultwarden"),
         ("undo-fence-on:source/vaultwarden", "undo-scale-to-0:source/vaultwarden"),
-        ("source-answers", "undo-route:source/vaultwarden"),
+        ("undo-activate-relay:source/vaultwarden/vaultwarden", "undo-scale-to-0:source/vaultwarden"),
+        ("undo-scale-to-0:source/vaultwarden", "undo-close-to:source/vaultwarden/vaultwarden"),
         ("source-answers-publicly", "undo-sync-source:target/vaultwarden"),
         ("undo-safety-backup:source/vaultwarden", "undo-pause-sync:source/vaultwarden"),
     ],
@@ -118,6 +123,7 @@ def test_rollback_before_the_switchover_does_not_use_the_target() -> None:
         "source-answers-publicly",
         "undo-safety-backup:source/vaultwarden",
         "undo-pause-sync:source/vaultwarden",
+        "names-lead-to-the-app",
     ]
 
 
@@ -129,10 +135,10 @@ def test_checks_of_a_rollback_do_not_depend_on_later_items() -> None:
         "undo-scale-to-0:source/vaultwarden": {"undo-fence-on:source/vaultwarden", "undo-blocklist:ceph/csi-vol-1"},
         "source-has-single-writer": {"undo-scale-to-0:source/vaultwarden", "undo-scale-up:target/vaultwarden"},
         "source-answers": {"undo-scale-to-0:source/vaultwarden"},
-        "source-answers-publicly": {"undo-route:source/vaultwarden", "undo-scale-to-0:source/vaultwarden"},
+        "source-answers-publicly": {"undo-activate-relay:source/vaultwarden/vaultwarden", "undo-scale-to-0:source/vaultwarden"},
     }
     steps = [item.name for item in chain.from_iterable(FORWARD.values()) if isinstance(item, Step)]
-    route = steps.index("route:source/vaultwarden")
+    route = steps.index("open-to:target/vaultwarden/vaultwarden")
     assert set(needs).union(*needs.values()) - set(_names(BACK["prepared"])) == set()
     for point in range(len(steps) + 1):
         names = _names(list(applicable(BACK["prepared"], _changes(*steps[:point]), switchover_attempted=point > route)))

@@ -103,7 +103,7 @@ def test_https_to_the_other_cluster_needs_a_transport(home: Home) -> None:
     home.patch("source", "Service", "notes", "away", {"metadata": {"annotations": transport}})
     home.wait(3)
     answer = home.ask("notes")
-    assert (answer.cluster, answer.names) == ("target", ("notes.home.arpa", "notes.home.arpa"))
+    assert answer.cluster == "target"
 
 
 def test_servicelb_gives_a_port_to_the_older_service(home: Home) -> None:

@@ -10,7 +10,6 @@ import pytest
 
 from portkey_migrate.lab import quirks, worlds
 from portkey_migrate.lab.api import Request
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.faults.frozen_nodes import freeze_nodes_of
 from portkey_migrate.lab.network.traffic import fetch
 from portkey_migrate.lab.pve import pve
@@ -99,16 +98,6 @@ def lost_operation(world: Simulation) -> None:
     assert len(app["status"]["history"]) == 1
 
 
-def proxy_ssl_needs_secret(world: Simulation) -> None:
-    """Without `proxy-ssl-secret`, ingress-nginx sends no server name upstream, although the annotations set one."""
-    annotations = {"backend-protocol": "HTTPS", "proxy-ssl-server-name": "on", "proxy-ssl-name": HOST}
-    operator = Operator(world)
-    operator.patch("source", "Ingress", APP, {"metadata": {"annotations": {NGINX + key: value for key, value in annotations.items()}}})
-    operator.wait(10)
-    loaded = environment_of(world).ingresses["source"].loaded.hosts[HOST]
-    assert [(backend.https, backend.sni) for backend in loaded] == [(True, "")]
-
-
 def slow_end(world: Simulation) -> None:
     """Half a second after its deletion, the Pod still answers."""
     operator = Operator(world)
@@ -148,7 +137,6 @@ DEMONSTRATIONS = {
     "force-detach": Demonstration(force_detach),
     "keep-last-one": Demonstration(keep_last_one, "portkey-as-found"),
     "lost-operation": Demonstration(lost_operation),
-    "proxy-ssl-needs-secret": Demonstration(proxy_ssl_needs_secret),
     "slow-end": Demonstration(slow_end),
     "slow-reload": Demonstration(slow_reload),
 }

@@ -1,10 +1,8 @@
-"""Request routing, and which cluster serves the users while an app moves."""
+"""Request routing, also from one ingress to the other, as in a move that an earlier release has begun."""
 
 from __future__ import annotations
 
 from typing import Any
-
-import pytest
 
 from portkey_migrate.lab.network.traffic import fetch, request
 
@@ -14,12 +12,7 @@ Operator = Any
 APP, HOST = "speedtest", "speedtest.themainfreak.com"
 SOURCE, TARGET = "192.168.0.224", "192.168.0.160"
 NGINX = "nginx.ingress.kubernetes.io/"
-UPSTREAM = {
-    NGINX + "backend-protocol": "HTTPS",
-    NGINX + "proxy-ssl-secret": f"{APP}/{APP}-tls",
-    NGINX + "proxy-ssl-server-name": "on",
-    NGINX + "proxy-ssl-name": HOST,
-}
+UPSTREAM = {NGINX + "backend-protocol": "HTTPS"}
 
 
 def ingress(name: str, path: str, path_type: str, service: str, port: int, annotations: dict[str, str]) -> dict[str, Any]:
@@ -86,31 +79,6 @@ def test_probe_reaches_the_target_through_the_address_of_the_source(operator: Op
     assert fetch(operator.world, SOURCE, HOST, "/.portkey-migrate/")["status"] == 503
     assert fetch(operator.world, SOURCE, HOST, "/.pm-ab12-1")["status"] == 404
     assert request(operator.world, SOURCE, HOST, "/").cluster == "source"
-
-
-def test_location_is_closed_if_the_upstream_secret_is_missing(operator: Operator) -> None:
-    """If `proxy-ssl-secret` names a missing Secret, ingress-nginx returns 503."""
-    prepare(operator)
-    operator.delete("source", "Secret", APP, f"{APP}-tls")
-    operator.wait(5)
-    assert fetch(operator.world, SOURCE, HOST, "/.portkey-migrate/.pm-ab12-1")["status"] == 503
-
-
-@pytest.mark.parametrize(("has_quirk", "sni"), [(True, ""), (False, HOST)])
-def test_without_proxy_ssl_secret_no_server_name_is_sent_upstream(operator: Operator, has_quirk: bool, sni: str) -> None:  # noqa: FBT001 (a parameter of the test)
-    """Users get status 200, but the backend uses the wrong certificate. With the quirk off, the name is sent."""
-    if not has_quirk:
-        operator.world.quirks.discard("proxy-ssl-needs-secret")
-    prepare(operator)
-    operator.fence("target", APP, "1000000")
-    operator.scale("target", APP, 1)
-    operator.wait_until(lambda: bool(operator.pods("target", APP, ready=True)))
-    operator.pause_sync("source", APP)
-    route(operator, {key: value for key, value in UPSTREAM.items() if not key.endswith("proxy-ssl-secret")})
-    operator.wait(10)
-    response = request(operator.world, SOURCE, HOST, "/")
-    assert (response.status, response.cluster) == (200, "target")
-    assert response.names == (HOST, sni)
 
 
 def test_http_request_to_the_tls_port_of_the_target_is_a_bad_request(operator: Operator) -> None:

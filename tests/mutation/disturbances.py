@@ -65,7 +65,7 @@ def _set_back_off(world: Simulation, cluster: str, app: str) -> None:
 
 def scale_source_up_for_60_s(world: Simulation, app: str) -> None:
     """After the switchover, another user scales the app on the source to 1 replica, and to 0 again a minute later."""
-    add_hook(world, CallHook("after", "source", "PATCH", rf"/namespaces/{app}/ingresses/[^/]+", _scale_up, (app, 60.0)))
+    add_hook(world, CallHook("after", "target", "PATCH", rf"/namespaces/{app}/services/pm-to-[^/]+", _scale_up, (app, 60.0)))
 
 
 def _scale_up(world: Simulation, app: str, seconds: float) -> None:

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, is_ready, key_of, labels_match, new_or_old, owner_reference
+from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.quirks import endpoints_lag
 
 if TYPE_CHECKING:
@@ -41,7 +42,8 @@ class EndpointSlices(Controller):
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         del now
         service = self.get(world, "Service", *key)
-        if service is None or not is_active(service) or not service["spec"].get("selector"):
+        is_stuck = (self.cluster, *key) in environment_of(world).stuck_services
+        if service is None or not is_active(service) or not service["spec"].get("selector") or is_stuck:
             return None
         pods = [
             pod

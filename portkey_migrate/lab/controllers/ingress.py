@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, items_at, new_or_old
 from portkey_migrate.lab.controllers.endpoints import service_backends
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.quirks import proxy_ssl_needs_secret, slow_reload
+from portkey_migrate.lab.quirks import slow_reload
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -38,9 +38,7 @@ class Location:
     exact: bool
     regex: bool
     backend: tuple[str, ...]  # addresses with port: "10.44.0.2:8080"
-    denied: bool = False  # an error in the Ingress's annotations: nginx answers 503
     https: bool = False  # uses TLS to the backend
-    sni: str = ""  # the TLS name for the backend; "" for none
     redirect: str = ""  # nginx itself answers with this redirect, even without endpoints
     rewrite: str = ""
     tls: bool = False  # its Ingress has a certificate for the host, so plain HTTP is redirected
@@ -63,9 +61,9 @@ class Location:
         """The status and the redirect with which the ingress answers by itself; 0 if it asks the backend."""
         if self.tls and url.startswith("http://"):
             return 308, url.replace("http://", "https://", 1)
-        if self.redirect and not self.denied:
+        if self.redirect:
             return 302, self.redirect
-        return (503, "") if self.denied or not self.backend else (0, "")
+        return (0 if self.backend else 503), ""
 
 
 @dataclass(frozen=True)
@@ -169,21 +167,11 @@ class IngressController(Controller):
             exact=path.get("pathType") == "Exact",
             regex=bool(rewrite) or annotations.get(NGINX + "use-regex") == "true",
             backend=service_backends(world, self.cluster, namespace, service["name"], service["port"]),
-            denied=self._denied(world, namespace, annotations),
             https=annotations.get(NGINX + "backend-protocol", "HTTP") == "HTTPS",
-            sni=proxy_ssl_needs_secret.sni(annotations, quirk_is_on=proxy_ssl_needs_secret.QUIRK.is_on(world)),
             redirect=annotations.get(NGINX + "temporal-redirect", ""),
             rewrite=rewrite,
             tls=annotations.get(NGINX + "ssl-redirect") != "false" and any(host in tls.get("hosts", ()) for tls in ingress["spec"].get("tls", ())),
         )
-
-    def _denied(self, world: Simulation, namespace: str, annotations: Object) -> bool:
-        """Whether the location is denied: proxy-ssl-secret must name an existing Secret as `namespace/name`, in the Ingress's own namespace."""
-        secret = annotations.get(NGINX + "proxy-ssl-secret", "")
-        if not secret:
-            return False
-        secret_namespace, slash, name = secret.partition("/")
-        return not slash or secret_namespace != namespace or self.get(world, "Secret", namespace, name) is None
 
 
 def _configuration(ingress: Object) -> tuple[object, object]:

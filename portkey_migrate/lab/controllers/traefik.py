@@ -176,7 +176,7 @@ class Traefik(IngressController):
         https, transport = service.get("scheme") == "https", self._transport(world, namespace, service.get("serversTransport", ""))
         fails = 418 if service.get("name") == "noop@internal" else 500 if https and not transport.get("insecureSkipVerify") else 0
         return Router(
-            path="", exact=False, regex=False, backend=servers, https=https, sni=transport.get("serverName", ""), rule=parse(text),
+            path="", exact=False, regex=False, backend=servers, https=https, rule=parse(text),
             ports=tuple(_PORTS[one] for one in entry_points if one in _PORTS), priority=priority or len(text), middlewares=tuple(middlewares),
             fails=fails,
         )  # fmt: skip

@@ -33,7 +33,7 @@ FAKE = "Kubernetes Ingress Controller Fake Certificate"
 
 @dataclass
 class Answer:
-    """The response, with data that a client does not see: which cluster's Pod answered, and the TLS names of each hop."""
+    """The response, with data that a client does not see: which cluster's Pod answered."""
 
     status: int
     headers: dict[str, str] = field(default_factory=dict)
@@ -43,7 +43,6 @@ class Answer:
     cluster: str = ""  # the cluster of the Pod that answered; "" for none
     pod: str = ""
     namespace: str = ""
-    names: tuple[str, ...] = ()  # SNI of each hop, "" for none
 
 
 def _of_registry(world: Simulation, path: str) -> Answer:
@@ -63,17 +62,15 @@ def fetch(world: Simulation, address: str, host: str, path: str, port: int = 443
     }
 
 
-def request(world: Simulation, address: str, host: str, path: str, sni: str | None = None, hops: int = _MAX_HOPS, port: int = 443) -> Answer:
+def request(world: Simulation, address: str, host: str, path: str, hops: int = _MAX_HOPS, port: int = 443) -> Answer:
     """The same request, with data that a client does not see."""
     ingress = _ingress_at(world, address)
     if ingress is None:
         return Answer(0, error=f"no route to {address}: connection timed out")
     if ingress.is_down:
         return Answer(0, error=f"{address} refused the connection")
-    name = host if sni is None else sni
-    certificate = fingerprint(ingress.loaded.certificates.get(name, ""), ingress.cluster)
     answer = _serve(world, ingress, host, path, hops, port)
-    answer.certificate, answer.names = certificate, (name, *answer.names)
+    answer.certificate = fingerprint(ingress.loaded.certificates.get(host, ""), ingress.cluster)
     return answer
 
 
@@ -120,7 +117,7 @@ def _upstream(world: Simulation, ingress: IngressController, backend: str, locat
     if other is not None:
         if port == "443" and not location.https:
             return _own_page(other, 400)  # "The plain HTTP request was sent to HTTPS port"
-        answer = request(world, address, host, path, location.sni, hops - 1, int(port)) if hops > 1 else Answer(0)
+        answer = request(world, address, host, path, hops - 1, int(port)) if hops > 1 else Answer(0)
         return answer if answer.status else None
     cluster = ingress.cluster
     sender = next((one["address"] for node in world.store.list(cluster, "Node") for one in node["status"]["addresses"]), "")

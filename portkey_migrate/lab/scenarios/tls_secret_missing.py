@@ -1,4 +1,4 @@
-"""The app's certificate was deleted from the source: the route to the target could not send a TLS name (facts/ingress-nginx#tls-to-the-backend)."""
+"""The app's certificate was deleted from the source, so the routes on the target would have none."""
 
 from portkey_migrate.lab.scenarios import Scenario
 from portkey_migrate.lab.world import Simulation

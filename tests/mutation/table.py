@@ -38,6 +38,9 @@ NAMES = (
     "copied files not compared",
     "paired devices not counted",
     "USB device not given to the new node",
+    "K3s left open beside its relay",
+    "Talos left open in a rollback",
+    "app without data stopped without relay",
 )
 ROWS: dict[str, Row] = {}
 _WIDTH = 100

@@ -13,12 +13,12 @@ import pytest
 
 from portkey_migrate.rehearsal import sampling
 from tests.lab_quirks.test_quirks import BY_WHOLE_MOVES
-from tests.mutation import backups, journal, methods, writers
+from tests.mutation import backups, journal, methods, relays, writers
 from tests.mutation.lab_run import LabRun, RunResult, RunSettings
 from tests.mutation.mutation import DOWN, Mutation
 from tests.mutation.table import NAMES, row
 
-MUTATIONS = [*writers.MUTATIONS, *backups.MUTATIONS, *journal.MUTATIONS, *methods.MUTATIONS]
+MUTATIONS = [*writers.MUTATIONS, *backups.MUTATIONS, *journal.MUTATIONS, *methods.MUTATIONS, *relays.MUTATIONS]
 SELECTED = sampling.sample_from_environment().choose(MUTATIONS, 5, "mutation", kind=lambda mutation: mutation.metric.name)
 RUNS = list(dict.fromkeys(mutation.run for mutation in MUTATIONS))
 

@@ -1,5 +1,7 @@
 """Both clusters lead to an app wherever it runs, and a rollback leaves nothing of its relays."""
 
+import subprocess
+
 from tests.e2e.judge.users import ask
 from tests.e2e.site.waiting import wait_for
 
@@ -9,6 +11,12 @@ RELAYS = "--selector=portkey-migrate.io/relay"
 
 def served_through_both(case, url):
     return [ask("GET", url, at=cluster.machine.address).node for cluster in case.clusters]
+
+
+def follow_runbook(case, app):
+    (runbook,) = (case.folder / "state" / "undo").glob(f"*{app}*.md")
+    for commands in runbook.read_text().split("```")[1::2]:
+        subprocess.run(["sh", "-ec", commands], env=case.environment, check=True)
 
 
 def test_apps_are_reached_through_both_clusters_in_each_state(case):
@@ -29,11 +37,15 @@ def test_apps_are_reached_through_both_clusters_in_each_state(case):
     for app, url in (("notes", NOTES), ("blog", BLOG)):
         case.migrate(f"rollback app {app} -y")
         wait_for("the route of Talos", lambda url=url: served_through_both(case, url) == ["attic", "attic"])
-    faults = case.faults()
+    assert case.faults() == []
+    case.stop_users()
+
+    case.migrate("advance app blog --to protected -y")
+    follow_runbook(case, "blog")
+    wait_for("the app on K3s", lambda: served_through_both(case, BLOG) == ["attic", "attic"])
     for app in ("notes", "blog"):
         case.migrate(f"rollback app {app} --to planned -y")
     for cluster in case.clusters:
         wait_for(
             "the end of all relays", lambda cluster=cluster: "/pm-" not in cluster.kubectl("get", "all,secrets,namespaces", "-A", "--output=name")
         )
-    assert faults == []

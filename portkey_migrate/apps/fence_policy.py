@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.cluster.names import CLOSED_FENCE, MADE_BY, OPEN_FENCE, fence_label, fence_policy_name
+from portkey_migrate.cluster.operators import REPLICA_LABEL
 from portkey_migrate.cluster.workloads import WORKLOADS
 from portkey_migrate.model import AppInventory, Fields, Member
 
@@ -59,13 +60,16 @@ def metadata_of_own_pod(inventory: AppInventory, namespace: str) -> Mapping[str,
 def _admits(inventory: AppInventory, namespace: str) -> str:
     """Labels alone would not do: a CronJob can have none, and the Pods of a neighbour can have all those of the app, and more."""
     members = [member for member in inventory.members if member.namespace == namespace]
-    refused = [_has_owner(_any([*map(_is_owner, members), *map(_is_job, _names(inventory.owned, f"Job/{namespace}/"))]))]
+    created = [Member(kind, name, 0, namespace) for member in members for kind, _, name in (text.partition("/") for text in member.created)]
+    refused = [_has_owner(_any([*map(_is_owner, [*members, *created]), *map(_is_job, _names(inventory.owned, f"Job/{namespace}/"))]))]
     if labels := list(dict.fromkeys(_has_labels(member.pod_labels) for member in members if member.pod_labels)):
         refused.append(f"has(object.metadata.labels) && ({_any(labels)}) && !({_has_owner(_HAS_WORKLOAD)})")
     if claims := _names(inventory.own_claims, f"{namespace}/"):
         mounts = f"has(volume.persistentVolumeClaim) && volume.persistentVolumeClaim.claimName in {_literal(claims)}"
         refused.append(f"has(object.spec.volumes) && object.spec.volumes.exists(volume, {mounts})")
     is_helper = f"has(object.metadata.annotations) && {_literal(MADE_BY)} in object.metadata.annotations"
+    if inventory.replicated:
+        is_helper = f"({is_helper}) || (has(object.metadata.labels) && {_literal(REPLICA_LABEL)} in object.metadata.labels)"
     return f"({is_helper}) || !({_any(refused)})"
 
 

@@ -10,7 +10,7 @@ from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context, is_ready
 from portkey_migrate.cluster.names import ARGOCD, FENCE, MADE_BY
 from portkey_migrate.cluster.pod_resources import OF_A_HELPER, QUOTA_IS_NEW
-from portkey_migrate.cluster.workloads import BUILT_IN, STOPPED_LABEL, WORKLOADS, containers_of, is_off, is_on, pod_spec
+from portkey_migrate.cluster.workloads import BUILT_IN, STOPPED_LABEL, containers_of, is_off, is_on, pod_spec, workload_kind
 from portkey_migrate.model import Member, value_at
 from portkey_migrate.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
 from portkey_migrate.nodes.placement import is_selected
@@ -97,7 +97,7 @@ def _admission(context: Context, member: Member) -> CheckResult:
         return block(f"{name} is not on Talos", cluster="target")
     if is_on(workload) and context.pods(member.ref("target")):
         return ok()  # a further Pod could exceed a quota
-    template = value_at(workload, f"{WORKLOADS[member.kind].template}.metadata") or {}
+    template = value_at(workload, f"{workload_kind(member.kind).template}.metadata") or {}
     # The annotation lets it pass the policy of the fence.
     metadata = {"labels": template.get("labels") or {}, "annotations": {**(template.get("annotations") or {}), MADE_BY: "dry-run"}}
     tried = context.ask("target", "dry-run-pod", namespace=member.namespace, metadata=metadata, spec=_running_spec(member, workload))

@@ -8,7 +8,7 @@ from typing import Any
 from portkey_migrate.apps.node_liveness import on_lost_nodes
 from portkey_migrate.checks import NO_DATA, check
 from portkey_migrate.cluster.context import Context, is_ready
-from portkey_migrate.cluster.workloads import WORKLOADS, is_off, pod_spec, wanted_pods
+from portkey_migrate.cluster.workloads import is_off, pod_spec, stopped_fields, wanted_pods
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Host, Ref, matches, products, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
@@ -79,11 +79,12 @@ def source_is_serving(context: Context) -> CheckResult:
     inventory, not_ready, switched, ready_pods, all_pods = inventory_of(context), [], [], 0, 0
     for member in inventory.members:
         workload = context.get(member.ref("source")).object
-        if workload is None or matches(workload, WORKLOADS[member.kind].stopped) != is_off(member):
+        if workload is None or matches(workload, stopped_fields(member)) != is_off(member):
             change = "deleted" if workload is None else "switched on" if is_off(member) else "switched off"
             switched.append(f"{member.kind} {member.name} was {change} after the app was prepared")
         elif member.replicas:
-            wanted, ready = wanted_pods(workload), sum(is_ready(pod) for pod in context.pods(member.ref("source")))
+            wanted = member.replicas if member.stopped else wanted_pods(workload)
+            ready = sum(is_ready(pod) for pod in context.pods(member.ref("source")))
             ready_pods, all_pods = ready_pods + ready, all_pods + wanted
             not_ready += [f"{member.name} has {ready} of {wanted} Pods ready"] if ready < wanted else []
     values: dict[str, Any] = {"value": ready_pods, "threshold": all_pods, "cluster": "source"}

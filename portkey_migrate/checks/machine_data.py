@@ -107,6 +107,7 @@ def _copied_volumes(inventories: Iterable[Inventory | None]) -> Iterator[str]:
     for inventory in inventories:
         if isinstance(inventory, AppInventory):
             yield from (volume.volume for volume in inventory.copied)
+            yield from (volume for cluster in inventory.replicated for volume in cluster.volumes)
 
 
 def _copied_folders(inventories: Iterable[Inventory | None]) -> Iterator[tuple[str, str]]:

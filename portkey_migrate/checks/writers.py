@@ -13,7 +13,7 @@ from portkey_migrate.apps.node_liveness import allow_silent_node, app_pods, clai
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context, is_ready
-from portkey_migrate.cluster.workloads import WORKLOADS
+from portkey_migrate.cluster.workloads import stopped_fields
 from portkey_migrate.model import Ref, matches, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.nodes.folder_users import pods_in_folders
@@ -44,7 +44,7 @@ def _quiet(context: Context, side: str) -> CheckResult:
     values: dict[str, Any] = {"value": len(pods), "threshold": 0, "cluster": side}
     for member in inventory.members:
         workload = next((one for one in context.list(side, member.kind, member.namespace) if one["metadata"]["name"] == member.name), None)
-        if workload is not None and not matches(workload, WORKLOADS[member.kind].stopped):
+        if workload is not None and not matches(workload, stopped_fields(member)):
             return block(f"{member.kind} {member.name} was started again", **values)
     if pods:
         names = ", ".join(str(pod["metadata"]["name"]) for pod in pods)

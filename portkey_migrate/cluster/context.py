@@ -12,7 +12,8 @@ from datetime import datetime
 from functools import partial
 from typing import Any, TypeVar
 
-from portkey_migrate.cluster.workloads import BUILT_IN, OWNERS, is_pod_of, pod_labels
+from portkey_migrate.cluster.operators import is_owned, own_pods
+from portkey_migrate.cluster.workloads import BUILT_IN, OWNERS, WORKLOADS, by_owner, is_pod_of, pod_labels
 from portkey_migrate.model import App, AppInventory, Change, Inventory, Node, NodeInventory, Observation, Plan, Ref, Side, Task, value_at
 from portkey_migrate.model.plan import PlatformNames
 from portkey_migrate.model.results import CheckResult, unknown
@@ -187,10 +188,20 @@ class Context:
 
         Pods are also found after their workload was deleted or replaced.
         """
+        if workload.kind not in WORKLOADS:
+            return [pod for pod in self._pods_of_operator(workload) if not is_finished(pod)]
         labels = () if workload.kind in OWNERS else self._pod_labels(workload)
         is_known = bool(labels) or workload.kind in BUILT_IN
         pods = [pod for pod in self._pods_beside(workload) if is_pod_of(workload, labels, pod)] if is_known else []
         return [pod for pod in pods if (ended and workload.kind == "CronJob") or not is_finished(pod)]
+
+    def _pods_of_operator(self, workload: Ref) -> Sequence[Mapping[str, Any]]:
+        """An operator can delete a workload before its Pods have ended, so those that it had on K3s count too."""
+        beside = ((kind, found) for kind in OWNERS for found in self.list(workload.system, kind, workload.namespace))
+        created = [(kind, str(found["metadata"]["name"])) for kind, found in beside if is_owned(found, workload.kind, workload.name)]
+        members = [member for member in self.inventory.members if member.ref(workload.system) == workload] if self.inventory else []
+        recorded = [name.partition("/")[::2] for member in members for name in member.created]
+        return own_pods(workload, [*created, *recorded], by_owner(self._pods_beside(workload)))
 
     def _pods_beside(self, workload: Ref) -> Sequence[Mapping[str, Any]]:
         """The Pods among which those of a workload are."""

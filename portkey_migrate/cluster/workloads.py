@@ -66,6 +66,15 @@ _DEVICE_FOLDERS = (
 _REMOVABLE_DISKS = "/run/media/"  # where udisks mounts them
 
 
+def workload_kind(kind: str) -> WorkloadKind:
+    """Of any other kind, nothing is known: its `Member` says how it is stopped (`operators.py`)."""
+    return WORKLOADS.get(kind) or WorkloadKind({})
+
+
+def stopped_fields(member: Member) -> Fields:
+    return member.stopped or WORKLOADS[member.kind].stopped
+
+
 def is_device_folder(volume: Mapping[str, Any]) -> bool:
     """Whether a volume of a Pod is a hostPath without data of the app."""
     path = str(value_at(volume, "hostPath.path") or "")
@@ -81,7 +90,7 @@ def node_folders(pods: Mapping[str, Any]) -> list[str]:
 
 def is_stateful_set(kind: str) -> bool:
     """Whether a workload is a StatefulSet, or its operator makes one from it and passes on its settings for claims."""
-    return "StatefulSet" in (kind, WORKLOADS[kind].creates)
+    return "StatefulSet" in (kind, workload_kind(kind).creates)
 
 
 def is_on(workload: Mapping[str, Any]) -> bool:
@@ -91,8 +100,7 @@ def is_on(workload: Mapping[str, Any]) -> bool:
 
 def is_off(member: Member) -> bool:
     """Whether a member was switched off before its move. It stays off on the target."""
-    definition = WORKLOADS[member.kind]
-    return not member.replicas if definition.has_replicas else member.running == definition.stopped
+    return not member.replicas if workload_kind(member.kind).has_replicas else member.running == stopped_fields(member)
 
 
 def wanted_pods(workload: Mapping[str, Any]) -> int:
@@ -107,7 +115,7 @@ def containers_of(pods: Mapping[str, Any]) -> list[Mapping[str, Any]]:
 
 def pod_spec(kind: str, workload: Mapping[str, Any] | None) -> Mapping[str, Any]:
     """The spec of the Pods that a workload creates; empty if an operator decides it."""
-    template = WORKLOADS[kind].template
+    template = workload_kind(kind).template
     return (value_at(workload, f"{template}.spec") or {}) if template else {}
 
 
@@ -122,7 +130,7 @@ def claims_of_pods(kind: str, workload: Mapping[str, Any] | None, replicas: int)
 
 def pod_template_labels(kind: str, workload: Mapping[str, Any]) -> Mapping[str, str]:
     """All labels of the Pods, with which a Service can select them."""
-    template = WORKLOADS[kind].template
+    template = workload_kind(kind).template
     return (value_at(workload, f"{template}.metadata.labels") if template else pod_labels(kind, workload)) or {}
 
 
@@ -171,8 +179,8 @@ def is_pod_of(workload: Ref, selectors: Sequence[Mapping[str, str]], pod: Mappin
 
 def pod_labels(kind: str, workload: Mapping[str, Any]) -> Mapping[str, str]:
     """Labels that all Pods of a workload have; empty if they are not known. Other Pods can have them too."""
-    if label := WORKLOADS[kind].pod_label:
-        program = WORKLOADS[kind].program
+    if label := workload_kind(kind).pod_label:
+        program = workload_kind(kind).program
         return {label: str(workload["metadata"]["name"]), **({"app.kubernetes.io/name": program} if program else {})}
     if kind == "CronJob":
         return pod_template_labels(kind, workload)

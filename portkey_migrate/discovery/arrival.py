@@ -27,14 +27,18 @@ def with_arrival(inventory: AppInventory, objects: Mapping[ObjectKey, Mapping[st
     return replace(
         inventory,
         members=tuple(replace(member, tagged_images=_tagged_images(member, objects)) for member in inventory.members),
-        versions=tuple((str(key), version_of(key.kind, manifest)) for key, manifest in manifests.items() if rule_of(key.kind).is_copied),
+        versions=tuple((str(key), version_of(key, manifest, inventory)) for key, manifest in manifests.items() if rule_of(key.kind).is_copied),
         helm_objects=tuple(str(key) for key, manifest in manifests.items() if _is_upgraded_by_helm(key, manifest)),
     )
 
 
-def version_of(kind: str, manifest: Mapping[str, Any]) -> str:
-    """A text that changes with the content of an object. It reveals nothing of a Secret or of an unknown custom resource."""
-    if kind == "Secret" or "." in kind:
+def version_of(key: ObjectKey, manifest: Mapping[str, Any], inventory: AppInventory) -> str:
+    """A text that changes with the content of an object. It reveals nothing of a Secret or of an unknown custom resource.
+
+    A member is compared by its content in any case, because each stop and start changes its generation.
+    """
+    kind = key.kind
+    if kind == "Secret" or ("." in kind and not any(member.stopped and member.ref("") == key.ref("") for member in inventory.members)):
         return f"{value_at(manifest, 'metadata.uid')}/{value_at(manifest, 'metadata.resourceVersion' if kind == 'Secret' else 'metadata.generation')}"
     return hashlib.sha256(json.dumps(comparable(kind, cleaned(kind, manifest)), sort_keys=True).encode()).hexdigest()[:16]
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import ACCOUNT_TOKEN
-from portkey_migrate.cluster.workloads import REPLICAS, WORKLOADS
+from portkey_migrate.cluster.workloads import REPLICAS, workload_kind
 from portkey_migrate.discovery.arrival import version_of
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.reading import read_assignment, require_all_kinds
@@ -34,7 +34,7 @@ def changes_since_prepared(context: Context) -> list[str]:
         manifest = assignment.objects.get(key)
         if manifest is None:
             changes += [f"{key} was deleted"] if not has_copies or _on_target(context, key) is not None else []
-        elif has_copies and version_of(key.kind, manifest) != version and not _is_same_on_target(context, key):
+        elif has_copies and version_of(key, manifest, inventory) != version and not _is_same_on_target(context, key):
             changes.append(f"{key} was changed")
     return [*changes, *_scaled(inventory, assignment.objects)]
 
@@ -74,6 +74,6 @@ def _scaled(inventory: AppInventory, objects: Mapping[ObjectKey, Mapping[str, An
     }
     for member in inventory.members:
         key = ObjectKey(member.kind, member.namespace, member.name)
-        replicas = value_at(objects.get(key), REPLICAS) if WORKLOADS[member.kind].has_replicas and key not in autoscaled else None
+        replicas = value_at(objects.get(key), REPLICAS) if workload_kind(member.kind).has_replicas and key not in autoscaled else None
         if replicas and member.replicas and replicas != member.replicas:
             yield f"{key} was scaled from {member.replicas} to {replicas}"

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.cluster.operators import POSTGRES_CLUSTER
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.workloads import Workload
 from portkey_migrate.model import App, Database
@@ -51,6 +52,8 @@ def read_databases(app: App, workloads: Sequence[Workload]) -> tuple[Database, .
 
 def _databases(app: App, workload: Workload) -> Iterator[Database]:
     containers = workload.pods.get("containers") or ()
+    if workload.kind == POSTGRES_CLUSTER:
+        return  # see `operators.py`
     guesses = {str(container["name"]): engine_of(container, workload.pods) for container in containers}
     main = next((name for name, engine in guesses.items() if engine), next(iter(guesses), ""))
     for name, guess in guesses.items():

@@ -9,6 +9,7 @@ from portkey_migrate.apps.neighbours import neighbours
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import own_name
 from portkey_migrate.cluster.workloads import pod_labels
+from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Member
 from portkey_migrate.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
 
@@ -20,10 +21,13 @@ def with_fences(app: str, inventory: AppInventory, context: Context) -> AppInven
     """The inventory with all that the fences need, so that they do not depend on a later state of K3s."""
     shares = [f"{volume.namespace}/{volume.claim}" for volume in inventory.volumes if volume.share]
     mounted_by_others = {claim for neighbour in neighbours(context, inventory) for claim in neighbour.claims} if shares else set()
+    fences = {side: _kind_of_fence(context, side, installed=inventory.installed) for side in ("source", "target")}
+    if inventory.replicated and BY_QUOTA in fences.values():  # a quota cannot tell the Pods of a replica from those of the app
+        raise Blocked(f"{app} has a cluster of CloudNativePG, which moves only with Kubernetes 1.30 or newer", why="upgrade K3s first")
     return replace(
         inventory,
         own_name=own_name(app),
-        fences={side: _kind_of_fence(context, side, installed=inventory.installed) for side in ("source", "target")},
+        fences=fences,
         members=tuple(_with_labels(member, context) for member in inventory.members),
         common_claims=tuple(claim for claim in shares if claim in mounted_by_others),
     )
@@ -40,4 +44,4 @@ def _kind_of_fence(context: Context, side: str, *, installed: bool) -> str:
 def _with_labels(member: Member, context: Context) -> Member:
     workloads = context.list("source", member.kind, member.namespace)
     workload = next((workload for workload in workloads if workload["metadata"]["name"] == member.name), None)
-    return member if workload is None else replace(member, pod_labels=dict(pod_labels(member.kind, workload)))
+    return member if workload is None or member.stopped else replace(member, pod_labels=dict(pod_labels(member.kind, workload)))

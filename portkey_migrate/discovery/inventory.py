@@ -18,6 +18,7 @@ from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.hosts import read_hosts
 from portkey_migrate.discovery.network_needs import read_network_needs
 from portkey_migrate.discovery.open_ports import read_open_ports
+from portkey_migrate.discovery.operators import with_operators
 from portkey_migrate.discovery.reading import read_assignment, require_all_kinds
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.relays import read_relays
@@ -65,9 +66,9 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         **read_data(app, assignment, workloads, context, data),
     )
     inventory = replace(inventory, called=called_by_earlier_moves(inventory, context))
+    inventory = with_operators(app, replace(inventory, databases=_running_databases(inventory)), workloads, assignment, data)
     _refuse_unmoved_claims(app, assigned, workloads, inventory)
     _refuse_equal_names(app, inventory)
-    inventory = replace(inventory, databases=_running_databases(inventory))
     try:
         inventory = inventory if app.installed else replace(inventory, objects=target.gitops.objects(inventory, context))
         inventory = with_arrival(inventory, assignment.objects)
@@ -101,6 +102,7 @@ def _refuse_unmoved_claims(app: App, assigned: AssignedApp, workloads: Sequence[
     """A claim that a workload without data mounts is left to the check `app-keeps-no-data`."""
     known = {(volume.namespace, volume.claim) for volume in inventory.volumes}
     known |= {(workload.namespace, claim) for workload in workloads for claim in claims_of(workload)}
+    known |= {(cluster.namespace, claim) for cluster in inventory.replicated for claim in cluster.claims}
     for claim in assigned.claims:
         if (claim.namespace, claim.name) not in known:
             fix = f"use a method that moves data, or give the claim up in phases/apps.yaml: leave-behind: [{claim}]"

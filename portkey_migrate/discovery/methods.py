@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any, NamedTuple
 
+from portkey_migrate.cluster.operators import POSTGRES_CLUSTER
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.databases import engine_of
 from portkey_migrate.discovery.mounts import pod_specs, volume_of
 from portkey_migrate.discovery.object_index import CLAIM, Object
 from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.discovery.operators import replicated_claims
 from portkey_migrate.discovery.ways import Ways, storage_of
 from portkey_migrate.model import value_at
 from portkey_migrate.model.ways import COPY, REBIND
@@ -57,7 +59,8 @@ class _Proposer:
                 self._writers.setdefault(share, set()).add(workload)
 
     def propose(self, app: AssignedApp) -> Proposal:
-        volumes = {f"{claim.namespace}/{claim.name}": volume_of(self._assignment, claim) for claim in app.claims}
+        replicated, has_cluster = replicated_claims(app.workloads, self._assignment), any(key.kind == POSTGRES_CLUSTER for key in app.workloads)
+        volumes = {f"{claim.namespace}/{claim.name}": volume_of(self._assignment, claim) for claim in app.claims if claim not in replicated}
         ways = {claim: self._way(volume) for claim, volume in volumes.items()}
         copied = [volume for claim, volume in volumes.items() if ways[claim] == COPY]
         rebound = {claim: way for claim, way in ways.items() if way == REBIND}
@@ -66,13 +69,15 @@ class _Proposer:
         databases = self._databases(app)
         separated = [claim for claim, volume in volumes.items() if self._overlaps_own_claims(volume, app)]
         corrected = {**rebound, **dict.fromkeys(separated, COPY)}
-        settings: dict[str, Any] = {"volumes": corrected} if corrected and (copied or folders) else {}
+        settings: dict[str, Any] = {"volumes": corrected} if corrected and (copied or folders or has_cluster) else {}
         if concurrent := sorted(share for share in shares - set(map(share_of, copied)) if self._has_other_writers(share, app)):
             settings["concurrent-shares"] = concurrent
         down = f"{app.name.replace('-', ' ').capitalize()} is not available for"
         if copied or folders:
             warning = ". The claims with `copy` below have files in common, and get separate copies" if separated else ""
             choice = "copy", self._why_copied(copied, folders) + warning, f"{down} some minutes."
+        elif has_cluster:
+            choice = "copy", "CloudNativePG replicates its database", f"{down} some minutes."
         elif (volumes or shares) and databases:
             choice = "database", f"has a database ({', '.join(databases)})", f"{down} about 10 minutes."
         elif rebound:
@@ -123,7 +128,7 @@ class _Proposer:
 
     def _databases(self, app: AssignedApp) -> tuple[str, ...]:
         engines = (engine_of(container, spec) for spec in pod_specs(self._assignment, app) for container in spec["containers"])
-        return tuple(dict.fromkeys(filter(None, engines)))
+        return tuple(dict.fromkeys(filter(None, (*engines, *("postgres" for key in app.workloads if key.kind == POSTGRES_CLUSTER)))))
 
     def _why_single(self, app: AssignedApp) -> str:
         """Why only one cluster may run an app without data; "" if both may."""

@@ -9,9 +9,10 @@ from portkey_migrate.cluster.workloads import WORKLOADS
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.object_index import CLAIM, Object
 from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.discovery.operators import replicated_claims
 from portkey_migrate.discovery.ways import HOST_PATH, NFS, SMB, Ways, storage_of
 from portkey_migrate.model import Plan, value_at
-from portkey_migrate.model.ways import COPY, EXPORT, LEFT_BEHIND, OPERATOR, REMOUNT, VolumeSettings
+from portkey_migrate.model.ways import COPY, EXPORT, LEFT_BEHIND, OPERATOR, REMOUNT, REPLICATE, VolumeSettings
 from portkey_migrate.nodes.machine_data import HOST_PATHS, data_folders, folders_left_behind, only_node
 from portkey_migrate.volumes.nfs import is_smb, share_of
 
@@ -52,18 +53,19 @@ def _claims(assignment: Assignment, plan: Plan | None) -> Iterator[Mount]:
     ways = Ways(assignment.index)
     of_operators = {
         claim
-        for app in assignment.apps.values()
+        for name, app in assignment.apps.items()
         for workload in app.workloads
-        if workload.kind not in WORKLOADS and "." in workload.kind
+        if workload.kind not in (*WORKLOADS, *(plan.apps[name].stop if plan is not None else ())) and "." in workload.kind
         for claim in (*assignment.companions_of(workload), *assignment.index.children.get(workload, ()))
     }
+    replicated = replicated_claims([workload for app in assignment.apps.values() for workload in app.workloads], assignment)
     for claim in assignment.index.of_kind(CLAIM):
         place, volume, name = assignment.places[claim], volume_of(assignment, claim), f"{claim.namespace}/{claim.name}"
         app = plan.apps.get(place.apps[0]) if plan is not None and place.apps else None
         if place.assignment == "left-behind":
             way = LEFT_BEHIND
         elif claim in of_operators:
-            way = OPERATOR
+            way = REPLICATE if claim in replicated else OPERATOR
         elif app is None:
             way = ways.best(volume)
         else:

@@ -13,9 +13,10 @@ from weakref import WeakKeyDictionary
 from portkey_migrate.apps.network_policies import pod_keys
 from portkey_migrate.cluster.drained_pods import selects_labels
 from portkey_migrate.cluster.names import own_name
-from portkey_migrate.cluster.workloads import WORKLOADS, containers_of, pod_labels, pod_template_labels
+from portkey_migrate.cluster.workloads import containers_of, pod_labels, pod_template_labels, workload_kind
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.discovery.operators import selected_groups
 from portkey_migrate.discovery.workloads import Workload
 from portkey_migrate.model import value_at
 from portkey_migrate.model.relays import Relay, RelayPort
@@ -65,6 +66,9 @@ _SELECTING: WeakKeyDictionary[Assignment, _Selecting] = WeakKeyDictionary()
 
 def _relays_of(workload: Workload, selecting: _Selecting, assignment: Assignment) -> Iterator[Relay]:
     """Nothing here depends on the app of the workload, so each move that needs a relay comes to the same one."""
+    if workload.stopped:
+        yield from _relays_of_operator(workload, selecting, assignment)
+        return
     created = {key: value for labels in workload.created_labels for key, value in labels.items()}
     labels, in_namespace = {**created, **pod_template_labels(workload.kind, workload.object)}, selecting.of_kind("Service", workload.namespace)
     name = workload.name if workload.kind == "Deployment" else f"{workload.name}/{workload.kind}"
@@ -91,6 +95,23 @@ def _relays_of(workload: Workload, selecting: _Selecting, assignment: Assignment
             has_policies=bool(selecting.of_kind(_POLICY, workload.namespace)),
             source_nodes=nodes,
         )
+
+
+def _relays_of_operator(workload: Workload, selecting: _Selecting, assignment: Assignment) -> Iterator[Relay]:
+    """One for each role of its Pods."""
+    in_namespace = selecting.of_kind("Service", workload.namespace)
+    for name, selector, common in selected_groups(workload, in_namespace, assignment):
+        services = [service for service in in_namespace if _selects(service, selector)]
+        if ports := _ports(workload.pods, services):
+            yield Relay(
+                workload.namespace,
+                own_name(f"{name}/{workload.name}"),
+                labels={key: value for key, value in common.items() if key in selector or selecting.is_in_a_policy(key)},
+                selector=selector,
+                ports=ports,
+                replicas=1 if len(selecting.of_kind("Node")) == 1 else Relay.replicas,
+                has_policies=bool(selecting.of_kind(_POLICY, workload.namespace)),
+            )
 
 
 def _nodes_for_clients(workload: Workload, pod: str, services: Sequence[Mapping[str, Any]], assignment: Assignment) -> tuple[str, ...]:
@@ -153,7 +174,7 @@ def _matches(term: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
 
 def _pods(workload: Workload, assignment: Assignment) -> Mapping[str, Any]:
     """The spec of its Pods. An operator has written it into what it has created."""
-    creates = WORKLOADS[workload.kind].creates
+    creates = workload_kind(workload.kind).creates
     children = assignment.index.children.get(ObjectKey(workload.kind, workload.namespace, workload.name), ())
     created = (value_at(assignment.objects[child], "spec.template.spec") for child in children if child.kind == creates)
     return next(filter(None, created), workload.pods)

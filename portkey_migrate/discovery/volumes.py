@@ -14,6 +14,7 @@ from portkey_migrate.discovery.mounts import volume_of
 from portkey_migrate.discovery.node_folders import read_node_folders
 from portkey_migrate.discovery.object_index import CLAIM
 from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.discovery.operators import replicated_claims
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.ways import Ways, rbd_image_of, storage_of, way_without_copy
 from portkey_migrate.discovery.workloads import Workload, claims_of
@@ -31,13 +32,15 @@ def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], c
     if data == "none":
         return {}
     mounted = ((workload.namespace, claim) for workload in workloads for claim in claims_of(workload))
-    claims = list(dict.fromkeys([*mounted, *((claim.namespace, claim.name) for claim in assignment.apps[app.name].claims)]))
+    replicated = replicated_claims(assignment.apps[app.name].workloads, assignment)
+    owned = (claim for claim in assignment.apps[app.name].claims if claim not in replicated)
+    claims = list(dict.fromkeys([*mounted, *((claim.namespace, claim.name) for claim in owned)]))
     names = [*(claim for _, claim in claims), *(folder.claim for folder in folders)]
     volumes = [*(_volume(app, ObjectKey(CLAIM, *claim), assignment, ways, copies=copies) for claim in claims), *folders]
     volumes = [replace(volume, qualified=names.count(volume.claim) > 1) for volume in volumes]
     _refuse_shared_namesakes(app, volumes, assignment)
     _refuse_unused_settings(app, volumes)
-    if copies and volumes and not any(volume.way == COPY for volume in volumes):
+    if copies and volumes and not replicated and not any(volume.way == COPY for volume in volumes):
         _refuse_copy_of_nothing(app, volumes)
     shares = tuple(sorted({share for workload in workloads for share, writes in _shares(workload, volumes) if writes}))
     namespaces = dict.fromkeys(workload.namespace for workload in workloads)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from portkey_migrate.journal.rows import NewRow, Row
 from portkey_migrate.steps import items
 from portkey_migrate.steps.copy import NO_ROOM_TO_KEEP, CopyVolume
+from portkey_migrate.steps.postgres_cluster import OfCluster, Promote, StopWrites
 
 if TYPE_CHECKING:
     from portkey_migrate.errors import MigrateError
@@ -19,6 +20,12 @@ def copy_back(row: Row | NewRow) -> CopyVolume | None:
     """The step of a row, if it copies a volume from Talos to K3s."""
     item = items.from_data(row.item)
     return item if isinstance(item, CopyVolume) and item.copies_back else None
+
+
+def replication_back(row: Row | NewRow) -> OfCluster | None:
+    """The step of a row, if it brings the transactions of a cluster of CloudNativePG from Talos to K3s."""
+    item = items.from_data(row.item)
+    return item if isinstance(item, OfCluster) and item.copies_back else None
 
 
 def lacks_room_to_keep(error: MigrateError) -> bool:
@@ -50,7 +57,7 @@ def without_copies(rows: Sequence[NewRow], earlier: Sequence[Row]) -> list[NewRo
     for row in rows:
         step = copy_back(row)
         if step is None:
-            out.append(row)
+            out += [] if replication_back(row) else [row]
         elif step.effect and (step.namespace, step.claim) in begun:
             out += [NewRow(other.name, items.to_data(other)) for other in step.replacement()]
     return out
@@ -69,6 +76,9 @@ def target_has_writes(journal: Journal, subject_id: str, first_state: str) -> bo
                 and isinstance(step := items.from_data(row.item), CopyVolume)
             ):
                 (not_returned.discard if step.copies_back else not_returned.add)((step.namespace, step.claim))
+            if row.attempt and isinstance(step := items.from_data(row.item), (Promote, StopWrites)) and step.side == "target":
+                is_returned = isinstance(step, StopWrites) and row.done_at is not None
+                (not_returned.discard if is_returned else not_returned.add)((step.namespace, step.cluster))
         if transition.direction == "back" and transition.outcome == "done":
             found = transition.reaches != first_state and (found or (has_started and bool(not_returned)))
             has_started, not_returned = False, set()

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Literal, NoReturn
 
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.engine.copies_back import copy_back, lacks_room_to_keep
+from portkey_migrate.engine.copies_back import copy_back, lacks_room_to_keep, replication_back
 from portkey_migrate.engine.ended_target import target_has_ended
 from portkey_migrate.engine.events import EventHandler
 from portkey_migrate.engine.execution import Execution
@@ -299,7 +299,8 @@ class Transitions:
         parked, prepared = self._park(back, subject, error, "the rollback is not complete"), self.subjects.full_lifecycle(subject).prepared
         if isinstance(row := error.data.get("row"), Row) and prepared and back.reaches == prepared and back.why != COMPLETES:
             step = copy_back(row)
-            applies = {OVERWRITE: lacks_room_to_keep(error), WITHOUT_COPY: step and not step.overwrites, TALOS_IS_OFF: needs_talos(row, context)}
+            can_go_without = (step and not step.overwrites) or replication_back(row)
+            applies = {OVERWRITE: lacks_room_to_keep(error), WITHOUT_COPY: can_go_without, TALOS_IS_OFF: needs_talos(row, context)}
             options = [option for option, is_offered in applies.items() if is_offered]
             command = f"migrate rollback {subject.id}"
             parked.hint = " | ".join(f"{command} {option}" for option in ("(tries again)", *options)) if options else parked.hint

@@ -11,7 +11,15 @@ from http import HTTPStatus
 
 from portkey_migrate.apps.node_liveness import app_pods, nodes_of, recorded_nodes
 from portkey_migrate.cluster.context import Context, is_node_ready
-from portkey_migrate.engine.copies_back import copy_back, half_overwritten, has_attempt, overwriting, target_has_writes, without_copies
+from portkey_migrate.engine.copies_back import (
+    copy_back,
+    half_overwritten,
+    has_attempt,
+    overwriting,
+    replication_back,
+    target_has_writes,
+    without_copies,
+)
 from portkey_migrate.engine.ended_target import target_has_ended
 from portkey_migrate.engine.postponed_rows import is_postponed, needs_machine, needs_talos, postponed
 from portkey_migrate.engine.preconditions import Preconditions
@@ -47,7 +55,7 @@ class Waiver:
     def applies_to(self, row: Row | NewRow, context: Context) -> bool:
         if self.talos_is_off:
             return not is_postponed(row) and needs_talos(row, context)
-        return (self.without_copy or self.overwrite) and copy_back(row) is not None
+        return bool(((self.without_copy or self.overwrite) and copy_back(row)) or (self.without_copy and replication_back(row)))
 
 
 @dataclass
@@ -187,6 +195,7 @@ class RollbackNeeds:
     def _loss(self, rows: Sequence[NewRow], earlier: Sequence[Row]) -> str:
         returned = {step.label for row in earlier if row.done_at and (step := copy_back(row)) is not None and step.effect}
         claims = sorted({step.label for row in rows if (step := copy_back(row)) is not None} - returned)
+        claims += sorted({f"of cluster {replicating.cluster}" for replicating in map(replication_back, rows) if replicating is not None})
         if not claims:
             return ""
         started = (row for _, row in self._subjects.started_rows(self.subject, self._life.rollback_state))

@@ -19,7 +19,7 @@ from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.machines import Machine, find_machines
 from portkey_migrate.inspection.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, recognize
 from portkey_migrate.model import value_at
-from portkey_migrate.model.ways import COPY, OPERATOR
+from portkey_migrate.model.ways import COPY, OPERATOR, REPLICATE
 from portkey_migrate.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
 from portkey_migrate.volumes.nfs import share_of
 
@@ -77,8 +77,10 @@ class Home:
     @cached_property
     def data_without_app(self) -> list[Data]:
         """Data on the machines that get Talos, which no app of the plan takes along and no app's `leave-behind` asks about."""
-        # The data of an operator's database is not offered for `leave-behind`: its app is refused until somebody has moved it.
-        copied = {(CLAIMS, f"{claim.namespace}/{claim.name}") for app in self.apps for claim in app.claims if claim.way in (COPY, OPERATOR)}
+        # The data of an operator's database is not offered for `leave-behind`: it moves with its app, or that app is refused.
+        copied = {
+            (CLAIMS, f"{claim.namespace}/{claim.name}") for app in self.apps for claim in app.claims if claim.way in (COPY, OPERATOR, REPLICATE)
+        }
         known = copied | {(HOST_PATHS, folder) for app in self.apps for folder in app.folders}
         return [data for data in MachineData(self.source).on_machines() if (data.key, data.name) not in known] if self.converts_machines else []
 

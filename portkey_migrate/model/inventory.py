@@ -32,6 +32,8 @@ class Member:
     qualified: bool = False  # another member has the same name
     pod_labels: Mapping[str, str] = field(default_factory=dict)  # that all its Pods have, for the fence
     tagged_images: tuple[str, ...] = ()  # those of its images that K3s names without a digest
+    stopped: Fields = field(default_factory=dict)  # of an operator's object that `cluster/workloads.py` does not know: how it is stopped
+    created: tuple[str, ...] = ()  # of such an object: "KIND/name" of the workloads that its operator has made on K3s
 
     @property
     def label(self) -> str:
@@ -160,6 +162,20 @@ class CalledService:
 
 
 @dataclass(frozen=True)
+class ReplicatedCluster:
+    """A cluster of CloudNativePG."""
+
+    namespace: str
+    name: str
+    link: Relay  # leads a replica to the primary on the other side
+    claims: tuple[str, ...]  # on K3s. They stay there
+    volumes: tuple[str, ...]  # the PersistentVolumes of these claims
+
+    def ref(self, side: str) -> Ref:
+        return Ref(side, "Cluster.postgresql.cnpg.io", self.namespace, self.name)
+
+
+@dataclass(frozen=True)
 class SharedDeployer:
     """A Kustomization, a HelmRelease or an Application that deploys more than one app."""
 
@@ -219,6 +235,8 @@ class AppInventory:
     def has_relays(self) -> bool:
         """Whether its move leaves routes and Services as they are. False: an earlier release began it."""
         return self.traffic == BY_RELAYS
+
+    replicated: tuple[ReplicatedCluster, ...] = ()
 
     def shared_deployer(self, kind: str, namespace: str, name: str) -> SharedDeployer | None:
         return next((deployer for deployer in self.shared_deployers if deployer.name == f"{kind}/{namespace}/{name}"), None)

@@ -8,7 +8,8 @@ REBIND = "rebind"  # Talos gets a PersistentVolume for the same data in a Ceph c
 REMOUNT = "remount"  # Talos mounts the same folder of a file server
 COPY = "copy"  # the files are copied to a new volume on Talos
 EXPORT = "export"  # as `copy`, through a restic repository, because K3s ends before Talos exists
-#: These two are only shown. No move records them.
+#: These three are only shown. No move records them.
+REPLICATE = "replicate"  # the database on it is replicated to new volumes
 OPERATOR = "operator"  # it belongs to Pods that `migrate` cannot stop, so their operator has to move the data
 LEFT_BEHIND = "left-behind"
 

@@ -428,6 +428,13 @@ def _as_database(value: Any) -> Any:
 DatabaseOrEngine = Annotated[DatabaseEntry, BeforeValidator(_as_database, json_schema_input_type=DatabaseEngine | DatabaseEntry)]
 
 
+OperatorKind = Annotated[str, AfterValidator(_matches(r"[A-Z][A-Za-z0-9]*\.[a-z0-9.-]+", "should be KIND.GROUP, such as Dragonfly.dragonflydb.io"))]
+FieldPath = Annotated[
+    str,
+    AfterValidator(_matches(r"(spec|metadata\.(labels|annotations))\.\S+", "should be a field such as spec.replicas; write a dot in a key as \\.")),
+]
+
+
 class AppEntry(Entry):
     """An app. All of its workloads move together."""
 
@@ -453,6 +460,11 @@ class AppEntry(Entry):
     snapshot: SnapshotEntry | None = Field(None, description="How to take a snapshot of the app's NFS folders, while nobody writes to them.")
     databases: dict[DatabaseName, DatabaseOrEngine] = Field(
         default_factory=dict, description="Corrections for its database servers, by WORKLOAD or WORKLOAD/CONTAINER."
+    )
+    stop: dict[OperatorKind, Annotated[dict[FieldPath, bool | int | str], Field(min_length=1)]] = Field(
+        default_factory=dict,
+        description="For each kind of an operator: the fields with which the operator ends all Pods of an object.",
+        examples=[{"Dragonfly.dragonflydb.io": {"spec.replicas": 0}}],
     )
     count: dict[Text, CountEntry] = Field(
         default_factory=dict,

@@ -238,6 +238,7 @@ class _Loader:
             silent_node=entry.silent_node,
             snapshot=_snapshot(entry, doc, loc, self.faults),
             count={what: CountedLines(one.member, one.file, one.text) for what, one in entry.count.items()},
+            stop=entry.stop,
             databases={place: _database(database) for place, database in entry.databases.items()},
             leave_behind=tuple(folder.rstrip("/") for folder in entry.leave_behind if folder.startswith("/")),
             objects_left_behind=tuple(name for name in entry.leave_behind if not name.startswith("/")),

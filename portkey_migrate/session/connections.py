@@ -87,6 +87,7 @@ class Connections:
         makers["proxmox"] = lambda: _proxmox(self.settings, self.ports, patient=self.patient)
         makers["hosts"] = lambda: _hosts(self, self._systems)
         makers["databases"] = self._databases
+        makers["cloudnative-pg"] = self._postgres_clusters
         makers["copies"] = self._copies
         makers["talos"] = lambda: _talos(self.settings, self.ports, self.plan)
         makers["registry"] = lambda: _registry(self.ports)
@@ -143,6 +144,11 @@ class Connections:
         return {"uid": uid, "ca": ca, "version": version, **kube.ask("connection")}
 
     # ---- inside ----
+
+    def _postgres_clusters(self) -> System:
+        from portkey_migrate.cloudnative_pg.system import PostgresClusters
+
+        return PostgresClusters(self._systems, self.ports.clock, self.ports.run, lambda side: self.context(side).kubectl)
 
     def _databases(self) -> System:
         from portkey_migrate.volumes.databases import Databases

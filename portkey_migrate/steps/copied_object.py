@@ -47,7 +47,7 @@ class CopyObject(Step):
     def desired(self, observed: Observation, context: Context) -> Fields:
         """The content is sent and not compared, because the API server of another version can add fields to it."""
         if observed.object is None:
-            return {MADE_BY_FIELD: context.key, **self._stopped}
+            return {MADE_BY_FIELD: context.key, **self._stopped(context)}
         if value_at(observed.object, STAND_IN_FIELD):
             return {STAND_IN_FIELD: None}  # the same patch sends the whole content
         is_ours = bool(value_at(observed.object, MADE_BY_FIELD))
@@ -61,7 +61,7 @@ class CopyObject(Step):
             missing = {path: value for path, value in content.items() if value_at(observed.object, path) is None}
             if contains(observed.object, {path: value for path, value in content.items() if path not in missing}):
                 return missing
-        if matches(observed.object, self._stopped) and (self._stopped or contains(observed.object, content)):
+        if matches(observed.object, self._stopped(context)) and (self._stopped(context) or contains(observed.object, content)):
             return {}
         raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} is on the target already, with other values", why="delete it there")
 
@@ -83,12 +83,13 @@ class CopyObject(Step):
         """Deletes a created object, also if it was changed since, for example scaled. Of Flux only while it is suspended: else it deletes the app."""
         if change.before is not None:
             return (change.inverse,)
-        stopped = self._stopped if rule_of(self.object_kind).deletes_others else {}
+        stopped = self._stopped(context) if rule_of(self.object_kind).deletes_others else {}
         return (Change(change.ref, before={MADE_BY_FIELD: context.key, **stopped}, after=None),)
 
-    @property
-    def _stopped(self) -> Fields:
-        return rule_of(self.object_kind).stopped
+    def _stopped(self, context: Context) -> Fields:
+        members = context.inventory.members if context.inventory is not None else ()
+        of_plan = (member.stopped for member in members if member.ref("source") == self._original)
+        return next(of_plan, None) or rule_of(self.object_kind).stopped
 
     @property
     def _original(self) -> Ref:
@@ -107,7 +108,7 @@ class CopyObject(Step):
             out[path] = with_claims(out[path], self.namespace, context.inventory)
         if self.object_kind in WORKLOADS and context.inventory is not None and pins_images(context.inventory):
             out |= self._pinned_images(out, context)
-        return {**out, **self._stopped}
+        return {**out, **self._stopped(context)}
 
     def _pinned_images(self, content: Fields, context: Context) -> Fields:
         """With data, both clusters must run the same version, and a tag can lead to another image now."""

@@ -9,8 +9,10 @@ from typing import Any, ClassVar
 
 from portkey_migrate.apps.node_liveness import allow_silent_node, nodes_of, on_lost_nodes, record_nodes
 from portkey_migrate.apps.pod_problems import LogExcerpt, explain, log_excerpts
+from portkey_migrate.cloudnative_pg.progress import takes_writes
 from portkey_migrate.cluster.context import Context, is_node_ready, is_ready
-from portkey_migrate.cluster.workloads import REPLICAS, WORKLOADS, is_off, wanted_pods
+from portkey_migrate.cluster.operators import POSTGRES_CLUSTER
+from portkey_migrate.cluster.workloads import REPLICAS, WORKLOADS, is_off, stopped_fields, wanted_pods, workload_kind
 from portkey_migrate.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.steps import Step
@@ -178,6 +180,31 @@ class KeepOff(Suspend):
         return _pods_match(change, context, 0)
 
 
+@dataclass(frozen=True)
+class Operate(Suspend):
+    """Tells an operator to end the Pods of its object, or to run them again."""
+
+    kind: ClassVar[str] = "operate"
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        result = Step.verify(self, change, context)
+        if not result.passes:
+            return result
+        member = next(member for member in (context.inventory.members if context.inventory else ()) if member.ref(self.side) == change.ref)
+        if change.after == member.stopped:  # the next step ends the Pods of CloudNativePG
+            return result if member.kind == POSTGRES_CLUSTER else _pods_match(change, context, 0)
+        pods = context.pods(change.ref)
+        ready = sum(map(is_ready, pods))
+        if member.replicas and not (ready if member.kind == POSTGRES_CLUSTER else pods and ready == len(pods)):
+            why, command = explain(context, change.ref, pods)
+            watch = Ref(self.side, "Pod", self.namespace, "")
+            return not_yet(f"{ready} of {len(pods)} Pods ready{f': {why}' if why else ''}", watch, "Pods to be ready").changed(fix=command)
+        return takes_writes(context, change.ref) if member.kind == POSTGRES_CLUSTER else ok(f"{ready} Pods ready")
+
+    def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
+        return log_excerpts(context, change.ref, context.pods(change.ref))
+
+
 def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
     pods = context.pods(change.ref)
     if context.rolling_back and change.ref.system == "target" and not replicas:
@@ -215,16 +242,16 @@ def scale(side: Side, inventory: AppInventory, *, up: bool, required_checks: tup
     `switchover`: new data is on this side as soon as the app runs here, without a route that leads users to it.
     """
     databases = {(database.namespace, database.member) for database in inventory.databases}
-    members = sorted(inventory.members, key=lambda member: (member.namespace, member.label) not in databases)
+    members = sorted(inventory.members, key=lambda member: (member.namespace, member.label) not in databases and member.kind != POSTGRES_CLUSTER)
     return [_scale(side, member, up=up, required_checks=required_checks, switchover=switchover) for member in (members if up else members[::-1])]
 
 
 def _scale(side: Side, member: Member, *, up: bool, required_checks: tuple[str, ...], switchover: bool) -> Scale | Suspend:
-    definition = WORKLOADS[member.kind]
+    definition, stopped = workload_kind(member.kind), stopped_fields(member)
     place, options = (side, member.kind, member.namespace, member.name), (required_checks, switchover, member.qualified)
     if up and is_off(member):
-        return KeepOff(*place, not up, definition.stopped, *options)
+        return KeepOff(*place, not up, stopped, *options)
     if definition.has_replicas:
         return Scale(*place, member.replicas if up else 0, *options)
-    step = SuspendDaemonSet if member.kind == "DaemonSet" else Suspend
-    return step(*place, not up, member.running if up else definition.stopped, *options)
+    step = Operate if member.stopped else SuspendDaemonSet if member.kind == "DaemonSet" else Suspend
+    return step(*place, not up, member.running if up else stopped, *options)

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from portkey_migrate.cluster.context import Context, is_finished, is_ready
+from portkey_migrate.cluster.operators import is_primary_pod
 from portkey_migrate.errors import Blocked, Conflict, SendRefused, Unreachable
 from portkey_migrate.model import Change, Observation, Ref, value_at
 from portkey_migrate.ports import RunAttended
@@ -40,13 +41,14 @@ def place_of(context: Context, side: str, member: str, container: str) -> dict[s
 
 
 def pod_of(context: Context, side: str, member: str) -> dict[str, str]:
-    """The Pod of a member that is asked. Of several, the first one has all data."""
+    """The Pod of a member that is asked. Of several, the primary or else the first one has all data."""
     members = context.inventory.members if context.inventory is not None else ()
     named = [found for found in members if member in (found.label, found.name)] or [found for found in members if found.name.endswith(f"-{member}")]
     workload = next(iter(named), None)
     if workload is None:
         raise Blocked(f"the app has no member {member}")
-    pods = sorted(pod["metadata"]["name"] for pod in context.pods(workload.ref(side)) if is_ready(pod))
+    ready = [pod for pod in context.pods(workload.ref(side)) if is_ready(pod)]
+    pods = sorted(pod["metadata"]["name"] for pod in [*filter(is_primary_pod, ready)] or ready)
     if not pods:
         raise Blocked(f"no Pod of {member} is ready on the {side}", check="source-is-serving")
     return {"side": side, "namespace": workload.namespace, "pod": pods[0]}

@@ -40,7 +40,8 @@ def pytest_collection_modifyitems(items):
     sample = sampling.sample_from_environment()
     if not sample.is_complete:
         slow = [item for item in items if "clusters" in item.fixturenames and item.path.name not in WHOLE_MIGRATIONS]
-        chosen = sample.choose(list(dict.fromkeys(_migration_of(item) for item in slow if "flux" not in item.fixturenames)), 1, "e2e")
+        quick_to_build = (item for item in slow if not {"flux", "orders"} & {*item.fixturenames})
+        chosen = sample.choose(list(dict.fromkeys(map(_migration_of, quick_to_build))), 1, "e2e")
         items[:] = [item for item in items if item not in slow or _migration_of(item) in chosen]
     for item in items:
         if Path(__file__).parent in item.path.parents:

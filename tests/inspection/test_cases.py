@@ -1,6 +1,6 @@
 """Layouts that are common in home clusters. `migrate init` plans each one, and each app then moves or is refused by the name of its obstacle."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
@@ -31,6 +31,7 @@ MOVES = {
     "app-in-kube-system": {"ldap": "copy"},
     "application-with-unknown-kind": {"login": "stateless"},
     "ceph-inside-k3s": {"papers": "copy"},
+    "cloudnative-pg": {"shop": "copy"},
     "daemonset-app": {"tunnel": "singleton"},
     "exporter-as-database": {"recipes": "copy"},
     "flux-with-volsync": {"budget": "copy"},
@@ -51,10 +52,6 @@ MOVES = {
     "two-ingress-controllers": {"blog": "stateless"},
     "unknown-storage-driver": {"feeds": "copy"},
     "warning-is-cut-off": {"old": "stateless"},
-}
-#: The app that cannot move, and how its refusal begins.
-REFUSALS = {
-    "cloudnative-pg": ("shop", "Cluster.postgresql.cnpg.io shop/db is run by an operator"),
 }
 
 
@@ -101,7 +98,7 @@ class Case:
 
 
 def test_each_case_has_an_expectation():
-    assert {file.stem for file in CASES.glob("[a-z]*.yaml")} == {*MOVES, *REFUSALS}
+    assert {file.stem for file in CASES.glob("[a-z]*.yaml")} == {*MOVES}
 
 
 @pytest.mark.parametrize("name", MOVES)
@@ -114,14 +111,25 @@ def test_plan_has_exactly_these_apps_and_steps_for_each_of_their_workloads(name,
         assert all(any(step.endswith(f"/{key.name}") for step in steps) for key in app.workloads), steps
 
 
-@pytest.mark.parametrize("name", REFUSALS)
-def test_only_the_app_with_the_obstacle_is_refused(name, tmp_path):
-    case, (app, message) = Case(name, tmp_path), REFUSALS[name]
-    assert case.plan.apps.keys() == {app, "bystander"}
-    with pytest.raises(Blocked) as refused:
-        case.inventory(app)
-    assert refused.value.what.startswith(f"{app}: {message}")
-    assert case.steps("bystander")
+def test_only_the_app_of_an_unknown_operator_is_refused_until_the_plan_says_how_it_is_stopped(tmp_path):
+    cache = manifest("Cache.example.org/bystander/cache", {"size": 1})
+    case = Case("warning-is-cut-off", tmp_path, [cache, workload("StatefulSet/bystander/cache", owner=cache)])
+    name = case.assignment.places[ObjectKey("Cache.example.org", "bystander", "cache")].apps[0]
+    with pytest.raises(Blocked, match="is run by an operator"):
+        case.inventory(name)
+    assert case.steps("old")
+    case.plan.apps[name] = replace(case.plan.apps[name], stop={"Cache.example.org": {"spec.size": 0}})
+    (member,) = (member for member in case.inventory(name).members if member.stopped)
+    assert (member.running, member.stopped, member.created) == ({"spec.size": 1}, {"spec.size": 0}, ("StatefulSet/cache",))
+    assert "suspend:source/Cache.example.org/cache" in case.steps(name)
+
+
+def test_cluster_of_cloudnative_pg_hands_over_its_last_transaction_before_its_pods_end(tmp_path):
+    steps = [name.partition("/")[0] for name in Case("cloudnative-pg", tmp_path).steps("shop") if name.endswith(("/db", "/shop"))]
+    assert " ".join(steps[steps.index("follow:target") :]) == (
+        "follow:target fence-on:source scale-to-0:source stop-writes:source suspend:source end-instances:source "
+        "fence-off:target promote:target unsuspend:target scale-up:target"
+    )
 
 
 @pytest.mark.parametrize(
@@ -129,7 +137,7 @@ def test_only_the_app_with_the_obstacle_is_refused(name, tmp_path):
     [
         ("app-in-kube-system", {"kube-system/ldap": "copy"}),
         ("ceph-inside-k3s", {"papers/data": "copy"}),
-        ("cloudnative-pg", {"shop/db-1": "operator"}),
+        ("cloudnative-pg", {"shop/db-1": "replicate"}),
         ("image-by-tag", {"diary/data": "rebind"}),
         ("nas-share-is-copied", {"video/config": "copy", "video/films": "remount", "video/shows": "remount"}),
         ("shared-nfs-folder", {"192.168.1.5:/tank": "remount", "192.168.1.5:/tank/music": "remount"}),

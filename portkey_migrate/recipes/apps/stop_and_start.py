@@ -9,7 +9,7 @@ from __future__ import annotations
 from portkey_migrate import platforms
 from portkey_migrate.cluster.workloads import is_stateful_set
 from portkey_migrate.model import App, AppInventory
-from portkey_migrate.recipes.apps import addresses, arrival, callers, installed, volumes
+from portkey_migrate.recipes.apps import addresses, arrival, callers, installed, replication, volumes
 from portkey_migrate.recipes.apps.traffic import traffic_of
 from portkey_migrate.steps.command import SnapshotFiles
 from portkey_migrate.steps.database import DumpDatabase, TryDump
@@ -30,7 +30,7 @@ def _start_target(inventory: AppInventory) -> list[Scale | Suspend]:
     """Checks before every attempt that the source does not write. After a crash an earlier result may be out of date."""
     # Users and callers on Talos reach the app as soon as it is ready, so each rollback after this start copies its files back (`CopyVolume`).
     has_later_switchover = bool(inventory.relays) if inventory.has_relays else bool(inventory.hosts) and not inventory.called
-    is_switchover = bool(inventory.copied) and not has_later_switchover
+    is_switchover = bool(inventory.copied or inventory.replicated) and not has_later_switchover
     return scale("target", inventory, up=True, required_checks=volumes.no_writer(inventory, "source"), switchover=is_switchover)
 
 
@@ -82,6 +82,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("node-selectors-match"),
             Check("target-admits-the-pods"),
             *(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
+            *replication.links(inventory),
             *traffic.prepare(stops=True),
             *callers.after_relays(inventory),
             *([Check("target-ingress-answers")] if inventory.is_public else []),
@@ -93,6 +94,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *platforms.check_paused(source, target),
             *back_up(inventory),
             *count_and_dump(app, inventory),
+            *replication.follow(inventory, "target"),
             *volumes.copy(inventory, "source", "again"),
             *arrival.pin_images_again(inventory),
             *volumes.record_writer(inventory),
@@ -109,8 +111,9 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *arrival.compare_images(inventory),
             *([Check("rows-are-counted")] if is_counted else []),
             *volumes.check_downtime(inventory),
+            *replication.check_replicas(inventory),
             *close_fence("source", inventory),
-            *scale("source", inventory, up=False),
+            *replication.around_stop(inventory, "source", scale("source", inventory, up=False)),
             Check("source-is-quiet"),
             *traffic.after_stop(),
             Check("node-is-responsive"),
@@ -122,6 +125,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *traffic.before_start(),
             *arrival.carry_last_runs("target", inventory),
             *open_fence("target", inventory),
+            *replication.promote(inventory, "target"),
             *_start_target(inventory),
             *volumes.check_one_writer(inventory, "target"),
             *([Check("database-is-complete")] if is_counted else []),
@@ -155,10 +159,11 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *([] if inventory.installed else _pause_target_again(inventory)),
             *undo(release_fence(inventory)),
             *callers.before_rollback(inventory),
+            *replication.follow(inventory, "source"),
             *volumes.copy(inventory, "target", "again"),
             *traffic.close(),
             *undo(open_fence("target", inventory)),
-            *undo(_start_target(inventory), required_checks=keeps_claims(inventory)),
+            *replication.around_stop(inventory, "target", undo(_start_target(inventory), required_checks=keeps_claims(inventory))),
             *(Check(check) for check in volumes.no_writer(inventory, "target")),
             *volumes.hand_over(inventory, "target"),
             *volumes.stop_copies(inventory, "again", "last"),
@@ -167,6 +172,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *by_hand(app, "k3s"),
             *arrival.carry_last_runs("source", inventory),
             *traffic.before_start_on_source(),
+            *replication.promote(inventory, "source"),
             *start_source(inventory),
             *volumes.check_one_writer(inventory, "source"),
             *traffic.switch_back(),
@@ -186,6 +192,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *volumes.end_copies(inventory, "first"),
             *undo(callers.after_relays(inventory)),
             *traffic.remove(stops=True),
+            *undo(replication.links(inventory)),
             *addresses.remove(inventory),
             *undo(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.

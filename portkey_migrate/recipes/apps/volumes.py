@@ -6,7 +6,7 @@ that only one cluster writes. A volume that is copied or exported (`inventory.co
 
 from __future__ import annotations
 
-from portkey_migrate.cluster.workloads import WORKLOADS
+from portkey_migrate.cluster.workloads import workload_kind
 from portkey_migrate.model import AppInventory, Side
 from portkey_migrate.steps.ceph import Blocklist, RestorePoint
 from portkey_migrate.steps.copy import CopyVolume, EndCopy, EndPull, MakeEmptyClaim
@@ -59,7 +59,7 @@ def delete_claims(inventory: AppInventory) -> list[Item]:
 def mount_claims(inventory: AppInventory) -> list[Item]:
     """Lets the stopped workloads on Talos mount claims in place of the folders of K3s' nodes."""
     namespaces = {volume.namespace for volume in inventory.folders}
-    members = (member for member in inventory.members if member.namespace in namespaces and WORKLOADS[member.kind].template)
+    members = (member for member in inventory.members if member.namespace in namespaces and workload_kind(member.kind).template)
     return [MountClaims(member.kind, member.namespace, member.name) for member in members]
 
 

@@ -197,7 +197,9 @@ class Kube:
                 fields = {} if ref.kind == "Operation" else self._fields(change)
                 patch = operation.patch(change, seen.object or {}) if ref.kind == "Operation" else unflatten(fields)
                 patch["metadata"] = {**patch.get("metadata", {}), "resourceVersion": seen.version}
-                subresource = "/scale" if kubectl_commands.is_scale(ref.kind, fields) else "/status" if set(fields) == {LAST_RUN} else ""
+                subresource = (
+                    "/scale" if kubectl_commands.is_scale(ref.kind, fields) else "/status" if set(fields) in ({LAST_RUN}, {"status"}) else ""
+                )
                 self._write(ref, "PATCH", path + subresource, patch, headers, MERGE_PATCH)
             case "delete":
                 options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": seen.uid}, "propagationPolicy": "Background"}

@@ -1,0 +1,54 @@
+"""What the recipes do for the clusters of CloudNativePG. A rollback does the same as the move, in the other direction."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from portkey_migrate.cluster.operators import POSTGRES_CLUSTER
+from portkey_migrate.cluster.relay_names import relay_name
+from portkey_migrate.model import AppInventory, Side
+from portkey_migrate.model.relays import OTHER_SIDE
+from portkey_migrate.steps import Step
+from portkey_migrate.steps.items import Check, Item, Undo, step_of, undo
+from portkey_migrate.steps.postgres_cluster import EndInstances, Follow, MakeFollowerService, MakeSenderService, Promote, StopWrites
+from portkey_migrate.steps.relay import MakeRelay, MakeRelaySecret
+from portkey_migrate.steps.relay_policies import admit_relay
+
+
+def links(inventory: AppInventory) -> list[Step]:
+    """A relay on each side, through which a replica there reaches the primary on the other."""
+    steps: list[Step] = []
+    for link in (cluster.link for cluster in inventory.replicated):
+        for side in OTHER_SIDE.values():
+            steps += [*admit_relay(side, link), MakeSenderService(OTHER_SIDE[side], link)]
+            steps += [MakeRelaySecret(side, link), MakeRelay(side, link), MakeFollowerService(side, link)]
+    return steps
+
+
+def follow(inventory: AppInventory, side: Side) -> list[Item]:
+    """While the app runs on the other side."""
+    return [Follow(side, cluster.namespace, cluster.name, relay_name(cluster.link.name)) for cluster in inventory.replicated]
+
+
+def check_replicas(inventory: AppInventory) -> list[Item]:
+    """Directly before the downtime of the move."""
+    return [Check("replicas-follow")] if inventory.replicated else []
+
+
+def around_stop(inventory: AppInventory, side: Side, stop: Sequence[Item]) -> list[Item]:
+    """`stop` stops the members of the app. Each cluster hands over its last transaction before its Pods end."""
+    items: list[Item] = []
+    for item in stop:
+        step = step_of(item) if isinstance(item, (Step, Undo)) else None
+        if getattr(step, "workload", "") == POSTGRES_CLUSTER:
+            place = side, getattr(step, "namespace", ""), getattr(step, "member", "")
+            items += [StopWrites(*place), item, EndInstances(*place)]
+        else:
+            items.append(item)
+    return items
+
+
+def promote(inventory: AppInventory, side: Side) -> list[Item]:
+    """After the fence was opened, before the members start. On K3s, a cluster that was not replaced may write again."""
+    places = [(side, cluster.namespace, cluster.name) for cluster in inventory.replicated]
+    return [*(undo(StopWrites(*place) for place in places) if side == "source" else ()), *(Promote(*place) for place in places)]

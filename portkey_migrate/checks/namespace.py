@@ -39,7 +39,7 @@ def _has_room(context: Context, namespace: str) -> CheckResult:
         # After a rollback to `planned`, Kubernetes needs about 5 s to delete the namespace (facts/kubernetes#deleted-namespaces).
         watch = Ref("target", "Namespace", "", "")
         return not_yet(f"namespace {namespace} on the target is being deleted", watch=watch, waits_for="Kubernetes to clean up", cluster="target")
-    refs = [member.ref("target") for member in inventory.members if member.kind in RUNS]
+    refs = [member.ref("target") for member in inventory.members if member.kind in RUNS or member.stopped]
     reused = {f"{volume.namespace}/{volume.claim}" for volume in inventory.reused}  # `claim-name-is-free` compares these with their volumes
     refs += [Ref("target", "PersistentVolumeClaim", *claim.split("/")) for claim in inventory.own_claims if claim not in reused]
     refs += [host.ref("target") for host in inventory.hosts if host.kind == "Ingress"]

@@ -64,6 +64,7 @@ def _running(context: Context, side: str) -> Iterator[tuple[str, str, str, Mappi
     """Kind, namespace, name and Pod specification of everything that runs Pods, without the app."""
     inventory = inventory_of(context)
     known = {(member.kind, member.namespace, member.name) for member in inventory.members}
+    known |= {(name.partition("/")[0], member.namespace, name.partition("/")[2]) for member in inventory.members for name in member.created}
     known |= {("Job", *mover_of(backup)) for backup in inventory.backups}
     for kind in BUILT_IN:
         for workload in context.list(side, kind):

@@ -67,7 +67,7 @@ def test_k3s_keeps_its_files_after_the_volume_on_talos_was_lost(case):
     on_k3s, on_talos = (cluster.volume_folder("fetcher", "fetcher") for cluster in case.clusters)
     before = ids(on_k3s)
     case.target.kubectl("--namespace=fetcher", "scale", "deployment/fetcher", "--replicas=0")
-    wait_for("the Pod to end", lambda: not case.target.kubectl("--namespace=fetcher", "get", "pods", "--output=name"))
+    wait_for("the Pod to end", lambda: not case.target.kubectl("--namespace=fetcher", "get", "pods", "--selector=app=fetcher", "--output=name"))
     shutil.move(on_talos, on_talos.with_name(f"{on_talos.name}.lost"))
     case.target.kubectl("--namespace=fetcher", "scale", "deployment/fetcher", "--replicas=1")
     wait_for("the app on a new folder", lambda: (on_talos / "ids").exists() and case.served_by(FETCHER) == "cellar")

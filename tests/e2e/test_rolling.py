@@ -5,6 +5,7 @@ import shutil
 
 from tests.e2e import programs
 from tests.e2e.case import CASES
+from tests.e2e.judge.users import ask
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.site.network import run
 
@@ -27,8 +28,9 @@ def states(case):
     return {app["subject"].removeprefix("app/"): app["state"] for app in case.json("status")["apps"]}
 
 
-def nodes(case):
-    return {case.served_by(f"http://{app}.home.arpa/") for app in APPS}
+def nodes(*clusters):
+    """The nodes that answer the users of all apps, at the addresses of these clusters."""
+    return {ask("GET", f"http://{app}.home.arpa/", at=cluster.machine.address).node for app in APPS for cluster in clusters}
 
 
 def advance_until(case, is_reached):
@@ -54,11 +56,11 @@ def test_four_apps_move_and_come_back_although_migrate_is_killed(case, tmp_path)
     (notes,) = (app for app in case.json("status")["apps"] if app["subject"] == "app/notes")
     assert notes["downSince"]
     advance_until(case, lambda state: set(state.values()) == {"committed"})
-    assert nodes(case) == {"cellar"}
+    assert nodes(case.source, case.target) == {"cellar"}
     assert json.loads(helm(case.target, "status", "shop", "--output=json"))["info"]["status"] == "deployed"
     assert case.faults() == []
 
     assert "deleted outside" not in case.migrate(f"rollback all -y --confirm {PLAN_NAME}")
-    assert nodes(case) == {"attic"}
+    assert nodes(case.source) == {"attic"}
     assert set(states(case).values()) == {"planned"}
     assert case.faults() == []

@@ -43,7 +43,6 @@ def prometheus(case, monkeypatch):
 
 @pytest.mark.usefixtures("prometheus")
 def test_history_of_a_prometheus_is_copied_into_a_claim_that_talos_lacked(case):
-    case.environment["PKM_RELAYS"] = "1"
     case.start_users()
     case.migrate("init --source-context attic --target-context cellar")
     entry = {"method": "copy", "installed": True, "select": [{"namespace": "metrics", "names": ["Prometheus/main"]}], "soak": "1s", "outage": "10m"}

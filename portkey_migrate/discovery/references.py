@@ -181,8 +181,8 @@ class References:
                 # A route to another computer is no part of the apps beside it, although they can call its Service.
                 if value_at(self._index.objects.get(backend.service), "spec.selector") or backend.service in self._index.owners:
                     self._link(backend.service, key)
-        for backend in other_backends(route):
-            self._needs(key, backend["kind"], backend.get("name"), backend.get("namespace") or "")
+        for reference in other_backends(route):
+            self._needs(key, reference["kind"], reference.get("name"), reference.get("namespace") or "")
         rules = value_at(route, "spec.rules") or []
         filters = [backend.get("filters") for rule in rules for backend in rule.get("backendRefs") or []]
         variant = "TCP" if short_kind(key) == "IngressRouteTCP" else ""

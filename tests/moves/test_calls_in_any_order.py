@@ -20,6 +20,14 @@ PLAN = REPO / "tests" / "plans" / "attic"
 APPS = ("blog", "feeds", "notes")  # a HelmRelease, a Kustomization, and plain manifests with a volume
 
 
+def write_plan(home, apps):
+    """The apps can move in any order."""
+    (home / "phases" / "apps.yaml").write_text(yaml.safe_dump({"apps": apps}))
+    for phase in (home / "phases").glob("[0-9]*"):
+        phase.unlink()
+    (home / "phases" / "1-apps.yaml").write_text(yaml.safe_dump({"goal": "The apps have moved", "do": [[{"app": app} for app in apps]]}))
+
+
 @pytest.fixture
 def start(tmp_path):
     def start_lab(**settings):
@@ -27,8 +35,7 @@ def start(tmp_path):
         shutil.copytree(PLAN / "phases", home / "phases")
         methods = {"blog": "stateless", "feeds": "stateless", "notes": "copy", "photos": "copy"}
         apps = {name: {"method": method, "soak": "1s", **settings.get(name, {})} for name, method in methods.items()}
-        (home / "phases" / "apps.yaml").write_text(yaml.safe_dump({"apps": apps}))
-        next((home / "phases").glob("[0-9]*")).write_text(yaml.safe_dump({"goal": "The apps have moved", "do": [[{"app": app} for app in apps]]}))
+        write_plan(home, apps)
         opened = labs.enter_context(lab_operator(tmp_path, str(PLAN / "ring.yaml"), home))
         return Operator(home, opened.state, opened.lab, tmp_path)
 
@@ -68,11 +75,11 @@ def test_no_call_fails_outside_the_downtime_of_the_called_app(start, first, seco
     operator = start()
     commit(operator, first)
     assert last_answers(operator.world()) == on(first)
-    commit(operator, second)
+    operator.migrate(f"advance app {second} --to protected")
     operator.migrate(f"rollback app {first} --to planned")
     assert last_answers(operator.world()) == on(second)
-    commit(operator, third)
-    commit(operator, first)
+    for app in (third, first):
+        operator.migrate(f"advance app {app} --to protected")
     assert last_answers(operator.world()) == on(*APPS)
 
     for app in (second, first, third):
@@ -103,3 +110,23 @@ def test_rollback_of_an_interrupted_preparation_removes_the_stand_ins(start):
     assert any(found["namespace"] == "feeds" for found in leftovers(operator.world()))
     operator.migrate("rollback app blog --to planned")
     assert leftovers(operator.world()) == []
+
+
+def test_argo_cd_takes_a_stand_in_over_and_a_rollback_leaves_it(tmp_path):
+    plan, home = REPO / "tests" / "plans" / "two-apps", tmp_path / "home"
+    shutil.copytree(plan / "phases", home / "phases")
+    apps = {name: {"method": "stateless", "soak": "1s"} for name in ("alpha", "beta")}
+    write_plan(home, apps)
+    with lab_operator(tmp_path, str(plan / "calling.yaml"), home) as opened:
+        operator = Operator(home, opened.state, opened.lab, tmp_path)
+        commit(operator, "alpha")
+        before = operator.world().store.get("target", "Service", "alpha", "alpha")["metadata"]["uid"]
+        operator.migrate("advance app beta --to protected")
+        operator.migrate("rollback app alpha --to planned")
+        assert operator.world().store.get("target", "Service", "alpha", "alpha")["metadata"]["uid"] == before
+        operator.migrate("rollback app beta --to planned")
+        world = operator.world()
+    assert (list(failures_outside_downtimes(world)), leftovers(world)) == ([], [])
+    assert {interval.answered_by for interval in environment_of(world).users.series["beta on target to alpha.alpha.svc.cluster.local:8080"]} == {
+        *("idle", "target", "source")
+    }

@@ -24,6 +24,7 @@ from portkey_migrate.steps import Step
 from portkey_migrate.steps.entrance import MakeOnce, image_of, node_port_of
 from portkey_migrate.steps.relay_resources import resources_beside
 from portkey_migrate.systems.kube.relay import KIND, LABELS, NAME, STATE
+from portkey_migrate.text.quoting import shell_word
 
 
 @dataclass(frozen=True)
@@ -229,7 +230,7 @@ class ActivateRelay(_Switch):
             return self._settled(change, context, ok(f"active, with {ready} of its Pods ready"))
         problem = "active, but no Pod of the relay is ready"
         if context.rolling_back:
-            return warn(f"{problem}: users and callers on Talos do not reach the app", f"kubectl get pods -n {self.relay.namespace}")
+            return warn(f"{problem}: users and callers on Talos do not reach the app", f"kubectl get pods -n {shell_word(self.relay.namespace)}")
         return not_yet(problem, watch, "Pods to be ready")
 
 

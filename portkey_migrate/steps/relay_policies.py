@@ -1,7 +1,7 @@
-"""The two NetworkPolicies that a relay needs where its app has policies.
+"""The NetworkPolicies that relays and copies need where an app has policies.
 
 An active relay has the app's labels, so the caller's own cluster applies the app's policies to it. Policies only add what is allowed
-(facts/kubernetes#network-policies): these two add the way between the relay and the app, and nothing else.
+(facts/kubernetes#network-policies): those of a relay add the way between it and the app, and nothing else.
 """
 
 from __future__ import annotations
@@ -11,13 +11,17 @@ from typing import ClassVar
 
 from portkey_migrate.apps.network_policies import restricts_callers
 from portkey_migrate.cluster.context import Context
+from portkey_migrate.cluster.names import COPY_LABEL
 from portkey_migrate.cluster.relay_names import ENTRANCE, ENTRANCE_LABEL, NOT_A_RELAY, RELAY_LABEL
-from portkey_migrate.model import Fields, Observation, Ref, Side, value_at
+from portkey_migrate.model import AppInventory, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.model.relays import OTHER_SIDE, Relay
 from portkey_migrate.relays.observed import entrance_addresses
 from portkey_migrate.steps import Step
-from portkey_migrate.steps.entrance import MakeOnce, node_port_of
+from portkey_migrate.steps.entrance import SIDES, MakeOnce, node_port_of
 from portkey_migrate.steps.relay import OfRelay
+from portkey_migrate.volumes import copy_pods
+
+COPY_POLICY = "pm-copy"
 
 
 @dataclass(frozen=True)
@@ -74,6 +78,37 @@ class MakeToPolicy(_Policy):
             "spec.policyTypes": ["Ingress"],
             "spec.ingress": [{"from": [entrance], "ports": [{"protocol": "TCP", "port": number} for number in self.relay.port_numbers]}],
         }
+
+
+@dataclass(frozen=True)
+class MakeCopyPolicy(MakeOnce):
+    """Lets the Pods of a copy reach each other, in a namespace whose policies select all its Pods. They prove a key to each other."""
+
+    kind: ClassVar[str] = "copy-policy"
+    namespace: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.side}/{self.namespace}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "NetworkPolicy", self.namespace, COPY_POLICY)
+
+    def sent_only(self, context: Context) -> Fields:
+        return {
+            "metadata.labels": {RELAY_LABEL: COPY_POLICY},  # it ends with the relays
+            "spec.podSelector": {"matchExpressions": [{"key": COPY_LABEL, "operator": "Exists"}]},
+            "spec.policyTypes": ["Ingress", "Egress"],
+            "spec.ingress": [{"ports": [{"protocol": "TCP", "port": copy_pods.PORT}]}],
+            "spec.egress": [{"ports": [{"protocol": "TCP"}]}],  # Kubernetes chooses the node port of each receiver
+        }
+
+
+def admit_copies(inventory: AppInventory) -> list[MakeCopyPolicy]:
+    guarded = {
+        name.split("/")[1] for name in (*inventory.owned, *inventory.shared) if name.partition("/")[0].partition(".")[0].endswith("NetworkPolicy")
+    }
+    return [MakeCopyPolicy(side, namespace) for namespace in sorted(guarded & {volume.namespace for volume in inventory.copied}) for side in SIDES]
 
 
 def admit_relay(side: Side, relay: Relay) -> list[Step]:

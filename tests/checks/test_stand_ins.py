@@ -12,13 +12,13 @@ from portkey_migrate.checks.last_server import hosts_of
 from portkey_migrate.cluster.names import MADE_BY
 from portkey_migrate.cluster.relay_names import NOT_A_RELAY, RELAY_LABEL, STAND_IN_FIELD
 from portkey_migrate.discovery.stand_ins import called_by_earlier_moves, read_stand_ins, with_stand_ins
-from portkey_migrate.model import App, CalledService, Cluster, Observation, Plan, unflatten
+from portkey_migrate.model import App, CalledService, Cluster, Observation, Plan, Volume, unflatten
 from portkey_migrate.model.relays import ACTIVE, BY_RELAYS
 from portkey_migrate.relays.objects import relay_replica_set
 from portkey_migrate.steps.beside_relays import ExcludeRelays, RestoreBudget
 from portkey_migrate.steps.copied_object import CopyObject
 from portkey_migrate.steps.namespace import MakeNamespace
-from portkey_migrate.steps.relay_policies import MakeToPolicy
+from portkey_migrate.steps.relay_policies import MakeToPolicy, admit_copies
 from portkey_migrate.steps.stand_ins import AddStandIns, ReturnToStandIn, StandInCopy
 
 from .conftest import APP, INVENTORY, KEY, make_object, pod
@@ -197,6 +197,15 @@ def test_namespaces_get_the_labels_that_policies_select(home):
 def test_entrance_gets_a_policy_only_where_callers_are_restricted(home, types, is_created):
     home.source.put(policy(policyTypes=types))
     assert (MakeToPolicy("source", stand_in(home).relays[0]).desired(Observation(None), context_of(home)) is not None) is is_created
+
+
+def test_pods_of_a_copy_get_a_policy_where_the_app_has_one():
+    copied = replace(INVENTORY, volumes=(Volume("shop", "data", "pv", "1Gi", "", way="copy"),))
+    assert admit_copies(copied) == []
+    assert [step.name for step in admit_copies(replace(copied, shared=("NetworkPolicy/shop/guard",)))] == [
+        "copy-policy:source/shop",
+        "copy-policy:target/shop",
+    ]
 
 
 def test_relay_has_only_the_labels_that_services_and_policies_select(home):

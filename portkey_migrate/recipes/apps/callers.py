@@ -13,6 +13,7 @@ from portkey_migrate.steps.beside_relays import ExcludeRelays, RestoreBudget, St
 from portkey_migrate.steps.entrance import SIDES, prepare_entrances
 from portkey_migrate.steps.items import Item, undo
 from portkey_migrate.steps.relay import MakeRelayPriority
+from portkey_migrate.steps.relay_policies import admit_copies
 from portkey_migrate.steps.stand_ins import AddStandIns, RemoveStandIns, ReturnToStandIn
 
 
@@ -23,7 +24,9 @@ def before_objects(inventory: AppInventory) -> list[Item]:
 
 def after_relays(inventory: AppInventory) -> list[Item]:
     """When the relays are ready, they replace the way on which an earlier release has led callers from Talos to K3s."""
-    return [*_budgets(ExcludeRelays, "target", inventory), *stop_leading_to_source(inventory)] if inventory.has_relays else []
+    if not inventory.has_relays:
+        return []
+    return [*_budgets(ExcludeRelays, "target", inventory), *stop_leading_to_source(inventory), *admit_copies(inventory)]
 
 
 def after_move(inventory: AppInventory) -> list[Item]:

@@ -200,7 +200,7 @@ class CopyVolume(Step):
         context.observations.pop(f"unheard:{self.name}", None)
         seen = context.get(change.ref)
         if seen.object is None or change.compare(seen) != "after":
-            return block(f"its Pod on the {self.sender} was deleted", **{SEND_AGAIN: True})
+            return block(f"its Pod on the {self.sender} was deleted", "", **{SEND_AGAIN: True})
         status = seen.object["status"]
         if status.get("done"):
             return self._with_images(self._result(status), context)
@@ -216,7 +216,7 @@ class CopyVolume(Step):
             return block(f"{lost}. It needs up to 256Mi: see the LimitRange of namespace {self.namespace}, and the free memory of the node")
         if CANNOT_START in lost or HAS_CRASHED in lost:
             return block(f"{lost}. Its image needs Python 3.11 or newer and `openssl`: see `helper-images` in phases/migration.yaml")
-        return block(lost, **{SEND_AGAIN: True})
+        return block(lost, "", **{SEND_AGAIN: True})
 
     def _while_running(self, status: Mapping[str, Any], context: Context) -> CheckResult:
         if status["phase"] == "Pending" and self.is_missing(context):

@@ -16,7 +16,6 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from http import HTTPStatus
-from itertools import count
 from typing import Any
 
 from portkey_migrate.cluster.context import is_finished
@@ -150,12 +149,9 @@ class Copies(HelperPods):
                 self.delete(ref, part(token, n))
             return ""
         move = str(change.after[MADE_BY_FIELD])
-        if copy.name == RESTORE:
-            self._remove_helpers(copy, move, token)
-            self._start_writer(copy, move, change.sent_only, token)
-        elif not self._ask_running_pods(copy, move, change.sent_only, token):
-            self._remove_helpers(copy, move, token)
-            self._start_pods(copy, move, change.sent_only, token)
+        if copy.name == RESTORE or not self._ask_running_pods(copy, move, change.sent_only, token):
+            self._remove_useless_helpers(copy, move, change.sent_only, token)
+            (self._start_writer if copy.name == RESTORE else self._start_pods)(copy, move, change.sent_only, token)
         return ""
 
     # ---- progress ----
@@ -199,8 +195,9 @@ class Copies(HelperPods):
         # Any change of the Pod makes the kubelet write the file again. Another request would cancel a pass that has just begun.
         reminds = bool(sent.get("reminds"))
         wanted = {MARK_FIELD: token} if reminds else {REQUEST_FIELD: self._request(copy, move, sent, earlier["to"], token)}
+        call = part(token, f"reminder-{token.partition('#')[2]}" if reminds else "request")
         try:
-            self.systems[copy.sender].send(Change(copy.pod(copy.sender), sender.fields([*wanted]), wanted), sender, part(token, "request"))
+            self.systems[copy.sender].send(Change(copy.pod(copy.sender), sender.fields([*wanted]), wanted), sender, call)
         except SendRefused as error:
             if error.status != HTTPStatus.FORBIDDEN:
                 raise
@@ -227,9 +224,16 @@ class Copies(HelperPods):
             raise SendRefused(0, "AlreadyExists", f"{ref} is from another move. If no other copy is running, delete it: {delete}")
         return seen
 
-    def _remove_helpers(self, copy: Pass, move: str, token: str) -> None:
-        """Deletes what is left of earlier passes and attempts, and waits until it is gone."""
-        left = [ref for ref in copy.helpers() if self._own(ref, move).object is not None]
+    def _remove_useless_helpers(self, copy: Pass, move: str, sent: Fields, token: str) -> None:
+        """Deletes what is left of earlier passes and attempts, and waits until it is gone. A start that was only interrupted is kept."""
+        left = {ref: seen for ref in copy.helpers() if (seen := self._own(ref, move)).object is not None}
+        receiver = left.get(copy.pod(copy.receiver))
+        is_own = all(
+            ref.name.startswith(copy.helper) and value_at(seen.object, MADE_BY_FIELD) == move and not seen.deleting for ref, seen in left.items()
+        )
+        can_receive = receiver is None or (not _loss(copy.receiver, receiver) and copy_pods.fits(receiver.object or {}, sent))
+        if is_own and can_receive and copy.pod(copy.sender) not in left:
+            return
         for n, ref in enumerate(left):
             self.delete(ref, part(token, f"replace-{n}"))
         for ref in left:
@@ -238,16 +242,20 @@ class Copies(HelperPods):
     def _is_gone(self, ref: Ref) -> bool:
         return self.systems[ref.system].read(ref).object is None
 
+    def _create_if_missing(self, ref: Ref, move: str, content: Fields, token: str) -> None:
+        if self._is_gone(ref):
+            (self.start if ref.kind == "Pod" else self.create)(ref, {MADE_BY_FIELD: move, **content}, token)
+
     def _start_pods(self, copy: Pass, move: str, sent: Fields, token: str) -> None:
         """The sender is the last one, because the pass exists with it."""
         self._start_writer(copy, move, sent, token)
         service = replace(copy.pod(copy.receiver), kind="Service")
         spec = {"type": "NodePort", "selector": {COPY_LABEL: copy.helper}, "ports": [{"port": PORT}]}
-        self.create(service, {MADE_BY_FIELD: move, **flatten(spec, "spec")}, part(token, "service"))
+        self._create_if_missing(service, move, flatten(spec, "spec"), part(token, "service"))
         node, address = self.wait_for(partial(self._place_of_receiver, copy), f"the Pod {copy.helper} that receives {copy.claim} has no node")
         if sent.get("app"):
             with suppress(SendRefused):  # the app pulls its images itself
-                self.start(copy.pull, {MADE_BY_FIELD: move, **copy_pods.pull(copy.pull.name, node, sent["app"])}, part(token, "pull"))
+                self._create_if_missing(copy.pull, move, copy_pods.pull(copy.pull.name, node, sent["app"]), part(token, "pull"))
         pod = copy_pods.sender(copy.helper, copy.claim, sent, copy.sender, self._request(copy, move, sent, address, token))
         self._start_program(copy, copy.sender, move, pod, token)
 
@@ -260,22 +268,20 @@ class Copies(HelperPods):
         self._start_program(copy, side, move, pod, token)
 
     def _start_program(self, copy: Pass, side: str, move: str, pod: Fields, token: str) -> None:
-        ref, tokens = copy.pod(side), (part(token, f"{side}-{n}") for n in count())
         key = hmac.new(self._key, f"{move} {copy.namespace}/{copy.helper}".encode(), hashlib.sha256).hexdigest()
         files = {f"data.{escape_key(name)}": text for name, text in program_files().items()}
-        self.create(replace(ref, kind="Secret"), {MADE_BY_FIELD: move, "stringData.key": key}, next(tokens))
-        self.create(replace(ref, kind="ConfigMap"), {MADE_BY_FIELD: move, **files}, next(tokens))
-        self.start(ref, {MADE_BY_FIELD: move, **pod}, next(tokens))
+        for kind, content in (("Secret", {"stringData.key": key}), ("ConfigMap", files), ("Pod", pod)):
+            self._create_if_missing(Ref(side, kind, copy.namespace, copy.helper), move, content, part(token, f"{side}-{kind}"))
 
-    def _place_of_receiver(self, copy: Pass) -> tuple[str, str] | None:
-        """Its node, and where the other cluster reaches it: a port of that node."""
+    def _place_of_receiver(self, copy: Pass) -> tuple[str, ...]:
+        """Its node, and where the other cluster reaches it: a port of that node. (): it has none yet."""
         system, ref = self.systems[copy.receiver], copy.pod(copy.receiver)
         pod = system.read(ref).object
         if failure := why_it_failed(pod):
             raise SendRefused(0, "Failed", f"its Pod on the {copy.receiver} {failure}")
         host = value_at(pod, "status.hostIP")
         ports = value_at(system.read(replace(ref, kind="Service")).object, "spec.ports") if host else None
-        return (value_at(pod, "spec.nodeName"), f"{host}:{ports[0]['nodePort']}") if ports else None
+        return (value_at(pod, "spec.nodeName"), f"{host}:{ports[0]['nodePort']}") if ports else ()
 
 
 def _helper_name(text: str) -> str:

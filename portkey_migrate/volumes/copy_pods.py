@@ -36,7 +36,7 @@ def writer(helper: str, claim: str, sent: Fields, side: str, command: str) -> Fi
 
 def _pod(helper: str, claim: str, sent: Fields, side: str, arguments: Sequence[str], more: Mapping[str, Mapping[str, Any]]) -> Fields:
     """`more`: further volumes by name. Each is mounted at /NAME."""
-    volumes = {
+    volumes: dict[str, Mapping[str, Any]] = {
         "volume": {"persistentVolumeClaim": {"claimName": claim}},
         "program": {"configMap": {"name": helper}},
         "key": {"secret": {"secretName": helper}},
@@ -45,7 +45,7 @@ def _pod(helper: str, claim: str, sent: Fields, side: str, arguments: Sequence[s
     }
     written = ("state",) if arguments[0] == "serve" else ("state", "volume", "kept")
     paths = {name: "/program/volume_copy" if name == "program" else f"/{name}" for name in volumes}
-    container = {
+    container: dict[str, Any] = {
         "name": CONTAINER,
         "image": sent["image"],
         "workingDir": "/program",

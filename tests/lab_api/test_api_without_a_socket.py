@@ -27,6 +27,9 @@ class World:
     def pod_answers(self, cluster: str, namespace: str, name: str, port: int, path: str) -> tuple[int, dict[str, str], bytes] | None:
         return (200, {"Content-Type": "text/plain"}, f"{name}:{port}{path}".encode()) if port == 80 else None
 
+    def kubelet_answers(self, cluster: str, node: str) -> bool:
+        return True
+
     def container_log(self, cluster: str, namespace: str, pod: str, container: str, *, previous: bool) -> str:
         return "".join(f"{container} {'old' if previous else 'new'} {n}\n" for n in range(9))
 

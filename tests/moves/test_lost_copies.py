@@ -63,6 +63,7 @@ def test_copy_back_continues_after_a_kill_between_its_two_pods(move):
     kill_in(move, "rollback", "copy-again:target/notes", 9)
     assert "attempt 2" in move.run("rollback")
     assert writes_of(move) == ("source", 0, 0)
+    assert move.verdict()["reasons"] == []  # no helper was created twice
 
 
 def test_move_that_cannot_fit_its_limit_is_refused_before_the_app_stops(move):

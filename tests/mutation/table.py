@@ -36,6 +36,7 @@ NAMES = (
     "operator restarts the single app",
     "no copy after the app has stopped",
     "copied files not compared",
+    "copy that cannot fit its limit is begun",
     "paired devices not counted",
     "USB device not given to the new node",
     "K3s left open beside its relay",

@@ -32,6 +32,10 @@ class ApiBackend(Protocol):
         """A Pod's answer to a GET on a port; None if nothing listens there."""
         ...
 
+    def kubelet_answers(self, cluster: str, node: str) -> bool:
+        """Whether the API server reaches the kubelet of a node."""
+        ...
+
     def container_log(self, cluster: str, namespace: str, pod: str, container: str, *, previous: bool) -> str:
         """What a container has written, or the one before its last restart."""
         ...

@@ -30,7 +30,8 @@ def relays_are_ready(context: Context) -> CheckResult:
     workloads = {Ref(side, "Deployment", ENTRANCE, ENTRANCE): entrance_pods(context, side) for side in OTHER_SIDE}
     workloads |= {_replica_set(side, relay): relay_pods(context, side, relay) for relay in relays for side in OTHER_SIDE}
     # A Pod that a quota refuses now would take the room of the app as soon as that stops.
-    wanted = {_replica_set(side, relay): relay.replicas for relay in relays for side in OTHER_SIDE}
+    # A relay that began as a stand-in has only one.
+    wanted = {ref: value_at(context.get(ref).object, "spec.replicas") or 1 for ref in workloads if ref.kind == "ReplicaSet"}
     for workload, pods in workloads.items():
         is_complete = len(pods) >= wanted.get(workload, 1)
         if not is_complete and (refusal := _refusal_by_quota(context, workload)):

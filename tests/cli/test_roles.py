@@ -65,7 +65,7 @@ def test_role_of_the_lab_is_the_printed_one(tmp_path: Path) -> None:
     rules = [rule for manifest in manifests for rule in yaml.safe_load(manifest)["rules"]]
     allowed = {(verb, group, resource) for rule in rules for group in rule["apiGroups"] for resource in rule["resources"] for verb in rule["verbs"]}
     granted = {(verb, group, resource) for rule in ROLE for group in rule.groups for resource in rule.resources for verb in rule.verbs}
-    assert granted <= allowed
+    assert granted - allowed == set()
     required = {
         (verb, group, resource)
         for role in printed["clusterRoles"].values()
@@ -74,7 +74,7 @@ def test_role_of_the_lab_is_the_printed_one(tmp_path: Path) -> None:
         for resource in rule["resources"]
         for verb in rule["verbs"]
     }
-    assert required <= granted
+    assert required - granted == set()
 
 
 def test_shipped_plan_needs_permissions_for_machines(migrate: Migrate, repo: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -122,6 +122,7 @@ ROLE = (
     Rule((*_READ, "create", "patch", "delete"), ("",), ("namespaces", "persistentvolumes", "resourcequotas")),
     Rule((*_READ, "patch", "delete"), ("",), ("nodes",)),
     Rule(("patch",), ("",), ("pods", "services")),
+    Rule(_READ, ("",), ("limitranges",)),
     Rule(("get",), ("",), ("pods/log", "pods/proxy")),
     Rule(("create",), ("",), ("pods/eviction", "pods/exec")),
     Rule(
@@ -144,7 +145,7 @@ ROLE = (
     Rule((*_READ, "create", "delete"), ("cilium.io",), ("ciliumloadbalancerippools",)),
     Rule((*_READ, "create", "delete"), ("discovery.k8s.io",), ("endpointslices",)),
     Rule((*_READ, "delete"), ("external-secrets.io",), ("externalsecrets",)),
-    Rule((*_READ, "create", "patch", "delete"), ("networking.k8s.io",), ("ingresses",)),
+    Rule((*_READ, "delete"), ("networking.k8s.io",), ("ingresses",)),
     Rule(_READ, ("networking.k8s.io",), ("ingressclasses",)),
     Rule((*_READ, "create", "delete"), ("networking.k8s.io",), ("networkpolicies",)),
     Rule((*_READ, "patch", "delete"), ("policy",), ("poddisruptionbudgets",)),
@@ -153,9 +154,10 @@ ROLE = (
     Rule((*_READ, "patch", "delete"), ("volsync.backube",), ("replicationsources",)),
 )
 #: Every user can also ask for its own permissions (kubernetes.io, "Default roles": system:basic-user). A fence that is a quota needs a
-#: PriorityClass.
+#: PriorityClass, and a move that an earlier release has begun changes Ingresses.
 _RULES = (
     *ROLE,
+    Rule(("create", "patch"), ("networking.k8s.io",), ("ingresses",)),
     Rule((*_READ, "create", "delete"), ("scheduling.k8s.io",), ("priorityclasses",)),
     Rule(("create",), ("authorization.k8s.io",), ("selfsubjectaccessreviews", "selfsubjectrulesreviews")),
 )

@@ -3,7 +3,7 @@
 rsync sends to its daemon on the loopback interface, without encryption and without a proof, and its time ends with a sync. `volume_copy` encrypts,
 computes SHA-256 on both sides, and syncs. Its two processes are running when a pass is asked for, as in a move.
 
-    python -m benchmarks.volume_copy [small] [large] [million] [--scale 0.1] [--rounds 3]
+    python -m benchmarks.volume_copy [small] [large] [million] [--scale 0.1] [--rounds 3] [--image]
 """
 
 from __future__ import annotations
@@ -19,17 +19,18 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks.measured import empty_folder, print_results
 from tests.volume_copy.processes import Copy
-from tests.volume_copy.volumes import change
+from tests.volume_copy.volumes import change, mounted
 
 #: In a move, a file that has not changed for ten minutes is not read again. The benchmark does not wait so long after it has created its files.
 AT_REST = 1.0
 _PAGE, _IN_FOLDER = 8192, 500
+_IMAGE = (24 << 10, "mkfs.ext4", "-q", "-N", "2200000", "-E", "assume_storage_prezeroed=1")  # MiB, and the command
 Result = tuple[str, str, str, bool]
 
 
@@ -109,15 +110,16 @@ def compared(name: str, pairs: list[tuple[Cost, Cost]]) -> tuple[Cost, float]:
     return own, statistics.median(ours.seconds / theirs.seconds for ours, theirs in pairs)
 
 
-def passes(work: Path, rounds: int, write: Callable[[], None]) -> tuple[list[tuple[Cost, Cost]], list[tuple[Cost, Cost]]]:
-    """The costs of the first and of the last pass in each round, beside those of rsync. `write` changes the source between them."""
+def passes(work: Path, rounds: int, write: Callable[[], None], repeats: int = 1) -> tuple[list[tuple[Cost, Cost]], list[tuple[Cost, Cost]]]:
+    """The costs of the first and of `repeats` last passes in each round, beside those of rsync. `write` changes the source between them."""
     first, last = [], []
     for number in range(rounds):
         time.sleep(AT_REST)
         with Copy(work / "source", work / f"copy-{number}", work, at_rest=AT_REST) as copy, rsync_to(work) as rsync:
             first.append((own_pass(copy, "early"), rsync()))
-            write()
-            last.append((own_pass(copy, "last"), rsync()))
+            for _ in range(repeats):
+                write()
+                last.append((own_pass(copy, "last"), rsync()))
         (work / "rsync").rename(work / f"rsync-{number}")  # ext4 is slow to create files while it avoids inodes that were freed just now
     return first, last
 
@@ -135,7 +137,7 @@ def small(work: Path, scale: float, rounds: int) -> Iterator[Result]:
         for number in random.sample(range(count), 100):
             change(work / "source" / f"{number // _IN_FOLDER:04}" / f"file-{number}.jpg", 100, os.urandom(8))
 
-    first, last = passes(work, rounds, write)
+    first, last = passes(work, rounds, write, repeats=3)
     yield first_pass_result(f"{count:,} files", first)
     ratio = compared(name := f"last pass, {count:,} files, 100 changed", last)[1]
     yield name, f"{ratio:.2f} × rsync", "<= 1.0 ×", ratio <= 1
@@ -183,6 +185,7 @@ def main() -> int:
     parser.add_argument("cases", nargs="*", metavar="CASE")
     parser.add_argument("--scale", type=float, default=1.0, help="factor for the sizes")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--image", action="store_true", help="use an ext4 image, so that no sync waits for other programs; it needs root")
     arguments = parser.parse_args()
     if not {*arguments.cases} <= {*cases}:
         parser.error(f"the cases are {', '.join(cases)}")
@@ -190,7 +193,7 @@ def main() -> int:
         parser.error("rsync is not installed")
     results: list[Result] = []
     for name in arguments.cases or cases:
-        with empty_folder("volume-copy") as work:
+        with empty_folder("volume-copy") as folder, mounted(folder / "image", *_IMAGE) if arguments.image else nullcontext(folder) as work:
             (work / "source").mkdir()
             results += cases[name](work, arguments.scale, arguments.rounds)
     return print_results(results)

@@ -32,6 +32,8 @@ os.pwrite = lambda *args, pwrite=os.pwrite: count("pwrite", args) or pwrite(*arg
 """
 #: Lets the receiver save blocks, as it does on a volume without room for whole files.
 WITHOUT_AMPLE_ROOM = "from volume_copy.kept import Kept; Kept.prefers_whole_files = property(lambda _: False, lambda *_: None)"
+#: Lets a few entries take the ways of many: several batches, pages and ranges, and a sort on the disk.
+SMALL_STEPS = "from volume_copy import index, ranges; index._BATCH, index._SORTED_IN_MEMORY, index._PAGE, ranges._ENTRIES = 3, 5, 2, 2"
 #: No test can set the time of the last change of a file. With this, a file that was changed just now counts as being at rest.
 TRUST_NEW_FILES = -1000.0
 

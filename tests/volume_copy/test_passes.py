@@ -13,7 +13,7 @@ import pytest
 
 from portkey_migrate.volumes.volume_copy.blocks import BLOCK, SEGMENT
 from portkey_migrate.volumes.volume_copy.tree import WORK
-from tests.volume_copy.processes import TRUST_NEW_FILES, Copy
+from tests.volume_copy.processes import SMALL_STEPS, TRUST_NEW_FILES, Copy
 from tests.volume_copy.volumes import change, describe, fill, write
 
 pytestmark = pytest.mark.world("subprocess", "sleep")
@@ -80,13 +80,14 @@ def test_file_that_is_written_while_it_is_read_is_a_base_for_the_last_pass(copy)
     writer.start()
     try:
         copy.send("early")
+        second = copy.send("early")
         while "error" not in (failed := copy.result("last")):  # the thread has not had its turn
             pass
     finally:
         stopped.set()
         writer.join()
     assert (failed["reason"], failed["error"][:22]) == ("still-written", "'database' has changed")
-    assert copy.send("last")["sent_bytes"] < 2 * BLOCK
+    assert max(second["sent_bytes"], copy.send("last")["sent_bytes"]) < 2 * BLOCK
     assert describe(copy.target) == describe(copy.source)
 
 
@@ -200,10 +201,10 @@ def test_name_outside_the_volume_keeps_its_contents(copy, tmp_path):
 
 def test_folder_that_is_sorted_on_the_disk_grows_and_shrinks(tmp_path):
     copy = Copy(tmp_path / "source", tmp_path / "target", tmp_path)
-    copy.sender.prelude = copy.receiver.prelude = "from volume_copy import index; index._BATCH, index._SORTED_IN_MEMORY, index._PAGE = 7, 20, 5"
+    copy.sender.prelude = copy.receiver.prelude = SMALL_STEPS
     copy.source.mkdir()
     with copy:
-        for numbers in (range(150), range(0, 300, 2), range(140, 143)):
+        for numbers in (range(1023), range(0, 1200, 2), range(140, 143)):
             for path in {*copy.source.iterdir()} - {write(copy.source / str(number), "x") for number in numbers}:
                 path.unlink()
             copy.send("last")

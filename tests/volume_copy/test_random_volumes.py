@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.volumes.volume_copy.tree import WORK
-from tests.volume_copy.processes import WITHOUT_AMPLE_ROOM, Copy
+from tests.volume_copy.processes import SMALL_STEPS, WITHOUT_AMPLE_ROOM, Copy
 from tests.volume_copy.random_volume import RandomVolume
 from tests.volume_copy.volumes import checksum, describe
 
@@ -48,7 +48,9 @@ def test_volume_arrives_and_comes_back(tmp_path, seed):
     k3s, talos = RandomVolume(tmp_path / "k3s", seed), RandomVolume(tmp_path / "talos", -seed - 1)
     k3s.change(60)
     (k3s.root / "never-empty").touch()
-    with Copy(k3s.root, talos.root, tmp_path, at_rest=0.02) as copy:
+    copy = Copy(k3s.root, talos.root, tmp_path, at_rest=0.02)
+    copy.sender.prelude = copy.receiver.prelude = SMALL_STEPS
+    with copy:
         for _ in range(2):
             pass_with_mishaps(copy, chance, "early", allow_empty=True)
             k3s.change(15)

@@ -52,8 +52,8 @@ pass is the last. The line `done` can also have `kept` and `warnings`. The reaso
     {"phase": "restored", "kept": {"folder": "…", "files": 2, "bytes": 700}}
     {"phase": "status", "unfinished": false, "mark": "…", "free": 9000}
 
-**The modules.** `sender` and `departures` are one side, `receiver`, `session` and `arrivals` the other. Both have an `index` of their `tree`. The
-receiver makes a `plan`, checks its `room`, sets the mark (`unfinished`), and makes the `changes`.
+**The modules.** `sender` and `departures` are one side, `receiver`, `session` and `arrivals` the other. Both have an `index` of their `tree`, and
+compare its `ranges`. The receiver makes a `plan`, checks its `room`, sets the mark (`unfinished`), and makes the `changes`.
 """
 
 from __future__ import annotations

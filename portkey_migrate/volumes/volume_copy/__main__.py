@@ -85,6 +85,9 @@ def main() -> int:
     # The first process of a container ignores signals that it does not handle, so its Pod would take 30 seconds to end.
     signal.signal(signal.SIGTERM, lambda *_: os._exit(TERMINATED))
     gc.set_threshold(100_000)  # the rows of a batch are no garbage, and there are few cycles to find
+    # Otherwise sqlite3 searches each value of these types for methods that convert it, which takes a quarter of the time of an INSERT.
+    sqlite3.register_adapter(bytes, bytes)
+    sqlite3.register_adapter(type(None), dict[None, None]().get)
     sys.setrecursionlimit(10_000)  # folders can be 2,048 deep
     try:
         return _run(arguments)

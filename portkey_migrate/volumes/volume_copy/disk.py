@@ -139,10 +139,11 @@ def remove(path: bytes) -> None:
         os.unlink(path)
 
 
-def replace_text(path: str | bytes, text: str) -> None:
-    """After a crash the file has its old text or the new one."""
+def replace_text(path: str | bytes, text: str, *, sync: bool = True) -> None:
+    """After a crash the file has its old text or the new one. Without `sync` that holds only for a crash of the process."""
     new = os.fsencode(path) + b".new"
     with opened(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644) as file:
         write(file, text.encode(), 0)
-        os.fsync(file)
+        if sync:
+            os.fsync(file)
     os.replace(new, path)

@@ -32,7 +32,7 @@ _UNSETTLED = b"?"
 ASSUMED = bytes(32)
 #: After every key.
 END = b"\xff"
-_BATCH, _SORTED_IN_MEMORY, _PAGE, _RANGE = 2000, 50_000, 500, 64  # entries
+_BATCH, _SORTED_IN_MEMORY, _PAGE = 2000, 50_000, 500  # entries
 _GONE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EINVAL)  # EINVAL: it is no symlink any more
 
 #: `content`: the checksum of a file, NULL if it is unknown, empty for other kinds. `inode`: only for an entry with several names.
@@ -44,9 +44,12 @@ CREATE INDEX IF NOT EXISTS folders ON entries (key) WHERE kind = {FOLDER};
 CREATE INDEX IF NOT EXISTS linked ON entries (inode, key) WHERE inode NOT NULL;
 CREATE TABLE IF NOT EXISTS blocks (key, start, hashes, PRIMARY KEY (key, start));
 CREATE TABLE IF NOT EXISTS names (key PRIMARY KEY) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS ranges (until PRIMARY KEY, after, checksum) WITHOUT ROWID;
 """
-#: Everything that has to be equal about an entry. No two lists of entries give the same bytes. The parameter stands for an unknown checksum.
-_RECORD = "CAST(iif(first ISNULL, meta || ifnull(content, ?), x'ff' || first || x'0000') || key || x'0000' AS BLOB)"
+#: The checksum of a range of keys (`ranges.py`) goes with any change of an entry in it, whichever statement makes that.
+_TRIGGER = """CREATE TRIGGER IF NOT EXISTS on_{0} AFTER {0} ON entries BEGIN
+DELETE FROM ranges WHERE until = (SELECT until FROM ranges WHERE until >= {1}.key ORDER BY until LIMIT 1) AND after < {1}.key; END;"""
+_SCHEMA += _TRIGGER.format("INSERT", "new") + _TRIGGER.format("UPDATE", "old") + _TRIGGER.format("DELETE", "old")
 
 
 def stamp_of(found: os.stat_result) -> bytes:
@@ -212,25 +215,6 @@ class Index:
             except (FileNotFoundError, NotADirectoryError):
                 return path_of(key)
         return None
-
-    # ---- comparing two volumes ----
-
-    def ranges(self) -> Iterator[tuple[bytes, bytes]]:
-        """Divides all keys but the root. Yields the last key and the checksum of each range. It is for the sender."""
-        cursor = self.execute(f"SELECT {_RECORD} FROM entries WHERE key > ? ORDER BY key", (b"s" * 32, ROOT))
-        after = ROOT
-        while after != END:
-            records = [record for (record,) in cursor.fetchmany(_RANGE)]
-            after = self.value(f"SELECT key FROM entries WHERE key > ? ORDER BY key LIMIT 1 OFFSET {_RANGE - 1}", after) or END
-            yield after, sha256(b"".join(records)).digest()
-
-    def checksum(self, after: bytes, until: bytes) -> bytes:
-        """That of one range, for the receiver. It differs from the sender's if either side lacks the checksum of a file."""
-        cursor = self.execute(f"SELECT {_RECORD} FROM entries WHERE key > ? AND key <= ? ORDER BY key", (b"r" * 32, after, until))
-        whole = sha256()
-        while rows := cursor.fetchmany(_PAGE):
-            whole.update(b"".join([record for (record,) in rows]))
-        return whole.digest()
 
 
 def row_of(key: bytes, found: os.stat_result, meta: bytes, content: bytes | None) -> Row:

@@ -97,9 +97,9 @@ class Results:
         try:
             with open(self._path(pass_id), "rb") as file:
                 result: dict[str, Any] = json.load(file)
-        except FileNotFoundError:
+        except (FileNotFoundError, ValueError):
             return None
         return result
 
     def put(self, pass_id: str, result: dict[str, Any]) -> None:
-        disk.replace_text(self._path(pass_id), json.dumps(result))
+        disk.replace_text(self._path(pass_id), json.dumps(result), sync=False)

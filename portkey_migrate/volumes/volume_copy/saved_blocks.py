@@ -37,6 +37,7 @@ class SavedBlocks:
 
     def _load(self) -> None:
         with disk.opened(self._path) as file:
+            os.fsync(file)  # a process can have ended between its write and its sync
             self.size = max(self.size, _SIZE.unpack(disk.read(file, _SIZE.size, 0))[0])  # a crash can leave zeros
             self._is_saved, self._end = bytearray(self.size // BLOCK + 1), _SIZE.size
             while record := self._read(file, self._end):

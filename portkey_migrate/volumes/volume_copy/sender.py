@@ -11,7 +11,7 @@ from hashlib import sha256
 from itertools import islice
 from typing import Any
 
-from . import disk, log, origin
+from . import disk, log, origin, ranges
 from .connection import VERSION, Channel, connect
 from .departures import Departures
 from .errors import Cancelled, ConnectionLost, CopyError, explained, shown
@@ -24,7 +24,7 @@ from .tree import FILE, ROOT, SECOND, WORK, Times, path_of
 AT_REST = 600.0
 _ROUNDS = 6  # the second one finds no difference, or the third if files with several names were replaced
 _LONGEST_DELAY = 1.0  # seconds before the next attempt to connect
-_RANGES, _ROWS = 64, 250  # in one message
+_RANGES, _ROWS = 256, 250  # in one message
 _UNKNOWN = f"kind = {FILE} AND first ISNULL AND content ISNULL"
 _CHEAP = 0.1  # the part of a last pass that a second look at all entries may take
 
@@ -153,6 +153,7 @@ class _Pass:
             answer = self._receive()
             result.setdefault("room", answer["room"])
             if not is_last:
+                self._compare(entries)  # both sides store the checksums, so that the last pass need not compute them
                 return result
             if self._departures.changed:
                 self._refuse_writer(index.value(f"SELECT key FROM entries WHERE {_UNKNOWN}"))
@@ -178,16 +179,16 @@ class _Pass:
         """Returns the checksum of the whole volume, and the ranges of keys in which the two sides differ."""
         root = self._index.value("SELECT meta FROM entries WHERE key = ?", ROOT)
         self._channel.send(root=root, entries=entries)
-        whole, ranges = sha256(root), self._index.ranges()
-        while part := list(islice(ranges, _RANGES)):
+        whole, own = sha256(root), ranges.of_sender(self._index)
+        while part := list(islice(own, _RANGES)):
             self._channel.send(ranges=part)
             whole.update(b"".join([checksum for _, checksum in part]))
             self._log.watch()
         return whole.hexdigest(), self._channel.receive()["differing"]
 
-    def _send_rows(self, ranges: list[tuple[bytes, bytes]]) -> None:
+    def _send_rows(self, differing: list[tuple[bytes, bytes]]) -> None:
         query = "SELECT key, kind, size, allocated, meta, content, first FROM entries WHERE key > ? AND key <= ? ORDER BY key"
-        rows = (row for bounds in ranges for row in self._index.execute(query, bounds))
+        rows = (row for bounds in differing for row in self._index.execute(query, bounds))
         while part := list(islice(rows, _ROWS)):
             self._channel.send(rows=part)
             self._log.watch()

@@ -6,7 +6,7 @@ import os
 from hashlib import sha256
 from typing import Any
 
-from . import SOURCE_IS_EMPTY, disk, kept, origin, unfinished
+from . import SOURCE_IS_EMPTY, disk, kept, origin, ranges, unfinished
 from .arrivals import Arrivals
 from .changes import Changes
 from .connection import Channel
@@ -41,22 +41,25 @@ class Session:
         self._kept = Kept.load(self._index.folder, self._other_place)
         self._index.scan(self.log)
         self._channel.send(ready=True)
+        has_applied = False
         while True:
             source = self._channel.receive()
             whole, differing = self._compare(source["root"])
+            if self._request.kind != LAST and has_applied:
+                self._channel.send(differing=[])
+                return None
             self._channel.send(differing=differing)
             if self._request.kind == LAST and not differing:
                 return self._finish(source, whole, root)
             self._round(source, differing)
-            if self._request.kind != LAST:
-                return None
+            has_applied = True
 
     def _compare(self, root: bytes) -> tuple[str, list[tuple[bytes, bytes]]]:
         whole, after = sha256(root), ROOT
         differing: list[tuple[bytes, bytes]] = []
         while after != END:
-            for until, theirs in self._channel.receive()["ranges"]:
-                ours = self._index.checksum(after, until)
+            part = self._channel.receive()["ranges"]
+            for (until, theirs), ours in zip(part, ranges.of_receiver(self._index, after, part), strict=True):
                 whole.update(ours)
                 if ours != theirs:
                     differing.append((differing.pop()[0] if differing and differing[-1][1] == after else after, until))

@@ -40,7 +40,6 @@ def clear(root: Metadata | None) -> None:
     disk.remove(SCRATCH.encode())
     if is_marked():
         os.rename(WORK, SCRATCH)
-        disk.sync_names(ROOT)
         disk.remove(SCRATCH.encode())
     if root is not None:
         os.utime(ROOT, ns=(root.mtime, root.mtime))

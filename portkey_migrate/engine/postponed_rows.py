@@ -40,9 +40,13 @@ def needs_talos(row: Row | NewRow, context: Context) -> bool:
     item, ref = items.from_data(row.item), _object(row, context)
     if isinstance(item, Check):
         return "target" in checks.by_id(item.check).reads
-    if isinstance(item, (Step, Undo)) and items.step_of(item).needs_target:
-        return True
     return (ref is not None and ref.system == "target") or needs_machine(row, context)
+
+
+def waits_for_talos(row: Row | NewRow, context: Context) -> bool:
+    """Whether a rollback without Talos postpones a row: it needs Talos, or must not run before the rows that do."""
+    item = items.from_data(row.item)
+    return needs_talos(row, context) or (isinstance(item, (Step, Undo)) and items.step_of(item).needs_target)
 
 
 def postponed(row: NewRow) -> NewRow:

@@ -21,7 +21,7 @@ from portkey_migrate.engine.copies_back import (
     without_copies,
 )
 from portkey_migrate.engine.ended_target import target_has_ended
-from portkey_migrate.engine.postponed_rows import is_postponed, needs_machine, needs_talos, postponed
+from portkey_migrate.engine.postponed_rows import is_postponed, needs_machine, needs_talos, postponed, waits_for_talos
 from portkey_migrate.engine.preconditions import Preconditions
 from portkey_migrate.engine.rollback_question import data_loss_warning
 from portkey_migrate.errors import Refused, Unreachable
@@ -130,7 +130,7 @@ class RollbackNeeds:
         out = without_copies(rows, earlier)
         if not off:
             return out
-        needs = needs_machine if "target" in context.identity else needs_talos
+        needs = needs_machine if "target" in context.identity else waits_for_talos
         last_check = max((n for n, row in enumerate(out) if row.item.get("effect") == "stopped:target"), default=len(out))
         out = [postponed(row) if needs(row, context) else row for row in out]
         if context.inventory is not None and context.inventory.images and self._has_run_on_talos() and not has_attempt(earlier, "starts:source"):

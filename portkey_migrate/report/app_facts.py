@@ -120,10 +120,10 @@ def _users(facts: _RecordedFacts, serves: str) -> str:
         return f"served by {serves}, not checked since the last change"
     if row.name.startswith("app-runs-on-") or _values(row).get("without_route"):
         return f"served by {serves}, without an ingress; last check {facts.when(row.done_at)}"
-    path = f"through {entry}, which forwards to Talos" if serves == "Talos" else f"through {entry}"
+    path = f", also through {entry}" if serves == "Talos" else f" through {entry}"
     if _values(row).get("direct"):
-        path = f"at {address}"
-    return f"served by {serves} {path}; last check {facts.when(row.done_at)}"
+        path = f" at {address}"
+    return f"served by {serves}{path}; last check {facts.when(row.done_at)}"
 
 
 def _written(facts: _RecordedFacts, subject: Any) -> str:

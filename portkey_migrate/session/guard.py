@@ -145,7 +145,7 @@ class Guard:
             return  # its copy on K3s was deleted
         source, _ = platforms.clusters_of(inventory.platforms)
         if _was_undone(context, source.gitops.pause(inventory)):
-            text = "It can start the app there a second time, or revert the route of its users."
+            text = "It can start the app there a second time."
             yield Finding(f"{subject.id}:sync", messages.problem(subject.id, f"Automatic sync of {name} is on again on K3s", text), is_wrong=True)
         if _is_open_again(context, close_fence("source", inventory)):
             text = "Whatever scales it up there starts a second copy of the app."

@@ -9,6 +9,8 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate import recipes
+from portkey_migrate.engine.postponed_rows import needs_talos, waits_for_talos
+from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.model import App, Volume
 from portkey_migrate.model.relays import BY_RELAYS, Relay, RelayPort
 from portkey_migrate.model.ways import COPY
@@ -63,6 +65,10 @@ def all_states(method):
     return {state for start, back in rollbacks(method) for state in states(back, start)}
 
 
+def row_of(item):
+    return NewRow(item.name, items.to_data(item))
+
+
 def assert_no_circle(state):
     for name in (relay.name for relay in RELAYS):
         assert not {("open", "source", name), ("open", "target", name)} <= state
@@ -86,7 +92,8 @@ def test_each_rollback_leads_both_clusters_to_k3s(method):
 def test_a_rollback_without_talos_serves_on_k3s_and_does_not_circle_when_talos_returns(method):
     for start, back in rollbacks(method):
         steps = [item for item in back if isinstance(item, (Step, Undo))]
-        postponed = [item for item in steps if getattr(step_of(item), "side", "") == "target" or step_of(item).needs_target]
+        switches = [item for item in steps if isinstance(step_of(item), (OpenTo, ActivateRelay))]
+        postponed = [item for item in steps if (waits_for_talos(row_of(item), None) if item in switches else ":target/" in item.name)]
         without_talos = states([item for item in steps if item not in postponed], start)
         assert ("runs", "source") in without_talos[-1]
         assert not any(("active", "source", relay.name) in without_talos[-1] for relay in RELAYS)
@@ -94,6 +101,15 @@ def test_a_rollback_without_talos_serves_on_k3s_and_does_not_circle_when_talos_r
         assert completed[-1] == PREPARED
         for state in (*without_talos, *completed):
             assert_no_circle(state)
+
+
+def test_an_app_that_has_not_started_on_talos_returns_without_it():
+    """Talos may stop answering while the app is down. The operator must not have to state that it is off."""
+    stopped = {("active", "source", RELAYS[-1].name), ("active", "target", RELAYS[0].name)}
+    backs = [back for start, back in rollbacks("copy") if stopped <= start]
+    switches = [item for back in backs for item in back if isinstance(item, Undo) and isinstance(item.step, (OpenTo, ActivateRelay))]
+    assert switches
+    assert not any(needs_talos(row_of(item), None) for item in switches)
 
 
 def test_both_clusters_serve_an_app_without_data_after_any_step():

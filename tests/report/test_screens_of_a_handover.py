@@ -239,7 +239,7 @@ def test_facts_contain_their_evidence(snapshots: Any, now: datetime) -> None:
     report = status_page.build(snapshots["handover-in-the-soak"](), state_folder="state/", now=now, tz=UTC)
     facts = {fact["about"]: fact["said"] for fact in json.loads(formats.render(report, "json", Terminal()))["apps"][0]["known"]}
     assert facts["data"].startswith("only metal2 has the RBD image open, /alive answers 200, contents not checked; last check 13:51:17")
-    assert facts["users"].startswith("served by Talos through the ingress of K3s (192.168.0.231), which forwards to Talos")
+    assert facts["users"].startswith("served by Talos, also through the ingress of K3s (192.168.0.231)")
     assert (facts["kept"].split(";")[0], "restic snapshot 9b11c0de" in facts["backup"]) == (
         "RBD snapshot ceph-block/csi-vol-2f1c7d90@pm-8f2c-8-t0",
         True,

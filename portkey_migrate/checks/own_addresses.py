@@ -132,10 +132,8 @@ def address_is_free(context: Context) -> CheckResult:
     services = {f"{service['metadata']['namespace']}/{service['metadata']['name']}": service for service in context.list(side, "Service")}
     asking = [name for name in sorted(own) if value_at(services.get(name), "spec.type") == "LoadBalancer"]
     if holders := list(dict.fromkeys([*pools.holders_of(context, side, address), *asking])):
-        waiting = not_yet(
-            f"{listed(holders)} still has {address} on {cluster}", Ref(side, "Service", "", ""), f"{cluster} to release it", cluster=side
-        )
-        return waiting.changed(fix=f"give it another address or another type on {cluster}, then repeat the command")
+        waiting = not_yet(f"{listed(holders)} still has {address} on {cluster}", waits_for=f"{cluster} to release the address", cluster=side)
+        return waiting.changed(fix=f"on {cluster}, give {listed(holders)} another address or another type, then repeat the command")
     now = context.clock.monotonic()
     if now - context.observations.setdefault(f"{address} free on the {side} since", now) < _WITHDRAWAL:
         return not_yet(f"{cluster} has just released {address}", waits_for=f"the nodes of {cluster} to stop announcing it", cluster=side)

@@ -475,6 +475,9 @@ class TransitionRunner:
             if result.passes:
                 continue
             if id_ in item.required_checks:
+                self.say(
+                    {"event": "check", "subject": self.transition.subject, "name": id_, "verdict": result.verdict, "why": result.message, "took": 0.0}
+                )
                 raise NotVerified(f"{row.name}: {id_}: {result.message}", row=row, name=row.name, result=result, check=id_)
             return ownership.kept_result(change, result.message, result.fix, check=id_)
         return None

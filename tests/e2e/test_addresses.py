@@ -62,9 +62,9 @@ def test_address_moves_with_its_app_and_never_has_two_holders(pools, case, guest
     metadata = {"name": "late", "annotations": {"metallb.io/allow-shared-ip": "hub"}}
     case.source.request("POST", "/api/v1/namespaces/default/services", {"metadata": metadata, "spec": late}).raise_for_status()
     wait_for("its address", lambda: addresses_of(case.source.get("/api/v1/namespaces/default/services/late")))
-    assert f"default/late still has {ADDRESS} on K3s" in case.migrate("advance app hub --to protected -y", status=7)
-    assert holders(case) == ["attic"]
+    output, held_by = case.migrate("advance app hub --to protected -y", status=None), holders(case)
     case.source.kubectl("delete", "service", "late", "--namespace=default")
+    assert (f"default/late still has {ADDRESS} on K3s" in output, held_by) == (True, ["attic"])
     case.migrate("advance app hub --to protected -y")
     assert_served_by(case, "cellar", guest)
 

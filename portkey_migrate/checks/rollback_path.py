@@ -41,14 +41,20 @@ def rollback_is_possible(context: Context) -> CheckResult:
         foreign = quota["metadata"]["name"] != of_app(FENCE, inventory.own_name) or not value_at(quota, MADE_BY_FIELD)
         if foreign and str(value_at(quota, "spec.hard.pods")) == "0":
             missing.append(f"ResourceQuota {quota['metadata']['name']} blocks Pod starts and was not created by this move")
-    tasks = context.plan.tasks if context.plan is not None else {}
-    moved = next((name for name, task in tasks.items() if task.method == MOVE_INGRESS_ADDRESS and context.reached(f"task/{name}", "done")), "")
-    if moved and not inventory.has_relays:  # a relay on Talos leads users back to K3s
+    if moved := _task_that_took_the_address(context):
         missing.append("the address that users reach has moved to Talos")
     if not missing and not (claims := claims_have_their_volumes(context)).passes:
         return claims.changed(message=f"claims-have-their-volumes: {claims.message}")
     values = {"value": len(missing), "threshold": 0, "nodes": len(schedulable), "cluster": "source"}
     if missing:
-        fix = "kubectl uncordon NODE" if not schedulable else f"migrate rollback task {moved}" if moved and not inventory.has_relays else ""
+        fix = "kubectl uncordon NODE" if not schedulable else f"migrate rollback task {moved}" if moved else ""
         return block("; ".join(missing), fix, **values)
     return ok(f"{len(schedulable)} node{'' if len(schedulable) == 1 else 's'} can run Pods, {len(wanted)} objects exist", **values)
+
+
+def _task_that_took_the_address(context: Context) -> str:
+    """The task after which users could not reach the app on K3s; "" if there is none. While Talos runs, its relay leads them back."""
+    if context.plan is None or (inventory_of(context).has_relays and "target" in context.identity):
+        return ""
+    tasks = (name for name, task in context.plan.tasks.items() if task.method == MOVE_INGRESS_ADDRESS)
+    return next((name for name in tasks if context.reached(f"task/{name}", "done")), "")

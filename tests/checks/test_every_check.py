@@ -310,6 +310,9 @@ def test_rollback_needs_the_address_of_the_users(clusters: Clusters) -> None:
     context.reached = lambda subject, state: (subject, state) == ("task/move-address", "done")
     result = by_id("rollback-is-possible").run(context)
     assert (result.verdict, result.fix) == ("block", "migrate rollback task move-address")
+    context.inventory = replace(context.inventory, traffic="relays")  # then only while Talos is off
+    assert by_id("rollback-is-possible").run(context).passes
+    assert not by_id("rollback-is-possible").run(replace(context, identity={})).passes
 
 
 def test_each_external_dns_of_a_cluster_is_an_owner(clusters: Clusters) -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
-from portkey_migrate.cli.closed_pipes import write_to_stderr
+from portkey_migrate.cli import printing
 from portkey_migrate.errors import MigrateError
 from portkey_migrate.journal import state_files
 
@@ -62,7 +62,7 @@ class LostTerminal:
             self._write_to_log()
         if not self._signals:
             with suppress(RuntimeError):  # the signal has interrupted another write
-                write_to_stderr(f"\n{signal.Signals(number).name}: going on until the users of {', '.join(sorted(self._down))} are served.\n")
+                printing.log_line(f"{signal.Signals(number).name}: going on until the users of {', '.join(sorted(self._down))} are served.")
         self._signals.append(number)
         _replace(0, os.open(os.devnull, os.O_RDONLY))  # the answer to each question is no
 

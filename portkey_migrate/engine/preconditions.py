@@ -197,7 +197,8 @@ class Preconditions:
         """Refuses a rollback if this check of it does not pass. `to`: the state that the command has to name."""
         result = check_until(context, id_, LEASE_TIMEOUT)
         if not result.passes:
-            hint = f"migrate rollback {subject.id}{to and f' --to {to}'} (when this check passes)"
+            command = f"migrate rollback {subject.id} --to {to}" if to else f"migrate rollback {subject.id}"
+            hint = f"{command} (when this check passes)"
             raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
 
     def refuse_step_without_undo(self, subject: Subject, to_state: str) -> None:

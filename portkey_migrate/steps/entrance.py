@@ -16,6 +16,7 @@ from portkey_migrate.model import Fields, Observation, Ref, Side, escape_key, va
 from portkey_migrate.model.relays import DEFAULT_IMAGE
 from portkey_migrate.relays import objects
 from portkey_migrate.steps import Step
+from portkey_migrate.text.quoting import shell_line
 
 SIDES: tuple[Side, ...] = ("source", "target")
 
@@ -32,7 +33,9 @@ class MakeOnce(Step):
         if observed.object is None:
             return {MADE_BY_FIELD: context.key}
         if not value_at(observed.object, MADE_BY_FIELD):
-            raise Blocked(f"{self.ref(context)} exists, and `migrate` has not created it", hint="rename or delete it: relays need its name")
+            ref = self.ref(context)
+            look = shell_line(["kubectl", "get", ref.kind.lower(), ref.name, *(["-n", ref.namespace] if ref.namespace else [])])
+            raise Blocked(f"{ref} exists, and `migrate` has not created it", why="relays need its name: rename or delete it", hint=look)
         return {}
 
 

@@ -17,7 +17,9 @@ DEPLOYMENT, INGRESS, SERVICE = ("Deployment", "speedtest", "speedtest"), ("Ingre
 
 
 def _as_recorded_by_hand(inventory: AppInventory) -> AppInventory:
-    return replace(inventory, owned=(), versions=(), hosts=tuple(replace(host, source_address="", target_address="") for host in inventory.hosts))
+    assert (inventory.has_relays, [relay.name for relay in inventory.relays]) == (True, ["speedtest"])
+    hosts = tuple(replace(host, source_address="", target_address="") for host in inventory.hosts)
+    return replace(inventory, owned=(), versions=(), hosts=hosts, traffic=INVENTORY.traffic, relays=INVENTORY.relays)
 
 
 def test_inventory_is_read_from_the_source(clusters: Clusters) -> None:

@@ -33,7 +33,8 @@ GPU = "gpu.intel.com/i915"
 CHECKS = sorted(
     id_
     for id_, one in registry().items()
-    if id_ in (*CONVERSION, *DRAIN) and not one.run.__module__.endswith((".installer", ".talos", ".talos_installation", ".vms", ".whole_plan"))
+    if id_ in (*CONVERSION, *DRAIN)
+    and not one.run.__module__.endswith((".installer", ".names", ".talos", ".talos_installation", ".vms", ".whole_plan"))
 )
 OF_THE_CLUSTER = ("etcd-snapshot-is-fresh", "k3s-keeps-quorum", "reboots-are-paused")
 AFTER = ("k3s-member-is-removed", "k3s-server-is-back")

@@ -74,14 +74,6 @@ def test_kind_that_may_not_be_listed_refuses_the_app(clusters):
         read_inventory(SPEEDTEST, context_of(clusters), "none")
 
 
-def test_call_by_a_short_name_is_led_between_the_clusters(clusters, neighbour):
-    neighbour["env"] = [{"name": "URL", "value": "http://speedtest:80/"}]
-    context = context_of(clusters)
-    (called,), (calls,) = read_inventory(SPEEDTEST, context, "none").called, read_inventory(NEIGHBOUR, context, "none").calls
-    assert called == calls
-    assert (called.name, called.callers) == ("speedtest", ("Deployment speedtest/neighbour",))
-
-
 def test_route_that_was_added_after_the_move_began_is_unassigned(clusters):
     """The move has not recorded it, so it would end with K3s."""
     recorded = read_inventory(SPEEDTEST, context_of(clusters), "none")

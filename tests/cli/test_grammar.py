@@ -60,6 +60,9 @@ class FakeSession:
         self.calls.append(("resolve", row, as_))
         return self._finish()
 
+    def apps_down(self) -> list[str]:
+        return []
+
     def stop(self) -> None:
         self.calls.append(("stop",))
 

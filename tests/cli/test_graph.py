@@ -40,7 +40,7 @@ def test_subject_has_only_the_guards_of_its_method(graph):
 
 
 def test_task_shows_the_checks_of_its_recipe(graph):
-    assert "free-k3s-disks: everything-has-moved, only-own-snapshots-hold-k3s-disks\n" in graph("task")
+    assert "free-k3s-disks: everything-has-moved, no-name-ends-with-k3s,\n" in graph("task")
     one_task = graph("task", "bootstrap-etcd")
     assert "talos-is-not-bootstrapped" in one_task
     assert "everything-has-moved" not in one_task

@@ -18,7 +18,7 @@ from portkey_migrate.cli.root import root
 CODE = Path(portkey_migrate.__file__).parent
 REPOSITORY = CODE.parent
 #: Hints may also suggest commands of other programs.
-OTHER_PROGRAMS = ("kubectl ", "pip ", "export ", "ls ", "$EDITOR ", "kill ", "talosctl ", "git ", "unset ", "chmod ", "df ", "install ")
+OTHER_PROGRAMS = ("kubectl ", "pip ", "export ", "ls ", "$EDITOR ", "kill ", "talosctl ", "git ", "unset ", "chmod ", "df ", "install ", "sudo ")
 
 
 def _fill_placeholders(node: ast.expr) -> str | None:

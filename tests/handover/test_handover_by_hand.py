@@ -53,7 +53,8 @@ def _move_to(lab_folder: Path, to: str) -> None:
 
 def _commands(runbook: str) -> list[list[str]]:
     """The commands in the code blocks, from top to bottom."""
-    return [shlex.split(line) for block in re.findall(r"```\n(.*?)```", runbook, re.DOTALL) for line in block.splitlines() if line.strip()]
+    lines = [line for block in re.findall(r"```\n(.*?)```", runbook, re.DOTALL) for line in block.splitlines() if line.strip()]
+    return [shlex.split(command) for line in lines for command in line.split(" && ")]
 
 
 def _run_command(argv: list[str]) -> str:
@@ -75,6 +76,8 @@ def _kubectl(lab: Lab, argv: list[str]) -> str:
     words, options = [], {}
     rest = iter(argv[1:])
     for word in rest:
+        if word in ("--overwrite", "--"):
+            continue
         if word.startswith("-"):
             name, has_value, value = word.partition("=")
             options[name] = value if has_value else next(rest)
@@ -86,6 +89,12 @@ def _kubectl(lab: Lab, argv: list[str]) -> str:
     path = (f"/apis/{kind.group}/{kind.version}" if kind.group else f"/api/{kind.version}") + (
         f"/namespaces/{options['-n']}" if kind.namespaced else ""
     )
+    if selector := options.get("--selector"):
+        found = _send(lab, options["--context"], "GET", f"{path}/{kind.resource}?labelSelector={quote(selector)}")
+        labels = dict(name.split("=") if "=" in name else (name.removesuffix("-"), None) for name in names)
+        for item in json.loads(found)["items"] if verb == "label" else ():
+            _send(lab, options["--context"], "PATCH", f"{path}/{kind.resource}/{item['metadata']['name']}", {"metadata": {"labels": labels}})
+        return found
     path += f"/{kind.resource}/{quote(named or names[0])}"
     match verb:
         case "get":

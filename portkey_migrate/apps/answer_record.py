@@ -46,9 +46,9 @@ def read_answers(context: Context, inventory: AppInventory) -> tuple[list[Record
     pod_answers = dict(zip(pods, context.in_parallel([pod_request(context, place, "source", pod) for place, pod in pods.items()]), strict=True))
     own, recorded = own_pods(context, inventory, "source"), []
     for place, answer in zip(places, answers, strict=True):
-        pod = pod_answers.get(place)
-        status = pod.status if pod is not None and not Answer(pod.status).is_failure else 0
-        recorded.append(Recorded(place, replace(answer, service_status=status, service_is_own=place in pods and _name(pods[place]) in own), pod))
+        of_pod = pod_answers.get(place)
+        status = of_pod.status if of_pod is not None and not Answer(of_pod.status).is_failure else 0
+        recorded.append(Recorded(place, replace(answer, service_status=status, service_is_own=place in pods and _name(pods[place]) in own), of_pod))
     return recorded, [place for place, address in addresses.items() if not address]
 
 

@@ -22,7 +22,7 @@ class Name:
 
     name: str
     sides: Mapping[str, str]  # each address that it resolves to → the cluster that has it, or ""
-    served_at: Mapping[str, str]  # cluster → the address at which it serves this name, or ""
+    served_at: Mapping[Side, str]  # cluster → the address at which it serves this name, or ""
 
     def leads_to(self, side: str) -> bool:
         return side in self.sides.values()
@@ -39,7 +39,7 @@ class Name:
     def text(self) -> str:
         return f"{self.name} ({', '.join(self.sides) or 'no address'})"
 
-    def change_to(self, side: str) -> str:
+    def change_to(self, side: Side) -> str:
         """The change of its record, as in `notes.example.org from 10.0.0.1 to 10.0.0.2`."""
         wrong = ", ".join(address for address, holder in self.sides.items() if holder not in (side, ""))
         return f"{self.name} from {wrong} to {self.served_at[side] or f'the ingress controller of {CLUSTERS[side]}'}"

@@ -12,7 +12,7 @@ from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
-from portkey_migrate.model import AppInventory
+from portkey_migrate.model import AppInventory, Side
 from portkey_migrate.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.text.quoting import listed
@@ -25,10 +25,11 @@ _REAL_CASE = "test_answers.py::test_names_are_followed_through_a_move_and_a_roll
 @check(blocks=False, real_case=_REAL_CASE, when="moving", reads=("source",), sources=_SOURCES)
 def names_lead_to_the_app(context: Context) -> CheckResult:
     """After a move or a rollback, no name of the app leads to the other cluster. Users are served there too, through a relay."""
-    side, other = ("source", "target") if context.rolling_back else ("target", "source")
+    side: Side = "source" if context.rolling_back else "target"
+    other = "target" if context.rolling_back else "source"
     names = look_up(context, [inventory_of(context)], as_recorded=context.rolling_back)
     wrong = [name for name in names if name.leads_to(other)]
-    values = {"value": len(wrong), "threshold": 0, "cluster": side}
+    values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": side}
     if not wrong:
         return ok(_summary(names, side), **values) if names else skip("the app has no host name")
     if inventory_of(context).strategy != ROLLING:
@@ -44,7 +45,7 @@ def no_name_needs_talos(context: Context) -> CheckResult:
     if not inventory.has_relays or not context.reached(context.subject, "prepared"):
         return skip("Talos leads no users to the app")
     wrong = [name for name in look_up(context, [inventory], as_recorded=True) if name.leads_to("target")]
-    values = {"value": len(wrong), "threshold": 0, "cluster": "target"}
+    values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "target"}
     if wrong:
         message = f"users reach the app through its routes on Talos, which would be deleted: {listed([name.name for name in wrong], _SHOWN)}"
         return block(message, _fix(wrong, "source"), **values)
@@ -80,7 +81,7 @@ def _no_name_leads_to_the_machine(context: Context, address: str) -> CheckResult
             inventories.append(context.recorded(f"app/{app}") or context.expected(f"app/{app}"))
     names = look_up(context, (inventory for inventory in inventories if isinstance(inventory, AppInventory)), as_recorded=True)
     wrong = [name.name for name in names if address in name.sides]
-    values = {"value": len(wrong), "threshold": 0, "cluster": "source"}
+    values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "source"}
     if wrong:
         fix = f"change these records in DNS from {address} to an address that stays with K3s, and run the command again"
         return block(f"these names lead to this machine, whose address ends for K3s: {listed(wrong, _SHOWN)}", fix, **values)
@@ -93,7 +94,7 @@ def names_lead_to_talos(context: Context) -> CheckResult:
     inventories = _begun_apps(context)
     names = look_up(context, inventories)
     wrong = [name for name in names if name.leads_to("source")]
-    values = {"value": len(wrong), "threshold": 0, "cluster": "both"}
+    values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "both"}
     if wrong and not context.has_target:
         ending = f"These names lead to K3s: {listed([name.text for name in wrong], _SHOWN)}. If Talos gets another address, you have to change DNS."
         return warn(f"{len(wrong)} names lead to an address of K3s", **values, **{FOR_THE_QUESTION: ending})
@@ -117,15 +118,15 @@ def _to_confirm(names: Sequence[Name], inventories: Sequence[AppInventory]) -> s
     return " ".join(sentences)
 
 
-def _summary(names: Sequence[Name], side: str) -> str:
+def _summary(names: Sequence[Name], side: Side) -> str:
     elsewhere = [name.text for name in names if name.leads_elsewhere]
     direct = f"{sum(name.leads_only_to(side) for name in names)} of {len(names)} names lead to {CLUSTERS[side]}"
     return f"{direct}; to neither cluster: {listed(elsewhere, _SHOWN)}" if elsewhere else direct
 
 
-def _changes(names: Sequence[Name], side: str, most: int = _SHOWN) -> str:
+def _changes(names: Sequence[Name], side: Side, most: int = _SHOWN) -> str:
     return listed([name.change_to(side) for name in names], most)
 
 
-def _fix(names: Sequence[Name], side: str) -> list[str]:
+def _fix(names: Sequence[Name], side: Side) -> list[str]:
     return [*(f"change in DNS {name.change_to(side)}" for name in names), "then wait until the old records have expired, and run the command again"]

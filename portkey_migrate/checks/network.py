@@ -221,7 +221,7 @@ def _also_through_talos(comparison: Comparison, on_k3s: CheckResult) -> CheckRes
         requests = [*comparison.at_addresses("target", places, serves=False), *comparison.at_services("target", hidden, own=False)]
         result = compare(comparison, "source-answers-through-talos", requests, NOT_SERVED, "source")
     except Unreachable as error:
-        result = not_yet(error.what, waits_for="Talos to answer", **{RETRY_AFTER: _PAUSE})
+        result = not_yet(error.what, waits_for="Talos to answer").changed(values={RETRY_AFTER: _PAUSE})
     if result.passes:
         return result if result.verdict == "warn" else on_k3s
     changes = [f"change in DNS {name.change_to('source')}" for name in names.values()]

@@ -15,6 +15,7 @@ from portkey_migrate.lab import copies, worlds
 from portkey_migrate.lab.api.rights import Rule
 from portkey_migrate.lab.controllers.admission import next_pod, start_refusal
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make
+from portkey_migrate.lab.network.connections import call
 from portkey_migrate.lab.verdict import leftovers, neighbour_audit
 from portkey_migrate.rehearsal import processes
 from tests.lab_operator import REPO, LabOperator
@@ -187,7 +188,7 @@ def test_share_of_two_apps_is_bound_once(start):
 
 @pytest.mark.parametrize(("first", "last"), [APPS, APPS[::-1]])
 def test_service_that_a_neighbour_calls_stays_until_both_have_returned(start, first, last):
-    """The move of the caller creates the Service on Talos, and that of the called app completes it."""
+    """The move of the caller creates the Service on Talos as a stand-in, and that of the called app takes it over."""
 
     def add_call(world):
         spec = {"selector": {"app": "music"}, "ports": [{"name": "http", "port": 80, "protocol": "TCP", "targetPort": 3001}]}
@@ -196,15 +197,16 @@ def test_service_that_a_neighbour_calls_stays_until_both_have_returned(start, fi
         pod = {"containers": [{**container, "env": [{"name": "MUSIC_URL", "value": "http://music/"}]}]}
         world.store.patch("source", "Deployment", "hall", "films", {"spec": {"template": {"spec": pod}}}, INITIAL_WRITER)
 
+    def cluster_that_answers(world, side):
+        return call(world, side, {"metadata": {"namespace": "hall"}, "status": {}}, "music:80").cluster
+
     operator = start("hall", change=add_call)
     operator.migrate("advance app films --to protected")
-    assert operator.world().store.get("target", "EndpointSlice", "hall", "pm-calls-music") is not None
+    assert cluster_that_answers(operator.world(), "target") == "source"
     operator.migrate("advance app music --to protected")
     operator.migrate(f"rollback app {first} --to planned")
-    store = operator.world().store
-    caller_is_on = "source" if first == "films" else "target"
-    assert store.get("target", "Service", "hall", "music") is not None
-    assert store.get(caller_is_on, "EndpointSlice", "hall", "pm-calls-music") is not None
+    world, music_is_on = operator.world(), "source" if first == "music" else "target"
+    assert [cluster_that_answers(world, side) for side in ("source", "target")] == [music_is_on] * 2
     operator.migrate(f"rollback app {last} --to planned")
     assert_nothing_is_left(operator.world())
 

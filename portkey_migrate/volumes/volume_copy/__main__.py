@@ -3,7 +3,6 @@ from __future__ import annotations
 import argparse
 import gc
 import os
-import secrets
 import signal
 import sqlite3
 import sys
@@ -14,12 +13,12 @@ from . import disk, log, origin, unfinished
 from .connection import read_key
 from .errors import CopyError, explained
 from .receiver import Receiver
-from .request import EARLY, LAST, Request, RequestFile
+from .request import RequestFile
 from .restore import restore
 from .saved_blocks import SavedBlocks
 from .sender import AT_REST, Sender
 
-FAILED, NO_CONNECTION, TERMINATED = 1, 3, 143
+FAILED, TERMINATED = 1, 143
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -41,43 +40,26 @@ def _parser() -> argparse.ArgumentParser:
     unpatch = commands.add_parser("unpatch", help="write saved blocks into a copy of the file from which they are")
     unpatch.add_argument("blocks", type=os.fsencode)
     unpatch.add_argument("file", type=os.fsencode)
-    once = commands.add_parser("send", help="make one pass and end")
-    once.add_argument("--to", required=True)
-    for flag in ("--last", "--compare", "--allow-empty", "--since-mark"):
-        once.add_argument(flag, action="store_true")
-    once.add_argument("--keep", default="")
-    once.add_argument("--mark", default="")
-    once.add_argument("--expect")
-    once.add_argument("--patience", type=float, default=300)
     return parser
 
 
-def _run(arguments: argparse.Namespace) -> int:
+def _run(arguments: argparse.Namespace) -> None:
     os.chdir(arguments.folder)
     if arguments.command == "status":
         log.write(phase="status", unfinished=unfinished.is_marked(), mark=origin.read_mark(), free=disk.free_bytes())
-        return 0
+        return
     if arguments.command == "unpatch":
-        os.stat(arguments.blocks)
+        os.stat(arguments.blocks)  # a file that is missing would count as one without blocks
         SavedBlocks(arguments.blocks).put_back(arguments.file, consume=False)
-        return 0
+        return
     state = arguments.state or tempfile.mkdtemp()
     os.environ["SQLITE_TMPDIR"] = state
     if arguments.command == "restore":
         log.write(phase="restored", kept=restore(state, arguments.keep_in))
-        return 0
-    key = read_key(arguments.key)
-    if arguments.command == "receive":
-        Receiver(arguments.port, key, state, arguments.keep_in).serve()
-        return 0
-    if arguments.command == "serve":
-        Sender(key, state, arguments.at_rest).serve(RequestFile(arguments.request), arguments.idle)
-        return 0
-    options = {name: getattr(arguments, name) for name in ("keep", "mark", "expect", "since_mark", "allow_empty", "patience")}
-    request = Request(secrets.token_hex(8), LAST if arguments.last else EARLY, arguments.to, **options)
-    result = Sender(key, state, AT_REST).run(request, log.PassLog(request.id))
-    log.write(**result)
-    return 0 if "error" not in result else NO_CONNECTION if result["reason"] == "no-connection" else FAILED
+    elif arguments.command == "receive":
+        Receiver(arguments.port, read_key(arguments.key), state, arguments.keep_in).serve()
+    else:
+        Sender(read_key(arguments.key), state, arguments.at_rest).serve(RequestFile(arguments.request), arguments.idle)
 
 
 def main() -> int:
@@ -90,12 +72,14 @@ def main() -> int:
     sqlite3.register_adapter(type(None), dict[None, None]().get)
     sys.setrecursionlimit(10_000)  # folders can be 2,048 deep
     try:
-        return _run(arguments)
+        _run(arguments)
     except (CopyError, OSError, sqlite3.Error) as error:
-        log.write(**explained(error, "sender" if arguments.command in ("serve", "send") else "receiver").fields)
+        log.write(**explained(error, "sender" if arguments.command == "serve" else "receiver").fields)
     except Exception as error:  # noqa: BLE001 - the last line of the log always names the reason
         traceback.print_exc()
         log.write(error=f"Unexpected: {error!r}", reason="failed")
+    else:
+        return 0
     return FAILED
 
 

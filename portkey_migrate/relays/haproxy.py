@@ -34,6 +34,8 @@ global
   nbthread 1
   tune.ssl.cachesize 1000
   tune.bufsize 65536
+  # With the default, one fast transfer delays each new connection by seconds, until the entrance counts as down.
+  tune.runqueue-depth 32
   grace {GRACE}s
   hard-stop-after 5s
 defaults

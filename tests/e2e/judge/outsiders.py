@@ -7,7 +7,7 @@ class Outsider:
     def __init__(self, attempt):
         """`attempt` tries once, and returns the answers that the app itself gave. It should give none."""
         self._attempt, self._attempts, self._admitted = attempt, 0, []
-        self._thread = Repeated(self._try, 0.2)
+        self._thread = Repeated(self._try, 0.4)
 
     def _try(self):
         self._admitted += self._attempt()

@@ -65,12 +65,15 @@ class Case(Operator):
         """The name of the node that answers, or None."""
         return ask("GET", url).node
 
-    def faults(self):
-        """What the judge has seen go wrong since the users began. A right run has none."""
+    def faults(self, lag=None):
+        """What the judge has seen go wrong since the users began. A right run has none.
+
+        `lag`: the seconds after a downtime in which a URL may still fail.
+        """
         has_journal = (self.folder / "state" / "journal.db").exists()
         self.judge.wait_for_requests()
         announced = announced_downtimes(self.json("history")) if has_journal else {}
-        return self.judge.faults({app: [*announced.get(app, ()), *self.excused_outages] for app in self.judge.apps}, self.clusters)
+        return self.judge.faults({app: [*announced.get(app, ()), *self.excused_outages] for app in self.judge.apps}, self.clusters, lag)
 
     def stop_users(self):
         if self.judge is not None:

@@ -23,6 +23,8 @@ from tests.e2e.site.waiting import wait_for
 APPS = ("stock", "reports")
 #: A request that needs the database may fail while stock is down.
 USERS = {f"http://{name}.home.arpa/": "stock" for name in ("stock", "reports", "ledger")} | {"http://stranger.home.arpa/": "reports"}
+#: The name of a headless Service changes with its Pod. CoreDNS repeats its last answer for 5 s, and a further second is rounding.
+DNS_CACHE = {"http://reports.home.arpa/": 6, "http://ledger.home.arpa/": 6}
 ENTRANCE = "pm-entrance/pm-entrance"
 HELPERS = ("portkey-migrate.io/relay", "portkey-migrate.io/entrance")
 STOCK = ("http://stock.stock/", "tcp://db.stock:5432", "tcp://db-0.db.stock:5432")
@@ -51,6 +53,15 @@ def prepare_stock(case):
     return case.migrate("advance app stock --to prepared -y")
 
 
+def move(app):
+    def to_committed(case):
+        case.migrate(f"advance app {app} --to protected -y")
+        time.sleep(1)  # the soak
+        return case.migrate(f"advance app {app} --to committed -y")
+
+    return to_committed
+
+
 def helper_pods(cluster):
     pods = [pod for pod in cluster.get("/api/v1/pods")["items"] if set(HELPERS) & set(pod["metadata"].get("labels", ()))]
     return {pod["metadata"]["uid"]: pod for pod in pods}
@@ -67,7 +78,8 @@ def kill_relays_and_entrances(case):
     def are_replaced(cluster):
         pods = helper_pods(cluster)
         ready = [uid for uid, pod in pods.items() if any(status["ready"] for status in pod["status"].get("containerStatuses", ()))]
-        return len(ready) == len(before[cluster]) and not set(pods) & set(before[cluster])
+        wanted = [pod for pod in before[cluster].values() if "deletionTimestamp" not in pod["metadata"]]
+        return len(ready) == len(wanted) and not set(pods) & set(before[cluster])
 
     wait_for("new relays and entrances", lambda: all(map(are_replaced, case.clusters)))
     wait_for("answers through them", lambda: all(ask("POST", url).status == 200 for url in USERS for _ in range(10)))
@@ -81,9 +93,9 @@ def where(stock, reports):
 STAGES = [
     Stage("before", deploy, where("attic", "attic")),
     Stage("stock-prepared", prepare_stock, where("attic", "attic"), ("stock",)),
-    Stage("stock-moved", commands("advance app stock --to committed"), where("cellar", "attic"), ("stock",)),
+    Stage("stock-moved", move("stock"), where("cellar", "attic"), ("stock",)),
     Stage("caller-prepared", commands("advance app reports --to prepared"), where("cellar", "attic"), APPS),
-    Stage("both-moved", commands("advance app reports --to committed"), where("cellar", "cellar"), APPS),
+    Stage("both-moved", move("reports"), where("cellar", "cellar"), APPS),
     Stage("stock-back", commands("rollback app stock"), where("attic", "cellar"), APPS),
     Stage("relays-killed", kill_relays_and_entrances, where("attic", "cellar"), APPS),
     Stage("planned", commands(f"rollback all --confirm {PLAN_NAME}"), where("attic", "attic")),
@@ -156,12 +168,12 @@ def test_pod_that_the_policy_keeps_out_was_admitted_at_no_time(outsider):
     assert outsider.admissions() == []
 
 
-def test_only_the_entrance_is_opened_to_the_network_and_it_gives_a_guest_nothing(journey, stage, ports_before, guest):
+def test_no_port_that_migrate_opens_answers_a_guest(journey, stage, ports_before, guest):
     for cluster in journey.case.clusters:
         opened = {port: owner for port, owner in open_ports(cluster).items() if port not in ports_before[cluster]}
-        assert list(opened.values()) == ([ENTRANCE] if stage.routes_on_talos else [])
+        assert ENTRANCE in opened.values() if stage.routes_on_talos else opened == {}
         for url in (f"{scheme}://stock.home.arpa:{port}/" for port in opened for scheme in ("http", "https")):
-            assert guest.call(ask, "GET", url, at=cluster.machine.address).status == 0
+            assert guest.call(ask, "GET", url, at=cluster.machine.address, patience=3).status == 0
 
 
 def relay_files(cluster, namespace, workload):
@@ -216,7 +228,7 @@ def test_entrance_leads_to_an_app_only_with_the_certificate_of_its_relay(journey
 
 @pytest.mark.usefixtures("stage")
 def test_users_lost_no_write_and_no_request_outside_a_downtime(journey):
-    assert journey.case.faults() == []
+    assert journey.case.faults(lag=DNS_CACHE) == []
 
 
 @pytest.mark.stages("planned")

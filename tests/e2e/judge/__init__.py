@@ -61,14 +61,14 @@ class Judge:
         for first, second in sorted(self._witness.conflicts):
             yield f"two writers: {first.pod} on {first.machine} and {second.pod} on {second.machine} could both write to {first.claim}"
 
-    def failed_requests(self, downtimes):
+    def failed_requests(self, downtimes, lag=None):
         for url, user in self.users.items():
             user.wait_for_answers()
-            announced = downtimes.get(self._apps[url], ())
+            announced = [(start, end + (lag or {}).get(url, 0)) for start, end in downtimes.get(self._apps[url], ())]
             failed = [answer for answer in list(user.answers) if answer.status != 200]
             unannounced = [answer for answer in failed if not any(answer.sent <= end and start <= answer.ended for start, end in announced)]
             if unannounced:
-                yield f"failed requests: {url} failed {len(unannounced)} times outside {list(announced)}, from {unannounced[0]} to {unannounced[-1]}"
+                yield f"failed requests: {url} failed {len(unannounced)} times outside {announced}, from {unannounced[0]} to {unannounced[-1]}"
 
     def changed_answers(self):
         for url, before in self._before.items():
@@ -91,11 +91,11 @@ class Judge:
                 if not response.ok:
                     yield f"blocked Pods: {namespace}/{name} gets no Pod on {cluster.machine.name}: {json.loads(response.text)['message']}"
 
-    def faults(self, downtimes, clusters):
+    def faults(self, downtimes, clusters, lag=None):
         """Everything that was wrong so far, one sentence each. The words before the colon name the kind of fault."""
         self.wait_for_requests()
         blocked = [fault for cluster in clusters if cluster.runs for fault in self.blocked_pods(cluster)]
-        return [*self.lost_writes(), *self.two_writers(), *self.failed_requests(downtimes), *self.changed_answers(), *blocked]
+        return [*self.lost_writes(), *self.two_writers(), *self.failed_requests(downtimes, lag), *self.changed_answers(), *blocked]
 
     def stop(self):
         for user in self.users.values():

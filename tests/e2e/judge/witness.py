@@ -34,8 +34,15 @@ def _writers_of(process):
     if "crun" in (process / "exe").readlink().name or any("/lib/kubelet" in mount[4] for mount in mounts):
         return []  # a container that is being created has the mounts of its node for a moment, with the volumes of all Pods
     pod = (process / "root" / "etc" / "hostname").read_text().strip()
-    folders = (VOLUME_FOLDER.search(mount[3]) for mount in mounts if mount[5].startswith("rw"))
-    return [Writer(pod, folder[1], folder[2], f"{folder[3]}/{folder[4]}") for folder in folders if folder]
+    folders = ((VOLUME_FOLDER.search(mount[3]), f"{process}/root{mount[4]}") for mount in mounts if mount[5].startswith("rw"))
+    return [(Writer(pod, folder[1], folder[2], f"{folder[3]}/{folder[4]}"), path) for folder, path in folders if folder]
+
+
+def _is_replica(writer, path):
+    """A volume of CloudNativePG that is filled from another server, or on which PostgreSQL refuses writes."""
+    with contextlib.suppress(OSError):
+        return "pgbasebackup" in writer.pod or "standby.signal" in os.listdir(f"{path}/pgdata")  # noqa: PTH208 - as below
+    return not os.path.exists(path)  # noqa: PTH110 - the process has ended
 
 
 class Witness:
@@ -54,7 +61,7 @@ class Witness:
                 key = (process, os.readlink(f"/proc/{process}/exe"))  # noqa: PTH115 - as above
                 known[key] = self._known[key] if key in self._known else _writers_of(Path("/proc", process))
         self._known = known
-        writers = sorted({writer for writers in known.values() for writer in writers})
+        writers = sorted({writer for writers in known.values() for writer, path in writers if not _is_replica(writer, path)})
         self.conflicts |= {pair for pair in combinations(writers, 2) if pair[0].conflicts_with(pair[1])}
 
     def stop(self):

@@ -63,19 +63,27 @@ def relay_configuration(ports: Sequence[int], far_side: str, addresses: Sequence
     """Carries each connection to an entrance of the other cluster. `addresses`: all machines that are nodes of it, or may become one."""
     binds = "".join(f"  bind :{port:d}\n" for port in ports)
     servers = "".join(f"  server entrance-{n} {IPv4Address(address)}:{node_port:d}\n" for n, address in enumerate(addresses, 1))
+    backend = f"""\
+  timeout connect 2s
+  retries 3
+  option redispatch 1
+  default-server {_TLS} sni var(sess.port),concat({server_name(far_side, "")})
+"""
     return f"""{_COMMON}\
 global
   max-spread-checks 10ms
 frontend workload
 {binds}\
   tcp-request connection set-var(sess.port) dst_port
+  # Checks also fail while an entrance is only busy, so a connection is still tried.
+  use_backend unchecked if {{ nbsrv(entrances) eq 0 }}
   default_backend entrances
+backend unchecked
+{backend}{servers}\
 backend entrances
-  timeout connect 2s
+{backend}\
   timeout check 2s
-  retries 3
-  option redispatch 1
-  default-server {_TLS} sni var(sess.port),concat({server_name(far_side, "")}) check-sni {server_name(far_side, "0")}
+  default-server check-sni {server_name(far_side, "0")}
   default-server check inter 30s fastinter 1s downinter 2s rise 1 fall 3 observe layer4 error-limit 1
 {servers}\
 frontend status

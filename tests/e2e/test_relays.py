@@ -28,12 +28,6 @@ def test_apps_are_reached_through_both_clusters_in_each_state(case):
         case.migrate(f"advance app {app} --to protected -y")
         wait_for("the route of K3s", lambda url=url: served_through_both(case, url) == ["cellar", "cellar"])
 
-    # A Pod that replaces one of an active relay is active too, although the fence is closed.
-    pods = case.source.kubectl("--namespace=notes", "get", "pods", RELAYS, "--output=name").split()
-    case.source.kubectl("--namespace=notes", "delete", pods[0])
-    case.source.kubectl("--namespace=notes", "wait", "--for=condition=Ready", "pods", RELAYS, "--timeout=5m")
-    assert len(case.source.kubectl("--namespace=notes", "get", "pods", f"{RELAYS},app=notes", "--output=name").split()) == len(pods)
-
     for app, url in (("notes", NOTES), ("blog", BLOG)):
         case.migrate(f"rollback app {app} -y")
         wait_for("the route of Talos", lambda url=url: served_through_both(case, url) == ["attic", "attic"])
@@ -41,6 +35,8 @@ def test_apps_are_reached_through_both_clusters_in_each_state(case):
     case.stop_users()
 
     case.migrate("advance app blog --to protected -y")
+    case.source.kubectl("--namespace=blog", "delete", "pods", RELAYS)
+    wait_for("a new Pod of the relay, which is active too", lambda: served_through_both(case, BLOG) == ["cellar", "cellar"])
     follow_runbook(case, "blog")
     wait_for("the app on K3s", lambda: served_through_both(case, BLOG) == ["attic", "attic"])
     for app in ("notes", "blog"):

@@ -96,9 +96,11 @@ class Site:
         self.start(ENTRANCE, haproxy.ENTRANCE_COMMAND, haproxy.entrance_configuration(side), data)
         self.wait_for_status(ENTRANCE, b"200")
 
-    def relay(self, service="pm-to-web", side="target", authority=None, addresses=(ENTRANCE,)):
+    def relay(self, service="pm-to-web", side="target", authority=None, addresses=(ENTRANCE,), next_check="2s"):
         data = certificates.issued(authority or self.authority, {"side": side, "namespace": NAMESPACE, "service": service}, "")
-        configuration = haproxy.relay_configuration(self.ports, "target", addresses, self.node_port)
+        configuration = haproxy.relay_configuration(self.ports, "target", addresses, self.node_port).replace(
+            "downinter 2s", f"downinter {next_check}"
+        )
         self.start(RELAY, haproxy.RELAY_COMMAND, configuration, {**data, "ca.crt": self.authority["data"]["ca.crt"]})
 
     def wait_for_status(self, address, *statuses):
@@ -158,6 +160,14 @@ def test_a_relay_does_not_use_the_entrance_of_its_own_cluster(site):
     site.relay(side="source")
     site.wait_for_status(RELAY, b"503")
     assert site.call(site.ports[0]) == b""
+
+
+def test_a_relay_tries_an_entrance_whose_last_check_has_failed(site):
+    site.relay(next_check="1h")
+    site.wait_for_status(RELAY, b"503")
+    site.entrance()
+    assert site.call(site.ports[0], b"text").endswith(b"text")
+    site.wait_for_status(RELAY, b"503")
 
 
 def test_a_relay_is_ready_only_while_it_reaches_an_entrance(site):

@@ -97,7 +97,7 @@ class ByHand:
 def move_with_migrate(case, app):
     """Shows each step of the downtime: when it has ended, and how long it took."""
     began = None
-    with case.start(f"advance app {app} --to routed -y --events jsonl", stderr=subprocess.PIPE, stdout=subprocess.DEVNULL) as process:
+    with case.start(f"advance app {app} --to protected -y --events jsonl", stderr=subprocess.PIPE, stdout=subprocess.DEVNULL) as process:
         for event in (json.loads(line) for line in process.stderr if line.startswith("{")):
             began = time.monotonic() if event["event"] == "down" else None if event["event"] == "up" else began
             if began is not None and event["event"] in ("step", "check"):
@@ -105,13 +105,17 @@ def move_with_migrate(case, app):
     assert process.returncode == 0
 
 
-def test_migrate_is_not_slower_than_a_move_by_hand(case):
-    rounds = [(f"by-hand-{n}", f"by-migrate-{n}") for n in range(1, ROUNDS + 1)]
-    apps = [app for pair in rounds for app in pair]
+def deploy(case, apps):
     case.source.kubectl("apply", "--filename=-", stdin="\n---\n".join(MANIFEST.replace("notes", app) for app in apps))
     case.site.set_addresses([f"{app}.home.arpa" for app in apps], case.source.machine.address)
     case.source.wait_for_workloads(*apps)
+
+
+def test_migrate_is_not_slower_than_a_move_by_hand(case):
+    rounds = [(f"by-hand-{n}", f"by-migrate-{n}") for n in range(1, ROUNDS + 1)]
+    deploy(case, [automatic for _, automatic in rounds])
     case.init()
+    deploy(case, [manual for manual, _ in rounds])  # they are not in the plan, so `migrate` prepares nothing for them
     by_hand, by_migrate = [], []
     for manual, automatic in rounds:
         operator = ByHand(case, manual)
@@ -121,7 +125,6 @@ def test_migrate_is_not_slower_than_a_move_by_hand(case):
         case.migrate(f"advance app {automatic} --to prepared -y")
         with measured(automatic, by_migrate):
             move_with_migrate(case, automatic)
-        case.migrate(f"advance app {automatic} --to protected -y")
     ratio = statistics.median(by_migrate) / statistics.median(by_hand)
     show(f"migrate {statistics.median(by_migrate):.1f} s, by hand {statistics.median(by_hand):.1f} s: {ratio:.2f} (limit 1.0)")
     assert ratio <= 1.0

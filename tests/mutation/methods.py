@@ -118,7 +118,14 @@ MUTATIONS = [
         guards=(Removal("copy-last needs no checksum", accept_copy_without_checksum),),
         refused_by="copy-last",
     ),
-    Mutation("copy that cannot fit its limit is begun", always_passing("downtime-fits-the-limit"), replace(COPY, scenario="copy-too-slow"), DOWN),
+    Mutation(
+        "copy that cannot fit its limit is begun",
+        always_passing("downtime-fits-the-limit"),
+        replace(COPY, scenario="copy-too-slow"),
+        DOWN,
+        not_clean=False,
+        note="the automatic rollback ends the downtime within its limit",
+    ),
     Mutation(
         "paired devices not counted",
         always_passing("database-is-complete"),

@@ -57,6 +57,7 @@ SERVER_TIMEOUT = 60.0
 REPORT_INTERVAL = 0.5
 #: How often one command sends a change again whose work was lost.
 REPEATS = 2
+_STOP = "stops:source"
 
 
 class AppliedChange(NamedTuple):
@@ -312,9 +313,9 @@ class TransitionRunner:
         self._remember(item, applied)
         for later in self.journal.rows(row.transition)[row.n :]:
             other = items.from_data(later.item)
-            if is_postponed(later) or not isinstance(other, (Step, Undo)) or _batch_of(other) != batch:
+            if is_postponed(later) or not isinstance(other, (Step, Undo)) or not _joins(other, batch):
                 break
-            if later.done_at is None and later.n not in self._sent_ahead and (step_of(other).batch or step_of(other).starts_together):
+            if later.done_at is None and later.n not in self._sent_ahead and (step_of(other).starts_together or not batch.startswith("starts:")):
                 with log.bound(step=later.name, attempt=later.attempt):
                     self._sent_ahead[later.n] = self._apply(later, other)
                 self._remember(other, self._sent_ahead[later.n])
@@ -512,7 +513,12 @@ class TransitionRunner:
 
 def _batch_of(item: Step | Undo) -> str:
     effect = items.effect_of(item)
-    return effect if effect.startswith("starts:") else item.batch if isinstance(item, Step) else ""
+    return effect if effect.startswith("starts:") or effect == _STOP else item.batch if isinstance(item, Step) else ""
+
+
+def _joins(item: Step | Undo, batch: str) -> bool:
+    """Workloads stop one after the other, so a stop is joined only by steps that may fill its wait."""
+    return isinstance(item, Step) and item.fills_wait_for_stop if batch == _STOP else _batch_of(item) == batch
 
 
 def _must_repeat(row: Row, item: Step | Undo) -> bool:

@@ -141,6 +141,7 @@ class MakeRelay(OfRelay, MakeOnce):
 
 @dataclass(frozen=True)
 class _Switch(OfRelay):
+    fills_wait_for_stop: ClassVar[bool] = True
     stays_if_changed: ClassVar[bool] = True  # only a deleted object stays, see `undoes_any_value`
     #: Seconds that it waits afterwards. No object shows when each kube-proxy and ingress controller has followed a change.
     settle: float = 0.0

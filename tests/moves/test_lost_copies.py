@@ -66,6 +66,14 @@ def test_copy_back_continues_after_a_kill_between_its_two_pods(move):
     assert move.verdict()["reasons"] == []  # no helper was created twice
 
 
+def test_relay_of_k3s_is_switched_while_the_app_still_ends(move):
+    move.run("advance")
+    journal = ReadOnlyJournal(move.operator.state)
+    rows = {row.name.partition(":")[0]: row for row in journal.rows(journal.transitions("app/notes")[1].id)}
+    assert rows["scale-to-0"].sent_at <= rows["activate-relay"].sent_at < rows["scale-to-0"].done_at
+    assert writes_of(move) == ("target", 0, 0)
+
+
 def test_move_that_cannot_fit_its_limit_is_refused_before_the_app_stops(move):
     move.happen("slow", 0)
     refusal = move.run("advance", code=3)

@@ -71,6 +71,8 @@ def _backups(inventory: AppInventory) -> list[Item]:
 def forward(app: App, inventory: AppInventory) -> Recipe:
     (source, target), traffic = platforms.clusters_of(inventory.platforms), traffic_of(inventory)
     is_counted = bool(inventory.databases or app.count)
+    # A copy waits for no Lease and no detachment, so each step counts. The relays of K3s are switched while the last Pods end.
+    switches_early = bool(inventory.copied) and inventory.has_relays
     return {
         "prepared": [
             *prepare_namespaces(inventory),
@@ -114,8 +116,9 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *replication.check_replicas(inventory),
             *close_fence("source", inventory),
             *replication.around_stop(inventory, "source", scale("source", inventory, up=False)),
+            *(traffic.after_stop() if switches_early else []),
             Check("source-is-quiet"),
-            *traffic.after_stop(),
+            *([] if switches_early else traffic.after_stop()),
             Check("node-is-responsive"),
             *volumes.block_writer(inventory),
         ],

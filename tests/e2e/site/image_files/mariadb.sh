@@ -9,7 +9,7 @@ options=(--datadir=/var/lib/mysql --innodb-log-file-size=8M --innodb-buffer-pool
 if [ ! -d /var/lib/mysql/mysql ]; then
     mariadb-install-db "${options[@]}" --auth-root-authentication-method=normal --skip-test-db
     password=$(cat "$MARIADB_ROOT_PASSWORD_FILE")
-    echo "FLUSH PRIVILEGES; DELETE FROM mysql.global_priv WHERE user = 'root'; FLUSH PRIVILEGES;
-        GRANT ALL ON *.* TO root@'%' IDENTIFIED BY '$password' WITH GRANT OPTION;" | mariadbd "${options[@]}" --bootstrap
+    printf '%s;\n' "DELETE FROM mysql.global_priv WHERE user = 'root'" "FLUSH PRIVILEGES" \
+        "GRANT ALL ON *.* TO root@'%' IDENTIFIED BY '$password' WITH GRANT OPTION" | mariadbd "${options[@]}" --bootstrap
 fi
 exec mariadbd "${options[@]}"

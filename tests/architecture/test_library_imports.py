@@ -28,7 +28,7 @@ PLACES: dict[str, tuple[str, ...]] = {
     "rich": ("report/", "cli/wait_line.py"),
     "segno": ("web/",),
     "sqlalchemy": ("journal/",),
-    "sqlite3": ("journal/",),
+    "sqlite3": ("journal/", "volumes/volume_copy/"),
     "sqlmodel": ("journal/",),
     "starlette": ("web/",),
     "structlog": ("systems/local/log.py",),

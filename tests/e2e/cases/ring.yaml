@@ -66,7 +66,6 @@ spec:
         ports: [{name: http, containerPort: 8080}]
         env:
         - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
-        - {name: SAYS, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
         - {name: DRAIN, value: "6"}
         readinessProbe: {httpGet: {path: /healthz, port: 8080}, periodSeconds: 1, timeoutSeconds: 20}
 ---

@@ -50,7 +50,8 @@ class Kubelet:
 
     def __enter__(self) -> Self:
         ready = [{"type": "Ready", "status": "True", "reason": "StandIn", "message": "no container runs here"}]
-        self._api.call("POST", "/api/v1/nodes", {"metadata": {"name": NODE}, "status": {"conditions": ready}})
+        status = {"conditions": ready, "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}]}
+        self._api.call("POST", "/api/v1/nodes", {"metadata": {"name": NODE}, "status": status})
         lease = {"metadata": {"name": NODE}, "spec": {"holderIdentity": NODE, "leaseDurationSeconds": 40, "renewTime": _now()}}
         self._api.call("POST", _LEASE.rpartition("/")[0], lease)
         self._thread.start()

@@ -46,13 +46,17 @@ from tests.conformance.crds import DEFINITIONS
 from tests.conformance.kubelet import AdminClient, Kubelet
 from tests.contract.client import HANG
 
-#: Steps of other systems, and of kinds that these servers do not have.
-LEFT_OUT = frozenset({"pause-sync", "staged-sync", "resume-sync", "sync-source", "safety-backup", "blocklist", "restore-point"})
+#: Steps of other systems, of kinds that these servers do not have, and for other apps.
+LEFT_OUT = frozenset({"pause-sync", "staged-sync", "resume-sync", "sync-source", "safety-backup", "blocklist", "restore-point", "add-stand-ins"})
 #: Objects that follow from others, and objects that a controller creates in each namespace.
 DERIVED = frozenset({"Event", "Pod", "ReplicaSet", "Lease", "EndpointSlice", "Endpoints"})
 DEFAULT_OBJECTS = frozenset({("ConfigMap", "kube-root-ca.crt"), ("ServiceAccount", "default")})
 PLAN = Plan("there", "UTC", Side("k3s"), Side("talos"), {}, {APP.name: APP}, {}, (), {}, "h", "")
 SUBJECT = f"app/{APP.name}"
+
+
+def stored_kind(ref: Ref) -> str:
+    return "ReplicaSet" if ref.kind == "Relay" else ref.kind
 
 
 def without_required_checks(step: Step) -> Step:
@@ -161,10 +165,12 @@ class EngineRun:
 
     def state_of(self, ref: Ref) -> Any:
         """The object without its status and without the fields that each write changes, or None if it does not exist."""
-        status, body = self.clients[ref.system].send("GET", url(ref.kind, ref.namespace, ref.name))
+        status, body = self.clients[ref.system].send("GET", url(stored_kind(ref), ref.namespace, ref.name))
         if status == 404:
             return None
         assert status == 200, body
+        if ref.kind == "Relay":
+            body["spec"]["template"]["metadata"]["annotations"].pop(MARK, None)  # each switch writes it
         meta = {key: value for key, value in body["metadata"].items() if key not in ("resourceVersion", "generation", "managedFields")}
         return {**{key: value for key, value in body.items() if key not in ("metadata", "status")}, "metadata": meta}
 
@@ -211,7 +217,7 @@ def logged_writes(cluster: Cluster) -> list[tuple[str, str, str, int]]:
 def as_logged(row: Row) -> tuple[str, str, str]:
     assert row.change is not None
     ref = row.change.ref
-    return row.change.call, kind_of(ref.kind).resource, f"{ref.namespace}/{ref.name}"
+    return row.change.call, kind_of(stored_kind(ref)).resource, f"{ref.namespace}/{ref.name}"
 
 
 def without_derived(names: Mapping[tuple[str, str, str], Any]) -> set[tuple[str, str, str]]:
@@ -236,7 +242,9 @@ def test_each_step_is_done_and_undone_on_real_servers(engine_run: EngineRun, sid
     engine_run.journal.end_transition(forward.id, state="prepared", outcome="done")
     kinds = {row.item["step"]["kind"] for row in engine_run.journal.rows(forward.id)}
     assert kinds == {
-        "namespace", "fence", "secret", "retain", "volume", "claim", "scale", "proxy-service", "proxy-endpoints", "closed-service", "probe",
+        "namespace", "fence", "secret", "retain", "volume", "claim", "scale", "relay-priority",
+        "entrance-namespace", "entrance-authority", "entrance-secret", "entrance-service", "entrance-deployment",
+        "to-service", "relay-secret", "relay", "close-to", "activate-relay", "stand-by-relay",
     }  # fmt: skip
 
     counts = {side: len(created_by_migrate(engine_run.all_objects(side))) for side in sides}
@@ -289,7 +297,8 @@ def assert_each_write_is_logged_once(engine_run: EngineRun, sides: Mapping[str, 
     for side, cluster in sides.items():
         rows_of_side = [row for row in rows if row.change is not None and row.change.ref.system == side]
         writes = logged_writes(cluster)
-        assert Counter(write[:3] for write in writes if write[3] < 300) == Counter(map(as_logged, rows_of_side))
+        # The switch of a relay also patches each of its Pods.
+        assert Counter(write[:3] for write in writes if write[3] < 300 and write[:2] != ("patch", "pods")) == Counter(map(as_logged, rows_of_side))
         # An attempt with an outdated version was rejected, and changed nothing.
         assert len(writes) == sum(row.attempt for row in rows_of_side)
         assert {write[3] for write in writes if write[3] >= 300} <= {409}

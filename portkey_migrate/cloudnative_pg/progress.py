@@ -14,6 +14,7 @@ from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.model.relays import OTHER_SIDE
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.text.quoting import shell_line
 
 _SMALL_LAG = 16 * 2**20  # bytes, one file of the log
 
@@ -24,7 +25,7 @@ def follows(context: Context, replica: Ref) -> CheckResult:
     failed = [job for job in context.list(replica.system, "Job", replica.namespace) if is_owned(job, "Cluster", replica.name) and _has_failed(job)]
     if failed:
         name = failed[0]["metadata"]["name"]
-        return block(f"the first copy of {replica.name} has failed", f"kubectl logs -n {replica.namespace} job/{name}")
+        return block(f"the first copy of {replica.name} has failed", shell_line(["kubectl", "logs", "-n", replica.namespace, f"job/{name}"]))
     try:
         received, sent = _ask(context, "position", replica), _ask(context, "position", _sender_of(replica))
     except Unreachable as error:
@@ -49,7 +50,9 @@ def is_complete(context: Context, replica: Ref) -> CheckResult:
     if not sent["shut_down"]:
         return _later(f"{replica.name} has not shut down yet", "PostgreSQL to shut down")
     if received["database"] != sent["database"] or received["position"] <= sent["position"]:
-        command = f"kubectl annotate -n {replica.namespace} clusters.postgresql.cnpg.io {replica.name} cnpg.io/fencedInstances-"
+        command = shell_line(
+            ["kubectl", "annotate", "-n", replica.namespace, "clusters.postgresql.cnpg.io", replica.name, "cnpg.io/fencedInstances-"]
+        )
         fix = (f"in a rollback, start it on Talos again, and repeat the rollback with --to prepared: {command}",) if context.rolling_back else ()
         return _later(f"the replica of {replica.name} lacks the last transactions", "the replica").changed(fix=fix)
     return ok(f"the replica of {replica.name} has every transaction")

@@ -19,6 +19,7 @@ from portkey_migrate.model import App, AppInventory, Database, value_at
 from portkey_migrate.model.inventory import ReplicatedCluster
 from portkey_migrate.model.relays import Relay, RelayPort
 from portkey_migrate.model.tasks import ROLLING
+from portkey_migrate.text.quoting import shell_line
 
 
 def replicated_claims(workloads: Sequence[ObjectKey], assignment: Assignment) -> set[ObjectKey]:
@@ -66,7 +67,7 @@ def _refuse_unmovable(app: App, workload: Workload, data: str) -> None:
         refuse(
             app,
             f"{name} hibernates, so it cannot send its data",
-            f"kubectl annotate -n {workload.namespace} {workload.kind} {workload.name} cnpg.io/hibernation-",
+            shell_line(["kubectl", "annotate", "-n", workload.namespace, workload.kind, workload.name, "cnpg.io/hibernation-"]),
         )
 
 

@@ -18,10 +18,10 @@ _TOLERANCE = 1e-9  # of the sums of fractions of a CPU
 
 def quantity(text: Any) -> float:
     """The value of a quantity, such as `250m`, `1Gi` or `12e6`; 0 for a text that is none."""
-    from kubernetes.utils.quantity import parse_quantity
+    from portkey_migrate.systems.kube.quantities import value_of
 
     try:
-        return float(parse_quantity(str(text)))
+        return value_of(str(text))
     except ValueError:
         return 0.0
 

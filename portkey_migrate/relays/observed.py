@@ -30,7 +30,7 @@ def entrance_addresses(context: Context, side: str) -> list[str]:
     found = [str(entry["address"]) for node in nodes for entry in value_at(node, "status.addresses") or [] if entry["type"] == "InternalIP"]
     if side == "target" and context.plan is not None:
         found += [str(node.new["ip"]).partition("/")[0] for node in context.plan.nodes.values() if node.new is not None and node.new.get("ip")]
-    addresses = [address for address in dict.fromkeys(found) if ip_address(address).version == 4]  # noqa: PLR2004 (IPv4)
+    addresses = [address for address in dict.fromkeys(found) if ip_address(address).version == 4]  # noqa: PLR2004 (of IPv4)
     if not addresses:
         raise Blocked(f"no node of the {side} has an IPv4 address, which relays need")
     return addresses

@@ -27,6 +27,7 @@ PLACES: dict[str, tuple[str, ...]] = {
     "requests": ("systems/proxmox/",),
     "rich": ("report/", "cli/wait_line.py"),
     "segno": ("web/",),
+    "socks": ("systems/kube/http_client.py",),
     "sqlalchemy": ("journal/",),
     "sqlite3": ("journal/", "volumes/volume_copy/"),
     "sqlmodel": ("journal/",),
@@ -42,6 +43,7 @@ PLACES: dict[str, tuple[str, ...]] = {
         "lab/",
         "rehearsal/world_plan.py",
         "systems/settings.py",
+        "systems/local/kubeconfig_files.py",
         "systems/k3s/k3s_service.py",
         "systems/talos/documents.py",
     ),
@@ -101,9 +103,9 @@ def test_misplaced_import_is_found(tmp_path: Path, line: str) -> None:
 def test_each_dependency_is_imported_in_its_place(repo: Path) -> None:
     project = tomllib.loads((repo / "pyproject.toml").read_text())["project"]
     declared = [*project["dependencies"], *(name for extra in project["optional-dependencies"].values() for name in extra)]
-    names = {IMPORTED_AS.get(name, name) for name in (text.split(">")[0].strip() for text in declared)}
+    names = {IMPORTED_AS.get(name, name) for name in (text.split(">")[0].split("[")[0].strip() for text in declared)}
     assert names <= set(PLACES)
-    assert set(PLACES) - names == {"pydantic_core", "sqlite3"}
+    assert set(PLACES) - names == {"pydantic_core", "socks", "sqlite3"}
     package = repo / "portkey_migrate"
     for name in sorted(names):
         places = [package / place for place in PLACES[name]]

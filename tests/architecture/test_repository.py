@@ -59,4 +59,4 @@ def test_lock_file_contains_all_dependencies(repo: Path) -> None:
     project = tomllib.loads((repo / "pyproject.toml").read_text())
     declared = project["project"]["dependencies"] + project["dependency-groups"]["dev"]
     locked = set(re.findall(r"^([a-z0-9-]+)==", (repo / "requirements.lock").read_text(), re.MULTILINE))
-    assert {text.split(">")[0].strip() for text in declared} <= locked
+    assert {text.split(">")[0].split("[")[0].strip() for text in declared} <= locked

@@ -64,7 +64,7 @@ def test_address_moves_with_its_app_and_never_has_two_holders(pools, case, guest
     wait_for("its address", lambda: addresses_of(case.source.get("/api/v1/namespaces/default/services/late")))
     output, held_by = case.migrate("advance app hub --to protected -y", status=None), holders(case)
     case.source.kubectl("delete", "service", "late", "--namespace=default")
-    assert (f"default/late still has {ADDRESS} on K3s" in output, held_by) == (True, ["attic"])
+    assert (f"default/late still has {ADDRESS} on K3s" in output, held_by) == (True, ["attic"]), "address-is-free has to wait"
     case.migrate("advance app hub --to protected -y")
     assert_served_by(case, "cellar", guest)
 
@@ -86,13 +86,13 @@ def test_preflight_names_what_keeps_an_app_from_its_users(pools, case):
         output = case.migrate("preflight app tangled", status=3)
     finally:
         case.source.kubectl("delete", "ingressclass", "tangled")
-    for sentence in (
-        "Talos has no IngressClass tangled for Ingress tangled/tangled",
-        "node port 30077 of tangled/game belongs to other/other on Talos",
-        "the pool lan of Talos contains 192.168.1.201",
-        "K3s no longer answers UDP at node port 30077",
-        "tangled/game has externalTrafficPolicy Local",
-        "10.43.0.10 (Service kube-system/kube-dns)",
-        "tangled/closed would keep nobody out",
-    ):
-        assert sentence in output
+    for check, sentence in {
+        "routes-are-served": "Talos has no IngressClass tangled for Ingress tangled/tangled",
+        "node-ports-are-free": "node port 30077 of tangled/game belongs to other/other on Talos",
+        "addresses-can-move": "the pool lan of Talos contains 192.168.1.201",
+        "app-needs-no-udp-relay": "K3s no longer answers UDP at node port 30077",
+        "app-needs-no-peer-address": "tangled/game has externalTrafficPolicy Local",
+        "app-needs-no-cluster-ip": "10.43.0.10 (Service kube-system/kube-dns)",
+        "target-enforces-policies": "tangled/closed would keep nobody out",
+    }.items():
+        assert sentence in output, f"{check} has not found it"

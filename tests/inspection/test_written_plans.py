@@ -97,7 +97,7 @@ def test_long_names_of_objects_and_folders_are_not_taken_for_secrets(home_of: Ho
     share = {"name": "a", "nfs": {"server": "10.9.0.2", "path": "/volume1/K3s/Media/pvc-0b5ad4d2-3a1c-4c4e-9d7c-1f2e3a4b5c6d"}}
     writers = [workload(f"Deployment/default/{name}", pods={"volumes": [share]}) for name in ("films", "books")]
     for writer in writers:
-        writer["spec"]["template"]["spec"]["containers"][0]["volumeMounts"] = [{"name": "a"}]
+        writer["spec"]["template"]["spec"]["containers"][0]["volumeMounts"] = [{"name": "a", "mountPath": "/media"}]
     route = manifest("HTTPRoute.gateway.networking.k8s.io/observability/dashboard-of-printer-2")
     more = {"Deployment": [*home_of("attic").source.all("Deployment"), *writers], "Ingress": [manifest("Ingress/observability/printer-dashboard-2")]}
     plan = load(write(changed(home_of("attic"), lambda objects: objects.update(more, HTTPRoute=[route])), tmp_path))

@@ -9,9 +9,9 @@ import pytest
 from portkey_migrate.rehearsal import processes, run
 
 pytestmark = pytest.mark.world("fork")
-#: Seeds 1 to 12 need 75 to 133 calls, most of which poll two HTTP endpoints, and 14 to 16 commits. Each call extends the outage by up to 45 ms,
-#: each commit by a sync of the disk.
-CALLS, COMMITS = 150, 16
+#: Each call extends the outage by up to 45 ms, each commit by a sync of the disk. Most calls poll two HTTP endpoints. The switch of a relay
+#: takes one commit for its template and one for each Pod.
+CALLS, COMMITS = 150, 21
 
 
 def test_outage_has_few_api_calls_and_commits(home: Path, tmp_path: Path) -> None:

@@ -1,0 +1,10 @@
+"""Reads the quantities of Kubernetes."""
+
+from __future__ import annotations
+
+from kubernetes.utils.quantity import parse_quantity
+
+
+def value_of(text: str) -> float:
+    """Raises `ValueError` for a text that is no quantity."""
+    return float(parse_quantity(text))

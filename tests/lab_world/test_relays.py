@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import pickle
+
 import pytest
 
 from portkey_migrate.lab.faults.frozen_nodes import freeze, thaw
 from portkey_migrate.lab.verdict import users, verdict
+from portkey_migrate.lab.verdict.fingerprint import differences
 from portkey_migrate.model import unflatten
 from portkey_migrate.model.relays import ACTIVE, Relay, RelayPort
 from portkey_migrate.relays import objects
@@ -28,18 +31,18 @@ def relay_of(operator):
     return Relay(namespace=APP, name=APP, labels=template["metadata"]["labels"], selector=template["metadata"]["labels"], ports=ports)
 
 
-def lead(operator, near, far, *, authority="YQ==", port_offset=0):
+def lead(operator, near, far, *, authority="YQ==", port_offset=0, key="pm-1a2b-1"):
     """An active relay on one cluster, and an entrance with an open `pm-to` on the other."""
     relay, node_port = relay_of(operator), objects.NODE_PORTS[far]
     addresses = [node["status"]["addresses"][0]["address"] for node in operator.world.store.list(far, "Node")]
     operator.create(far, {"kind": "Namespace", "metadata": {"name": ENTRANCE}})
     create(operator, far, "Secret", ENTRANCE, ENTRANCE, secret(objects.entrance_secret(far)))
     create(operator, far, "Service", ENTRANCE, ENTRANCE, objects.entrance_service(node_port))
-    create(operator, far, "Deployment", ENTRANCE, ENTRANCE, objects.entrance_deployment("haproxy", "key"))
+    create(operator, far, "Deployment", ENTRANCE, ENTRANCE, objects.entrance_deployment("haproxy", key))
     create(operator, far, "Service", APP, f"pm-to-{APP}", objects.to_service(relay, is_open=True))
     settings = objects.relay_secret(relay, near, addresses, node_port + port_offset)
     create(operator, near, "Secret", APP, f"pm-relay-{APP}", secret(settings, authority))
-    create(operator, near, "ReplicaSet", APP, f"pm-relay-{APP}", objects.relay_replica_set(relay, ACTIVE, "haproxy", "key"))
+    create(operator, near, "ReplicaSet", APP, f"pm-relay-{APP}", objects.relay_replica_set(relay, ACTIVE, "haproxy", key))
 
 
 def serves(operator, after=90):
@@ -94,3 +97,11 @@ def test_circle_fails_the_requests_and_is_reported(moved):
     assert [reason for reason in verdict(moved.world, {})["reasons"] if "circle" in reason] == [
         f"connections could circle: {cluster}/{APP}/pm-to-{APP} has led to a relay" for cluster in ("source", "target")
     ]
+
+
+def test_two_runs_are_equal_although_their_keys_differ(moved):
+    other = type(moved)(pickle.loads(pickle.dumps(moved.world)))  # noqa: S301 (its own data)
+    lead(moved, "source", "target")
+    lead(other, "source", "target", key="pm-3c4d-2")
+    assert serves(moved) == serves(other) == "target"
+    assert differences(moved.world, other.world) == []

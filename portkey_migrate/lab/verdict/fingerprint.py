@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import yaml
 
 from portkey_migrate.lab.controllers import owner_name
+from portkey_migrate.lab.network.relays import ENTRANCE
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.verdict.disk_audit import disks_worth_keeping
 
@@ -138,6 +139,8 @@ def _random_names(world: Simulation, cluster: str) -> dict[str, str]:
             out[pod["metadata"]["name"]] = f"{name}-#{n}"
             if pod.get("status", {}).get("podIP"):
                 out[pod["status"]["podIP"]] = f"address of {name}-#{n}"
+    # The template of an entrance contains our key.
+    out |= {replica_set["metadata"]["labels"]["pod-template-hash"]: "HASH" for replica_set in world.store.list(cluster, "ReplicaSet", ENTRANCE)}
     return out
 
 

@@ -134,12 +134,12 @@ def _named_pods(workload: Workload, labels: Mapping[str, str], services: Sequenc
 
 
 def _gives_names(service: Mapping[str, Any], workload: Workload) -> bool:
-    return value_at(service, "spec.clusterIP") == "None" and service["metadata"]["name"] == value_at(workload.object, "spec.serviceName")
+    return bool(value_at(service, "spec.clusterIP") == "None" and service["metadata"]["name"] == value_at(workload.object, "spec.serviceName"))
 
 
 def _selects(service: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
     selector = value_at(service, "spec.selector") if value_at(service, "spec.type") != "ExternalName" else None
-    return bool(selector) and selector.items() <= labels.items()
+    return bool(selector and selector.items() <= labels.items())
 
 
 def _beside_app(relay: Relay, workloads: Sequence[Workload], selecting: _Selecting, assignment: Assignment) -> Relay:

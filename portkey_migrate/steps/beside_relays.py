@@ -150,4 +150,4 @@ class EndBridge(BridgeToRelay):
     def verify(self, change: Change, context: Context) -> CheckResult:
         result = super().verify(change, context)
         left = self._seconds_left(self.settle, change, context) if result.passes else 0.0
-        return result if left <= 0 else not_yet("the slice is deleted", waits_for="nodes and ingress controllers to follow", **{RETRY_AFTER: left})
+        return result if left <= 0 else not_yet("the slice is deleted", None, "nodes and ingress controllers to follow", **{RETRY_AFTER: left})

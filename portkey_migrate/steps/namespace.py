@@ -67,6 +67,8 @@ class MakeNamespace(Step):
 
 def _selected_labels(namespace: Mapping[str, Any], context: Context) -> Fields:
     """The labels by which a policy or a Gateway of K3s admits the namespace. Others could switch on a program of Talos, such as a service mesh."""
+    if context.inventory is not None and not context.inventory.has_relays:
+        return {}  # the export of an earlier release has no policies
     labels = {key: value for key, value in (value_at(namespace, "metadata.labels") or {}).items() if not key.startswith(_NOT_SELECTED)}
     keys = {key for policy in context.list("source", "NetworkPolicy") for key in namespace_keys(policy)} if labels else set()
     gateways = readable(context, "source", GATEWAY) if labels else ()

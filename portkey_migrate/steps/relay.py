@@ -160,7 +160,7 @@ class _Switch(OfRelay):
 
     def _settled(self, change: Change, context: Context, result: CheckResult) -> CheckResult:
         left = self._seconds_left(self.settle, change, context)
-        return result if left <= 0 else not_yet(result.message, waits_for="all nodes and ingress controllers to follow", **{RETRY_AFTER: left})
+        return result if left <= 0 else not_yet(result.message, None, "all nodes and ingress controllers to follow", **{RETRY_AFTER: left})
 
 
 @dataclass(frozen=True)

@@ -33,10 +33,9 @@ def issued(authority: Mapping[str, Any] | None, subject: Mapping[str, str], plac
     data = (authority or {}).get("data") or {}
     try:
         signer = serialization.load_pem_private_key(base64.b64decode(data["ca.key"]), None)
-        trusted = data["ca.crt"]
     except (KeyError, ValueError, TypeError):
         signer = None
-    if not isinstance(signer, ec.EllipticCurvePrivateKey):
+    if not isinstance(signer, ec.EllipticCurvePrivateKey) or "ca.crt" not in data:
         raise SendRefused(0, "SecretChanged", f"Secret {place}, which signs the certificates of relays, was deleted or changed")
     key = ec.generate_private_key(ec.SECP256R1())
     if server_name := subject.get("server-name"):
@@ -46,7 +45,7 @@ def issued(authority: Mapping[str, Any] | None, subject: Mapping[str, str], plac
         unsigned = _unsigned(x509.Name([x509.NameAttribute(oid, subject[part]) for part, oid in _PARTS.items()]), key)
     usage = ExtendedKeyUsageOID.SERVER_AUTH if server_name else ExtendedKeyUsageOID.CLIENT_AUTH
     certificate = unsigned.add_extension(x509.ExtendedKeyUsage([usage]), critical=False).sign(signer, hashes.SHA256())
-    return {"tls.pem": _encoded(certificate.public_bytes(serialization.Encoding.PEM) + _pem(key)), "ca.crt": trusted}
+    return {"tls.pem": _encoded(certificate.public_bytes(serialization.Encoding.PEM) + _pem(key)), "ca.crt": data["ca.crt"]}
 
 
 def _unsigned(subject: x509.Name, key: ec.EllipticCurvePrivateKey) -> x509.CertificateBuilder:

@@ -32,7 +32,7 @@ def engine_of(container: Mapping[str, Any], pods: Mapping[str, Any]) -> str:
         return ""
     # A mount without a volume in the spec is a claim of a StatefulSet.
     transient = {volume["name"] for volume in pods.get("volumes") or () if _WITHOUT_DATA & volume.keys()}
-    folders = [str(mount["mountPath"]) for mount in container.get("volumeMounts") or () if mount["name"] not in transient]
+    folders = [str(mount.get("mountPath")) for mount in container.get("volumeMounts") or () if mount.get("name") not in transient]
     for engine, (words, data_folders) in _SERVERS.items():
         has_data_folder = any(folder.startswith(data_folders) for folder in folders)
         if (folders and re.match(words, name)) or (has_data_folder and re.search(words, name)):

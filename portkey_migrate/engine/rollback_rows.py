@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 
 from portkey_migrate import recipes
+from portkey_migrate.engine.copies_back import has_attempt
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.model import Entry, Inventory, Ref
@@ -37,6 +38,13 @@ def staying_steps(rows: Iterable[Row]) -> list[str]:
 def switchover_attempted(rows: Iterable[Row]) -> bool:
     """Whether the switchover was attempted."""
     return any(row.attempt and is_switchover(row) for row in rows)
+
+
+def place_of_data(rows: Sequence[Row]) -> str:
+    """Where the newest data is after these rows of a move. Users and callers on Talos reach the app there before the switchover."""
+    if switchover_attempted(rows):
+        return "The switchover was attempted, so new data may be on Talos."
+    return "The app was started on Talos, so new data may be there." if has_attempt(rows, "starts:target") else "The current data is on K3s."
 
 
 def states_to_roll_back_to(life: Lifecycle, subject: Subject, open_: Transition | None, to: str | None) -> Sequence[str]:

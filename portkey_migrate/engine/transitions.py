@@ -19,7 +19,7 @@ from portkey_migrate.engine.execution import Execution
 from portkey_migrate.engine.outage_events import resumed_event
 from portkey_migrate.engine.postponed_rows import COMPLETES, needs_talos, rows_to_complete
 from portkey_migrate.engine.preconditions import Preconditions
-from portkey_migrate.engine.rollback_rows import states_to_roll_back_to, staying_steps
+from portkey_migrate.engine.rollback_rows import place_of_data, states_to_roll_back_to, staying_steps
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.triggers.back import Abort, Adopt, Complete, ResumeRollback, Rollback, Waive
 from portkey_migrate.engine.triggers.forward import Advance, Resume
@@ -313,8 +313,7 @@ class Transitions:
             self.subjects.journal.park(transition.id, error.what)
         safe = "Completed steps are recorded."
         if self.subjects.method(subject).guarantee.data not in ("none", "unknown"):
-            attempted = self.subjects.switchover_attempted(subject)
-            safe = "The switchover was attempted, so new data may be on Talos." if attempted else "The current data is on K3s."
+            safe = place_of_data([row for _, row in self.subjects.started_rows(subject, self.subjects.full_lifecycle(subject).rollback_state)])
         step = f"{transition.leaves} -> {transition.reaches}" if transition is not None else subject.state
         why = "; ".join(part for part in (more, error.why) if part)
         return NeedsOperator(

@@ -242,12 +242,15 @@ def before_talos_returns(subject: Subject, rows: Sequence[Row], inventory: Inven
     lines = [f"{len(names)} steps and checks wait for Talos. As soon as it answers, run: migrate rollback {subject.id}"]
     if any(is_postponed(row) and items.effect_of(items.from_data(row.item)) == "stops:target" for row in rows):
         shares_data = isinstance(inventory, AppInventory) and bool(inventory.reused or inventory.shares)
+        copies_data = isinstance(inventory, AppInventory) and bool(inventory.copied or inventory.replicated)
         lines.append(
             f"Until then, Talos starts {subject.name} by itself when it is switched on, "
             + (
                 "and would write to the same data as K3s. Before you switch it on, deny its machines access to the storage."
                 if shares_data
-                else "beside K3s. Users stay on K3s. If the app also works without requests, keep Talos from the internet until then."
+                else "beside K3s. Callers on Talos reach it there, and so do users whose name or address leads to Talos."
+                + (" What they write there does not come back to K3s." if copies_data else "")
+                + " Keep users from Talos until then, and Talos from the internet if the app also works without requests."
             )
         )
     elif steps := [name.removeprefix("undo-") for name in names if name.startswith("undo-")]:

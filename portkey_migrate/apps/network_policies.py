@@ -11,6 +11,11 @@ from portkey_migrate.model import value_at
 Manifest = Mapping[str, Any]
 
 
+def is_other_policy(kind: str) -> bool:
+    """Whether a kind is a policy of a network plugin, such as CiliumNetworkPolicy."""
+    return kind != "NetworkPolicy" and kind.partition(".")[0].endswith("NetworkPolicy")
+
+
 def applies_to(policy: Manifest, labels: Mapping[str, str]) -> bool:
     """Whether a policy selects a Pod of its namespace."""
     return selects_labels(value_at(policy, "spec.podSelector") or {}, labels)

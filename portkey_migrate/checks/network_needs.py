@@ -78,11 +78,14 @@ def app_needs_no_cluster_ip(context: Context) -> CheckResult:
     return ok("the app depends on no cluster IP", **values)
 
 
-@check(blocks=False, real_case=_REAL_CASE, reads=("target",), sources="facts/kubernetes#network-policies")
+@check(blocks=False, real_case=_REAL_CASE, reads=("target", "source"), sources="facts/kubernetes#network-policies")
 def target_enforces_policies(context: Context) -> CheckResult:
-    """If the app has NetworkPolicies, a program that enforces them runs on Talos."""
+    """If the app has NetworkPolicies, or a planned app that gets a stand-in, a program that enforces them runs on Talos."""
     inventory = inventory_of(context)
     policies = [name.partition("/")[2] for name in (*inventory.owned, *inventory.shared) if name.startswith("NetworkPolicy/")]
+    if inventory.has_relays and inventory.strategy == ROLLING:  # K3s admits the entrance, so only Talos can refuse its own callers
+        copied = (ref for stand_in in context.stand_ins() if not stand_in.problem for ref in stand_in.objects)
+        policies = list(dict.fromkeys([*policies, *(f"{ref.namespace}/{ref.name}" for ref in copied if ref.kind == "NetworkPolicy")]))
     if not policies:
         return ok("the app has no NetworkPolicy", value=0, threshold=0, cluster="target")
     daemon_sets = readable(context, "target", "DaemonSet")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from portkey_migrate.apps.network_policies import is_other_policy
 from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context, is_finished, is_node_ready, is_ready
@@ -29,16 +30,34 @@ def _of_others(context: Context) -> Sequence[AppStandIn]:
 
 @check(blocks=False, scenario="called-by-service-name", sources="facts/kubernetes#endpoints")
 def callers_still_reach_the_app(context: Context) -> CheckResult:
-    """Each app that stays on the source can get a stand-in on the target, so that callers still reach it from there."""
+    """Each app that stays on the source can get a stand-in on the target, and no policy of a network plugin keeps the entrance from this app."""
     if not _has_stand_ins(context):
         return skip(_WITHOUT_RELAYS, cluster="both")
     others = _of_others(context)
     problems = [f"{stand_in.app} ({stand_in.problem})" for stand_in in others if stand_in.problem]
-    values = {"value": len(problems), "threshold": 0, "cluster": "both"}
+    policies, sentences, fixes = _policies_without_entrance(context), [], []
+    values = {"value": len(problems) + len(policies), "threshold": 0, "cluster": "both"}
     if problems:
-        fix = "if this app calls one of them, move that one first. Otherwise give it `called: false` in phases/apps.yaml"
-        return warn(f"Pods on Talos cannot call {listed(problems)}", fix, **values)
+        sentences.append(f"Pods on Talos cannot call {listed(problems)}")
+        fixes.append("if this app calls one of them, move that one first. Otherwise give it `called: false` in phases/apps.yaml")
+    if policies:
+        sentences.append(f"{listed(policies)} may refuse the entrance, through which users and callers of the other cluster reach the app")
+        fixes.append(f"if that policy limits who reaches the app, let it admit the Pods of namespace {ENTRANCE}")
+    if sentences:
+        return warn("; ".join(sentences), fixes, **values)
     return ok(f"Pods on Talos can call {listed([stand_in.app for stand_in in others])}" if others else "no planned app has a Service", **values)
+
+
+def _policies_without_entrance(context: Context) -> list[str]:
+    """The app's policies of a network plugin that do not name the entrance. `migrate` admits it only where a NetworkPolicy guards the app."""
+    inventory = inventory_of(context)
+    places = (name.split("/", 2) for name in (*inventory.owned, *inventory.shared) if inventory.relays)
+    return [
+        f"{kind.partition('.')[0]} {name}"
+        for kind, namespace, name in places
+        if is_other_policy(kind)
+        and any(policy["metadata"]["name"] == name and ENTRANCE not in str(policy) for policy in context.list("source", kind, namespace))
+    ]
 
 
 @check(scenario="no-room-for-relays", sources="facts/kubernetes#room-on-other-nodes")

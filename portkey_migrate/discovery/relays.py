@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from portkey_migrate.apps.network_policies import pod_keys
+from portkey_migrate.apps.network_policies import is_other_policy, pod_keys
 from portkey_migrate.cluster.drained_pods import selects_labels
 from portkey_migrate.cluster.names import own_name
 from portkey_migrate.cluster.workloads import containers_of, pod_labels, pod_template_labels, workload_kind
@@ -31,11 +31,6 @@ def read_relays(workloads: Sequence[Workload], assignment: Assignment) -> tuple[
     return tuple(
         _beside_app(relay, workloads, selecting, assignment) for workload in workloads for relay in _relays_of(workload, selecting, assignment)
     )
-
-
-def is_other_policy(kind: str) -> bool:
-    """Whether a kind is a policy of a network plugin, such as CiliumNetworkPolicy."""
-    return kind != _POLICY and kind.partition(".")[0].endswith(_POLICY)
 
 
 class _Selecting:

@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from portkey_migrate.apps.network_policies import applies_to, namespace_keys
+from portkey_migrate.apps.network_policies import applies_to, is_other_policy, namespace_keys
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.cluster.relay_names import RELAY_LABEL, RELAY_STATE_LABEL, is_relay, relay_name
@@ -19,7 +19,7 @@ from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.object_index import labels_of
 from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.reading import read_assignment
-from portkey_migrate.discovery.relays import is_other_policy, read_relays
+from portkey_migrate.discovery.relays import read_relays
 from portkey_migrate.discovery.workloads import read_workloads
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, AppInventory, CalledService, Ref, value_at

@@ -11,6 +11,7 @@ from portkey_migrate.checks import by_id
 from portkey_migrate.checks.last_server import hosts_of
 from portkey_migrate.cluster.names import MADE_BY
 from portkey_migrate.cluster.relay_names import NOT_A_RELAY, RELAY_LABEL, STAND_IN_FIELD
+from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.discovery.stand_ins import called_by_earlier_moves, read_stand_ins, with_stand_ins
 from portkey_migrate.model import App, CalledService, Cluster, Observation, Plan, Volume, unflatten
 from portkey_migrate.model.relays import ACTIVE, BY_RELAYS
@@ -118,6 +119,24 @@ def test_stand_in_that_would_do_harm_is_left_out_and_named(home, on_source, on_t
     home.target.put(*on_target)
     result = by_id("callers-still-reach-the-app").run(context_of(home))
     assert (result.verdict, reason in result.message, steps_for_shop(home)) == ("warn", True, [])
+
+
+def test_policy_of_a_stand_in_needs_a_program_that_enforces_it(home):
+    assert by_id("target-enforces-policies").run(context_of(home)).verdict == "ok"
+    home.source.put(policy())
+    result = by_id("target-enforces-policies").run(context_of(home))
+    assert (result.verdict, "shop/guard would keep nobody out" in result.message) == ("warn", True)
+
+
+@pytest.mark.parametrize(("admitted", "verdict"), [("blog", "warn"), ("pm-entrance", "ok")])
+def test_policy_of_a_network_plugin_has_to_admit_the_entrance(home, admitted, verdict):
+    spec = {"endpointSelector": SELECTOR, "ingress": [{"fromEndpoints": [{"matchLabels": {"k8s:io.kubernetes.pod.namespace": admitted}}]}]}
+    home.source.put({**make_object("CiliumNetworkPolicy", "guard", "shop", spec=spec), "apiVersion": "cilium.io/v2"})
+    owned = tuple(f"{key.kind}/{key.namespace}/{key.name}" for key in read_assignment(context_of(home)).apps["shop"].owned)
+    home.inventory = replace(home.inventory, owned=owned, relays=stand_in(home).relays)
+    home.source.objects["CiliumNetworkPolicy.cilium.io", "shop", "guard"] = home.source.objects["CiliumNetworkPolicy", "shop", "guard"]
+    result = by_id("callers-still-reach-the-app").run(context_of(home, "shop"))
+    assert (result.verdict, "CiliumNetworkPolicy guard may refuse the entrance" in result.message) == (verdict, verdict == "warn")
 
 
 def test_app_that_an_earlier_release_has_prepared_is_named(home):

@@ -5,6 +5,7 @@
 | `Replica` | this transition has emptied the cluster, and has told the operator to fill it from the other side |
 | `Promotion` | it is no replica, and has no Pod of a replica |
 | `Shutdown` | it has no Pod that was not told to end |
+| `Release` | it owns no Service that `migrate` has made |
 
 The name of each is `SIDE/CLUSTER/KEY`.
 """
@@ -19,6 +20,7 @@ from typing import Any
 
 from portkey_migrate.cloudnative_pg import objects
 from portkey_migrate.cloudnative_pg.objects import CONTAINER, FOLLOWS, OF_CLUSTER, PAUSED, Object
+from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.cluster.operators import POSTGRES_CLUSTER, REPLICA_LABEL, is_owned
 from portkey_migrate.errors import Conflict, SendRefused, Unreachable
 from portkey_migrate.model import Change, Fields, Observation, Ref, matches, value_at
@@ -26,7 +28,7 @@ from portkey_migrate.ports import Clock, RunCommand, System
 from portkey_migrate.text.quoting import visible
 from portkey_migrate.volumes.helper_pods import HelperPods, part
 
-SYSTEM, REPLICA, PROMOTION, SHUTDOWN = "cloudnative-pg", "Replica", "Promotion", "Shutdown"
+SYSTEM, REPLICA, PROMOTION, SHUTDOWN, RELEASE = "cloudnative-pg", "Replica", "Promotion", "Shutdown", "Release"
 DONE: Fields = {"done": True}
 _RETAINED: Fields = {"spec.persistentVolumeReclaimPolicy": "Retain"}
 _TIMEOUT = 30.0  # seconds
@@ -50,6 +52,8 @@ class PostgresClusters(HelperPods):
             is_done = value_at(found, FOLLOWS) == key
         elif ref.kind == PROMOTION:
             is_done = not (objects.is_replica(found) or value_at(found, PAUSED)) and not self._running(cluster, REPLICA_LABEL)
+        elif ref.kind == RELEASE:
+            is_done = not self._stand_ins(cluster)
         else:
             is_done = not self._running(cluster, OF_CLUSTER)
         return Observation(DONE, "1") if is_done else Observation(None)
@@ -63,6 +67,9 @@ class PostgresClusters(HelperPods):
         elif change.ref.kind == PROMOTION:
             self._patch(cluster, _promotion, token)
             self._delete_all(cluster, "Pod", self._running(cluster, REPLICA_LABEL), token)
+        elif change.ref.kind == RELEASE:
+            for service in self._stand_ins(cluster):
+                self._patch(service, lambda _: {"metadata.ownerReferences": None}, token)
         else:
             self._delete_all(cluster, "Pod", self._running(cluster, OF_CLUSTER), token)
         return ""
@@ -100,6 +107,10 @@ class PostgresClusters(HelperPods):
             if service["metadata"]["name"] in names and not service["metadata"].get("ownerReferences"):
                 ref = Ref(cluster.system, "Service", cluster.namespace, service["metadata"]["name"])
                 self._patch(ref, lambda _: {"metadata.ownerReferences": [owner]}, token)
+
+    def _stand_ins(self, cluster: Ref) -> list[Ref]:
+        names = (service["metadata"]["name"] for service in self._parts(cluster, "Service") if value_at(service, MADE_BY_FIELD))
+        return [Ref(cluster.system, "Service", cluster.namespace, name) for name in names]
 
     def _parts(self, cluster: Ref, kind: str) -> list[Object]:
         return [found for found in self.systems[cluster.system].list(kind, cluster.namespace)[0] if is_owned(found, "Cluster", cluster.name)]

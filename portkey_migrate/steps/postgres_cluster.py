@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from portkey_migrate.cloudnative_pg import objects, progress
-from portkey_migrate.cloudnative_pg.system import DONE, PROMOTION, REPLICA, SHUTDOWN, ref_of
+from portkey_migrate.cloudnative_pg.system import DONE, PROMOTION, RELEASE, REPLICA, SHUTDOWN, ref_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.operators import POSTGRES_CLUSTER
 from portkey_migrate.cluster.relay_names import RELAY_LABEL, relay_name
@@ -172,3 +172,15 @@ class Promote(OfCluster):
 
     kind: ClassVar[str] = "promote"
     action: ClassVar[str] = PROMOTION
+
+
+@dataclass(frozen=True)
+class ReleaseServices(OfCluster):
+    """Before a rollback deletes the cluster on Talos. Its Services would go with it, and other apps there still call them."""
+
+    kind: ClassVar[str] = "release-services"
+    action: ClassVar[str] = RELEASE
+    needs_target: ClassVar[bool] = True
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return MakeFollowerService.kind in {name.partition(":")[0] for name in recorded_changes}

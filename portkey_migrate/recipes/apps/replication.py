@@ -10,7 +10,7 @@ from portkey_migrate.model import AppInventory, Side
 from portkey_migrate.model.relays import OTHER_SIDE
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.items import Check, Item, Undo, step_of, undo
-from portkey_migrate.steps.postgres_cluster import EndInstances, Follow, MakeFollowerService, MakeSenderService, Promote, StopWrites
+from portkey_migrate.steps.postgres_cluster import EndInstances, Follow, MakeFollowerService, MakeSenderService, Promote, ReleaseServices, StopWrites
 from portkey_migrate.steps.relay import MakeRelay, MakeRelaySecret
 from portkey_migrate.steps.relay_policies import admit_relay
 
@@ -23,6 +23,11 @@ def links(inventory: AppInventory) -> list[Step]:
             steps += [*admit_relay(side, link), MakeSenderService(OTHER_SIDE[side], link)]
             steps += [MakeRelaySecret(side, link), MakeRelay(side, link), MakeFollowerService(side, link)]
     return steps
+
+
+def remove(inventory: AppInventory) -> list[Item]:
+    """In a rollback to `planned`, before the clusters on Talos are deleted."""
+    return [*(ReleaseServices("target", cluster.namespace, cluster.name) for cluster in inventory.replicated), *undo(links(inventory))]
 
 
 def follow(inventory: AppInventory, side: Side) -> list[Item]:

@@ -195,7 +195,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *volumes.end_copies(inventory, "first"),
             *undo(callers.after_relays(inventory)),
             *traffic.remove(stops=True),
-            *undo(replication.links(inventory)),
+            *replication.remove(inventory),
             *addresses.remove(inventory),
             *undo(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.

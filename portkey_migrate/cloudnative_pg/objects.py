@@ -82,5 +82,10 @@ def is_replica(cluster: Object | None) -> bool:
     return bool(value_at(cluster, AS_PRIMARY))
 
 
+def lacks_data(cluster: Object | None) -> bool:
+    """Whether a cluster is being emptied, or is a replica whose first copy has not ended."""
+    return bool(value_at(cluster, PAUSED)) or (is_replica(cluster) and not value_at(cluster, "status.currentPrimary"))
+
+
 def is_fenced(cluster: Object | None) -> bool:
     return matches(cluster, FENCED)

@@ -170,12 +170,10 @@ class PostgresClusters(HelperPods):
 
 def _promotion(cluster: Object) -> Fields:
     """With its own settings and no data, the operator would create an empty database, and the app would start on it."""
-    if not objects.is_replica(cluster) and not value_at(cluster, PAUSED):
-        return {}
-    if not value_at(cluster, "status.currentPrimary") or value_at(cluster, PAUSED):
+    if objects.lacks_data(cluster):
         kept = "Its earlier volumes are Released: see docs/databases.md#cloudnativepg"
         raise SendRefused(0, "NoData", f"the first copy of {cluster['metadata']['name']} was not completed. {kept}")
-    return objects.as_primary(cluster)
+    return objects.as_primary(cluster) if objects.is_replica(cluster) else {}
 
 
 def ref_of(kind: str, side: str, namespace: str, cluster: str, key: str) -> Ref:

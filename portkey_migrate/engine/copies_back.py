@@ -39,6 +39,13 @@ def overwriting(rows: Sequence[NewRow]) -> list[NewRow]:
     return [row if (step := copy_back(row)) is None else replace(row, item=items.to_data(replace(step, overwrites=True))) for row in rows]
 
 
+def without_returned_clusters(rows: Sequence[NewRow], earlier: Sequence[Row]) -> list[NewRow]:
+    """The rows without the replication of clusters whose last transaction has arrived. That cannot be proved again: their Pods on Talos are gone."""
+    done = (replication_back(row) for row in earlier if row.done_at is not None)
+    returned = {step.on("source") for step in done if isinstance(step, StopWrites)}
+    return [row for row in rows if (step := replication_back(row)) is None or step.on("source") not in returned]
+
+
 def half_overwritten(earlier: Sequence[Row]) -> list[str]:
     """The claims on K3s that a copy back has begun to overwrite without saving anything, and has not finished."""
     steps = [(row, step) for row in earlier if row.attempt and (step := copy_back(row)) is not None]

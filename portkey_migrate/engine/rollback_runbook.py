@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from portkey_migrate import checks
+from portkey_migrate.engine.copies_back import replication_back
 from portkey_migrate.steps import Step, items
 from portkey_migrate.steps.items import Check, Undo
 from portkey_migrate.text.quoting import markdown, shell_line
@@ -32,6 +33,9 @@ def text(
         f"Environment: {world}. `{command}` runs these steps. To run them without `migrate`, follow this order:",
         "",
     ]
+    if clusters := sorted({replicating.cluster for replicating in map(replication_back, rows) if replicating is not None}):
+        warning = f"Warning: no command here replicates cluster {markdown(', '.join(clusters))} back, so K3s would lack what was written on Talos."
+        lines += [f"{warning} Dump its databases there before you begin, and restore them on K3s before the app starts.", ""]
     if not rows:
         lines.append("There is nothing to undo.")
     for n, row in enumerate(rows, 1):

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from http import HTTPStatus
 
 from portkey_migrate.apps.node_liveness import app_pods, nodes_of, recorded_nodes
+from portkey_migrate.cloudnative_pg.objects import lacks_data
 from portkey_migrate.cluster.context import Context, is_node_ready
 from portkey_migrate.engine.copies_back import (
     copy_back,
@@ -19,6 +20,7 @@ from portkey_migrate.engine.copies_back import (
     replication_back,
     target_has_writes,
     without_copies,
+    without_returned_clusters,
 )
 from portkey_migrate.engine.ended_target import target_has_ended
 from portkey_migrate.engine.postponed_rows import is_postponed, needs_machine, needs_talos, postponed, waits_for_talos
@@ -96,13 +98,17 @@ class RollbackNeeds:
                     why="It may still write. Start the machine again, or switch it off. If it will not return, also delete its node",
                     hint=f"migrate rollback {self.subject.id} (when the node is ready) | migrate rollback {self.subject.id} --talos-is-off",
                 )
-        steps = (copy_back(row) for row in rows)
-        if missing := sorted({f"{step.namespace}/{step.claim}" for step in steps if step is not None and step.is_missing(context)}):
+        if missing := self._deleted_claims(rows):
             raise Refused(
                 f"{self.subject.id} cannot be copied back: claim {', '.join(missing)} was deleted on Talos",
                 why="K3s still has its files from before the move. If a Pod on Talos still uses the claim, save the newer files from it first",
                 hint=f"{self._command} {WITHOUT_COPY}",
             )
+
+    def _deleted_claims(self, rows: Sequence[Row | NewRow]) -> list[str]:
+        """The claims that these rows would copy back, and that Talos no longer has."""
+        steps = (copy_back(row) for row in rows)
+        return sorted({f"{step.namespace}/{step.claim}" for step in steps if step is not None and step.is_missing(self.context)})
 
     def confirm_deletion(self, to_state: str) -> None:
         """Asks before the only copy of some writes is deleted with the claims on Talos."""
@@ -120,9 +126,11 @@ class RollbackNeeds:
         if self._subjects.switchover_attempted(self.subject):
             self.preconditions.refuse_unready_source(self.subject, context)
         if waiver.option == OVERWRITE:
-            return self._overwrite(rows)
+            return self._overwrite(without_returned_clusters(rows, earlier))
         if claims := half_overwritten(earlier):
-            self._refuse_half_overwritten(claims, talos_is_off=waiver.talos_is_off)
+            self._refuse_half_overwritten(claims, can_be_completed=not (waiver.talos_is_off or self._deleted_claims(rows)))
+        if not waiver.talos_is_off:
+            self._refuse_emptied_clusters(rows)
         for text in filter(None, (self._loss(rows, earlier), self._second_writer() if off else "")):
             self.preconditions.say({"event": "note", "text": text})
         question = f"You state that {off} switched off." if off else f"Roll {self.subject.id} back without the writes on Talos?"
@@ -149,12 +157,22 @@ class RollbackNeeds:
         self.preconditions.ask(question, f"{self._command} {OVERWRITE}", typed=True)
         return overwriting(rows)
 
-    def _refuse_half_overwritten(self, claims: Sequence[str], *, talos_is_off: bool) -> None:
-        """Without Talos the rollback goes on as far as it can, so that it has an end: the restore then stops at the mark of the volume."""
+    def _refuse_half_overwritten(self, claims: Sequence[str], *, can_be_completed: bool) -> None:
+        """Without the files of Talos the rollback goes on as far as it can, so that it has an end: the restore stops at the mark of the volume."""
         what = f"claim {', '.join(claims)} on K3s was partly overwritten, and its earlier files were not saved"
-        if not talos_is_off:
+        if can_be_completed:
             raise Refused(what, why="Only the rest of the copy back makes it whole", hint=f"{self._command} {OVERWRITE}")
         self.preconditions.say({"event": "note", "text": f"Warning: {what}. {self.subject.name} does not start before you have restored a backup."})
+
+    def _refuse_emptied_clusters(self, rows: Sequence[NewRow]) -> None:
+        """The rollback would stop the only database that has data, and then have none to start."""
+        steps = (step for step in map(replication_back, rows) if step is not None)
+        if emptied := sorted({step.cluster for step in steps if lacks_data(self.context.get(step.on("source")).object)}):
+            raise Refused(
+                f"cluster {', '.join(emptied)} on K3s was emptied for the copy back, and has no data to start on",
+                why="Let its first copy end, or give it its released volume again: see docs/databases.md#cloudnativepg",
+                hint=self._command,
+            )
 
     def _machines_that_are_off(self) -> str:
         """The subject of the operator's statement. Refuses one that is evidently wrong."""

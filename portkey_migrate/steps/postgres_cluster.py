@@ -83,6 +83,10 @@ class OfCluster(Step):
         """In a rollback: whether K3s still has every transaction."""
         return context.rolling_back and objects.is_replica(context.get(self.on("target")).object)
 
+    def _was_filled(self, context: Context) -> bool:
+        """In a rollback: whether `Follow` has replaced the data of K3s. Only that lifts the fence which the move has left there."""
+        return context.rolling_back and not objects.is_fenced(context.get(self.on("source")).object)
+
 
 @dataclass(frozen=True)
 class Follow(OfCluster):
@@ -115,7 +119,7 @@ class Follow(OfCluster):
         """A rollback that replaces an interrupted one must not empty the cluster that the first one has filled."""
         if self._was_never_promoted(context):
             return "Talos has taken no writes"
-        return "it was filled before" if context.rolling_back and objects.is_fenced(context.get(self.on("target")).object) else ""
+        return "it was filled before" if self._was_filled(context) and objects.is_fenced(context.get(self.on("target")).object) else ""
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         return progress.follows(context, self.on(self.side))
@@ -152,7 +156,7 @@ class StopWrites(OfCluster):
         if change.after != objects.FENCED:
             return super().verify(change, context)
         receiver = self.on(OTHER_SIDE[self.side])
-        if context.rolling_back and not objects.is_replica(context.get(receiver).object):
+        if self._was_filled(context) and not objects.is_replica(context.get(receiver).object):
             return ok("K3s was promoted before")
         return progress.is_complete(context, receiver)
 

@@ -89,3 +89,7 @@ def lacks_data(cluster: Object | None) -> bool:
 
 def is_fenced(cluster: Object | None) -> bool:
     return matches(cluster, FENCED)
+
+
+def has_failed(job: Object) -> bool:
+    return any((condition["type"], condition["status"]) == ("Failed", "True") for condition in value_at(job, "status.conditions") or ())

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from portkey_migrate.apps.pod_problems import explain
-from portkey_migrate.cloudnative_pg.objects import OF_CLUSTER, Object, is_replica
+from portkey_migrate.cloudnative_pg.objects import OF_CLUSTER, Object, has_failed, is_replica
 from portkey_migrate.cloudnative_pg.system import SYSTEM
 from portkey_migrate.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.cluster.operators import is_owned, is_primary_pod
@@ -22,7 +22,7 @@ _SMALL_LAG = 16 * 2**20  # bytes, one file of the log
 def follows(context: Context, replica: Ref) -> CheckResult:
     """Whether a replica receives the log of the other side, and is close behind."""
     pods = [pod for pod in context.list(replica.system, "Pod", replica.namespace) if _is_part(pod, replica)]
-    failed = [job for job in context.list(replica.system, "Job", replica.namespace) if is_owned(job, "Cluster", replica.name) and _has_failed(job)]
+    failed = [job for job in context.list(replica.system, "Job", replica.namespace) if is_owned(job, "Cluster", replica.name) and has_failed(job)]
     if failed:
         name = failed[0]["metadata"]["name"]
         return block(f"the first copy of {replica.name} has failed", shell_line(["kubectl", "logs", "-n", replica.namespace, f"job/{name}"]))
@@ -78,10 +78,6 @@ def _ask(context: Context, question: str, cluster: Ref) -> Mapping[str, Any]:
 def _is_part(pod: Object, cluster: Ref) -> bool:
     owners = {owner["kind"] for owner in pod["metadata"].get("ownerReferences") or ()}
     return bool((pod["metadata"].get("labels") or {}).get(OF_CLUSTER) == cluster.name and owners & {"Cluster", "Job"})
-
-
-def _has_failed(job: Object) -> bool:
-    return any((condition["type"], condition["status"]) == ("Failed", "True") for condition in value_at(job, "status.conditions") or ())
 
 
 def _sender_of(replica: Ref) -> Ref:

@@ -2,7 +2,7 @@
 
 | kind | exists when |
 |---|---|
-| `Replica` | this transition has emptied the cluster, and has told the operator to fill it from the other side |
+| `Replica` | this transition has emptied the cluster, and has told the operator to fill it from the other side, which has not failed |
 | `Promotion` | it is no replica, and has no Pod of a replica |
 | `Shutdown` | it has no Pod that was not told to end |
 | `Release` | it owns no Service that `migrate` has made |
@@ -49,7 +49,7 @@ class PostgresClusters(HelperPods):
         cluster, key = _cluster_of(ref)
         found = self.systems[cluster.system].read(cluster).object
         if ref.kind == REPLICA:
-            is_done = value_at(found, FOLLOWS) == key
+            is_done = value_at(found, FOLLOWS) == key and not any(map(objects.has_failed, self._parts(cluster, "Job")))
         elif ref.kind == PROMOTION:
             is_done = not (objects.is_replica(found) or value_at(found, PAUSED)) and not self._running(cluster, REPLICA_LABEL)
         elif ref.kind == RELEASE:

@@ -18,6 +18,7 @@ from functools import partial
 from http import HTTPStatus
 from typing import Any
 
+from portkey_migrate.apps.node_liveness import claims_of
 from portkey_migrate.cluster.context import is_finished
 from portkey_migrate.cluster.helper_images import COPY, DEFAULT_IMAGES
 from portkey_migrate.cluster.names import COPY_LABEL, MADE_BY, MADE_BY_FIELD, MARK_FIELD, lineage_of
@@ -191,6 +192,8 @@ class Copies(HelperPods):
             return False
         if value_at(sender.object, "spec.containers")[0]["image"] != sent["image"]:
             return False
+        if copy.name == AGAIN and self._app_has_started_since(copy, sender.object or {}):
+            return False
         self.refuse_other_users(copy.pod(copy.receiver), copy.claim)
         # Any change of the Pod makes the kubelet write the file again. Another request would cancel a pass that has just begun.
         reminds = bool(sent.get("reminds"))
@@ -203,6 +206,11 @@ class Copies(HelperPods):
                 raise
             return reminds  # the role for a move of an earlier release lacks `patch pods`
         return True
+
+    def _app_has_started_since(self, copy: Pass, sender: Mapping[str, Any]) -> bool:
+        """A container keeps the folder that it has mounted. If somebody has replaced that folder, for a restore, the app now uses another one."""
+        pods = (pod for pod in self.systems[copy.sender].list("Pod", copy.namespace)[0] if copy.claim in claims_of(pod))
+        return max(map(_last_start, pods), default="") > _last_start(sender) != ""
 
     def _request(self, copy: Pass, move: str, sent: Fields, address: str, token: str) -> str:
         """The program runs each `id` once, so each attempt has its own."""
@@ -291,6 +299,11 @@ def _helper_name(text: str) -> str:
 def _request_of(sender: Mapping[str, Any] | None) -> Mapping[str, Any]:
     request: Mapping[str, Any] = json.loads(value_at(sender, REQUEST_FIELD) or "{}")
     return request
+
+
+def _last_start(pod: Mapping[str, Any]) -> str:
+    """When the youngest of its running containers has started; "" if none runs."""
+    return max((value_at(status, "state.running.startedAt") or "" for status in value_at(pod, "status.containerStatuses") or ()), default="")
 
 
 def _loss(side: str, pod: Observation) -> str:

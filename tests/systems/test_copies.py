@@ -466,3 +466,19 @@ def test_files_are_copied_back_after_a_stopped_workload_was_handed_over():
     change = Change(Ref("target", "Deployment", APP, APP), {}, {})
     assert not BACK.rolls_back({FORWARD.name: change})
     assert BACK.rolls_back({FORWARD.name: change, handed_over.name: change})
+
+
+@pytest.mark.parametrize(("app_started", "is_kept"), [("2026-01-10T08:00:00Z", True), ("2026-01-12T08:00:00Z", False)])
+def test_sender_is_replaced_if_the_app_may_have_mounted_another_folder_since(app_started, is_kept):
+    def running_since(time):
+        return {"containerStatuses": [{"state": {"running": {"startedAt": time}}}]}
+
+    home = Home()
+    home.start(CopyVolume(APP, APP, "source", "first"))
+    sender = home.pod("source")
+    sender["status"] |= running_since("2026-01-11T08:00:00Z")
+    home.clusters["source"].put(
+        "Pod", "notes-1", spec={"volumes": [{"persistentVolumeClaim": {"claimName": APP}}]}, status=running_since(app_started)
+    )
+    home.start(CopyVolume(APP, APP, "source", "again"))
+    assert (home.pod("source") is sender) == is_kept

@@ -27,8 +27,10 @@ ANY_DIFFERENCE = (Severity.CHANGED, Severity.CERTIFICATE, Severity.DOWN, Severit
 #: A rollback has to end. The app returns with what it has written on Talos, so it may answer otherwise than before.
 NOT_SERVED = (Severity.DOWN,)
 _SHOWN = 3
-#: Seconds between two requests. In a downtime the pause grows with the wait, to which it adds at most a twentieth.
-_SHORTEST_PAUSE, _PAUSE = 0.03, 0.5
+#: Seconds between two requests. The short pause is for a downtime (docs/decisions/0010).
+_SHORTEST_PAUSE, _PAUSE = 0.05, 0.5
+#: Seconds within which an ingress controller has followed a change. A longer wait is a fault, for which the short pause would only add load.
+_USUAL_WAIT = 10.0
 
 
 @check(scenario="host-not-answering", reads=("source",), sources="facts/kubernetes#requests-through-the-api-server")
@@ -252,7 +254,8 @@ def compare(comparison: Comparison, name: str, requests: Sequence[Request], wait
     # Nothing that is still loading admits a client, and the app is open for as long as the check waits.
     if awaited[0].severity == Severity.EXPOSED:
         return result.changed(verdict="block")
-    pause = {RETRY_AFTER: min(max(comparison.waited(name) / 20, _SHORTEST_PAUSE), _PAUSE) if comparison.in_downtime else _PAUSE}
+    is_urgent = comparison.in_downtime and comparison.waited(name) < _USUAL_WAIT
+    pause = {RETRY_AFTER: _SHORTEST_PAUSE if is_urgent else _PAUSE}
     return result.changed(verdict="not-yet", waits_for="the same answers as before", values={**result.values, **pause})
 
 

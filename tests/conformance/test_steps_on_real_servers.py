@@ -165,7 +165,7 @@ class EngineRun:
 
     def state_of(self, ref: Ref) -> Any:
         """The object without its status and without the fields that each write changes, or None if it does not exist."""
-        status, body = self.clients[ref.system].send("GET", url(stored_kind(ref), ref.namespace, ref.name))
+        status, body = self.clients[ref.system].send("GET", self.kubes[ref.system].kind(stored_kind(ref)).path(ref.namespace, ref.name))
         if status == 404:
             return None
         assert status == 200, body

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab import copies
+from portkey_migrate.lab import copies, worlds
 from portkey_migrate.lab.network.connections import connect
 from portkey_migrate.rehearsal import run
 from portkey_migrate.rehearsal.rehearse import rehearse
@@ -80,7 +80,7 @@ def test_helm_knows_its_release_on_the_target(tmp_path: Path) -> None:
 
 
 def test_old_address_of_a_service_leads_to_the_target(tmp_path: Path) -> None:
-    """Clients outside the clusters keep it until K3s ends."""
+    """It moves with the app, so clients outside the clusters keep it."""
     world = str(PLANS / "rack" / "address.yaml")
     request = run.RehearsalRequest("app/wiki", world=world, draws=False)
     with run.start_rehearsal(request, PLANS / "rack", tmp_path / "state", tmp_path) as rehearsal:
@@ -89,9 +89,7 @@ def test_old_address_of_a_service_leads_to_the_target(tmp_path: Path) -> None:
         rehearsal.lab.ask("save", path=str(tmp_path / "copy"), state=False)
     lab = copies.load(tmp_path / "copy")
     services = {side: lab.store.get(side, "Service", "wiki", "wiki-lan") or {} for side in ("source", "target")}
-    addresses = {side: one["status"]["loadBalancer"]["ingress"][0]["ip"] for side, one in services.items()}
-    assert addresses["source"] != addresses["target"]
-    for address in addresses.values():
-        found = connect(lab, "source", "10.1.0.11", address, 9418)
-        assert found is not None
-        assert found.cluster == "target"
+    (held,) = services["target"]["status"]["loadBalancer"]["ingress"]
+    before = worlds.make(world, request.seed).store.get("source", "Service", "wiki", "wiki-lan")
+    assert (before["status"]["loadBalancer"]["ingress"][0]["ip"], services["source"]["status"]["loadBalancer"]) == (held["ip"], {})
+    assert connect(lab, "source", "10.1.0.11", held["ip"], 9418).cluster == "target"

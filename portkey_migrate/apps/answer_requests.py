@@ -53,6 +53,7 @@ def ask(context: Context, place: Place, address: str, listen: float) -> Answer:
     usual = _HTTPS if uses_tls else _HTTP
     with_port = address if place.port == usual else f"[{address}]:{place.port}" if ":" in address else f"{address}:{place.port}"
     reply = context.fetch(with_port, name, place.path, TIMEOUT, usual)
+    context.observations[f"certificate of {place.key} at {address}"] = reply.certificate
     return Answer(
         status=reply.status,
         redirect=_redirect(reply, place.url),
@@ -61,6 +62,11 @@ def ask(context: Context, place: Place, address: str, listen: float) -> Answer:
         error=reply.error,
         **_of_certificate(context, reply.certificate_details, name),
     )
+
+
+def last_certificate(context: Context, place: Place, address: str) -> str:
+    """The SHA-256 of the certificate in the last answer; "" without one."""
+    return str(context.observations.get(f"certificate of {place.key} at {address}", ""))
 
 
 def ask_for_the_record(context: Context, place: Place, address: str) -> Answer:

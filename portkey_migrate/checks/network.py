@@ -9,6 +9,7 @@ from typing import Any
 from portkey_migrate.apps import answer_record
 from portkey_migrate.apps.answer_differences import Difference, Severity, describe
 from portkey_migrate.apps.answer_record import Comparison, Recorded, Request
+from portkey_migrate.apps.answer_requests import last_certificate
 from portkey_migrate.apps.dns_names import look_up
 from portkey_migrate.apps.places import Place, ready_pods_behind
 from portkey_migrate.checks import check
@@ -242,6 +243,7 @@ def compare(comparison: Comparison, name: str, requests: Sequence[Request], wait
         is_direct = side == "target" and comparison.inventory.strategy != ROLLING
         values |= {"address": comparison.address(first, "target") if is_direct else comparison.inventory.address_of(first.host, "source")}
         values |= {"direct": True} if is_direct else {}
+        values |= {"path": first.path, "certificate": last_certificate(comparison.context, first, comparison.address(first, side))}
     else:
         values["without_route"] = True
     if not found:

@@ -36,7 +36,8 @@ def callers_still_reach_the_app(context: Context) -> CheckResult:
     others = _of_others(context)
     problems = [f"{stand_in.app} ({stand_in.problem})" for stand_in in others if stand_in.problem]
     policies, sentences, fixes = _policies_without_entrance(context), [], []
-    values = {"value": len(problems) + len(policies), "threshold": 0, "cluster": "both"}
+    callers = sorted({caller for service in inventory_of(context).called for caller in service.callers})  # those that an earlier release has found
+    values = {"value": len(problems) + len(policies), "threshold": 0, "callers": callers, "cluster": "both"}
     if problems:
         sentences.append(f"Pods on Talos cannot call {listed(problems)}")
         fixes.append("if this app calls one of them, move that one first. Otherwise give it `called: false` in phases/apps.yaml")

@@ -78,7 +78,7 @@ def test_scenario_is_refused_by_its_check(home: Path, tmp_path: Path, name: str)
     assert crash_suite.refusal_errors(document, crash_suite.checks_by_scenario("stateless")[name], tmp_path / "state", SUBJECT) == []
 
 
-@pytest.mark.parametrize("point", ["12", "back-80"])
+@pytest.mark.parametrize("point", ["12", "back-190"])
 def test_kill_at_a_crash_point_does_not_change_the_result(home: Path, tmp_path: Path, point: str) -> None:
     """The kill is simulated with a copy, and then repeated with SIGKILL."""
     document = rehearse_speedtest(home, tmp_path, kill=point)

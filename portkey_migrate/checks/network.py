@@ -28,8 +28,8 @@ ANY_DIFFERENCE = (Severity.CHANGED, Severity.CERTIFICATE, Severity.DOWN, Severit
 #: A rollback has to end. The app returns with what it has written on Talos, so it may answer otherwise than before.
 NOT_SERVED = (Severity.DOWN,)
 _SHOWN = 3
-#: Seconds between two requests. The short pause is for a downtime (docs/decisions/0010).
-_SHORTEST_PAUSE, _PAUSE = 0.05, 0.5
+#: Seconds between two requests. The short pause is for a downtime, in which the addresses of both clusters follow at different times.
+_SHORTEST_PAUSE, _PAUSE = 0.025, 0.5
 #: Seconds within which an ingress controller has followed a change. A longer wait is a fault, for which the short pause would only add load.
 _USUAL_WAIT = 10.0
 

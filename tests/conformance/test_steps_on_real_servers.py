@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, replace
 from functools import partial
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
@@ -236,7 +237,9 @@ def test_each_step_is_done_and_undone_on_real_servers(engine_run: EngineRun, sid
         assert isinstance(step, Step)
         if step.kind == "scale" and step.name.startswith("scale-to-0:target"):
             create_deployment(engine_run.clients["target"])  # the staged sync would create it; the quota blocks its Pod
-        states[row.name] = engine_run.state_of(step.ref(engine_run.context(forward)))
+        batch = takewhile(lambda later: step.batch and later.batch == step.batch, items[row.n :])  # they are sent together with this step
+        for sent in (step, *batch):
+            states.setdefault(sent.name, engine_run.state_of(sent.ref(engine_run.context(forward))))
 
     engine_run.one_by_one(forward, save_state, lambda _: None)
     engine_run.journal.end_transition(forward.id, state="prepared", outcome="done")

@@ -23,7 +23,7 @@ from portkey_migrate.cluster.names import MADE_BY, MARK
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.engine.hooks import Hooks
 from portkey_migrate.engine.rollback_rows import rollback_rows
-from portkey_migrate.engine.transition_runner import TransitionRunner
+from portkey_migrate.engine.transition_runner import TransitionRunner, _batch_of, _joins
 from portkey_migrate.errors import Interrupted
 from portkey_migrate.journal import Journal
 from portkey_migrate.journal.rows import NewRow, Row, Transition
@@ -237,7 +237,7 @@ def test_each_step_is_done_and_undone_on_real_servers(engine_run: EngineRun, sid
         assert isinstance(step, Step)
         if step.kind == "scale" and step.name.startswith("scale-to-0:target"):
             create_deployment(engine_run.clients["target"])  # the staged sync would create it; the quota blocks its Pod
-        batch = takewhile(lambda later: step.batch and later.batch == step.batch, items[row.n :])  # they are sent together with this step
+        batch = takewhile(lambda later: _batch_of(step) and _joins(later, _batch_of(step)), items[row.n :])  # they are sent together with this step
         for sent in (step, *batch):
             states.setdefault(sent.name, engine_run.state_of(sent.ref(engine_run.context(forward))))
 

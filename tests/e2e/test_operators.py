@@ -52,9 +52,6 @@ def test_cloudnative_pg_moves_and_comes_back_by_replication(case):
     assert case.source.get(CLUSTER)["spec"] == spec
     assert volume(case.source) != first_volume
     assert case.source.get(f"/api/v1/persistentvolumes/{first_volume}")["status"]["phase"] == "Released"
-    case.migrate("preflight app orders")
-    case.migrate("rollback app orders --to planned -y")
-    assert case.target.get(CLUSTER) is None
 
 
 @pytest.mark.usefixtures("orders")
@@ -78,6 +75,10 @@ def test_rollback_empties_k3s_only_while_talos_has_the_database(case):
     assert "only-the-sender-takes-writes" in case.migrate("rollback app orders -y", status=7)
     case.migrate("rollback app orders --without-copy --confirm home")
     assert (case.served_by(ORDERS), volume(case.source)) == ("attic", kept)
+    case.migrate("preflight app orders")
+    assert "not copied back" in case.migrate("rollback app orders --to planned -y", status=2)
+    case.migrate("rollback app orders --to planned --confirm home")
+    assert case.target.get(CLUSTER) is None
 
 
 def deployment_of(pad):

@@ -11,7 +11,6 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
-from portkey_migrate.cli import printing
 from portkey_migrate.errors import MigrateError
 from portkey_migrate.journal import state_files
 
@@ -61,8 +60,9 @@ class LostTerminal:
         if number == signal.SIGHUP and number not in self._signals:
             self._write_to_log()
         if not self._signals:
-            with suppress(RuntimeError):  # the signal has interrupted another write
-                printing.log_line(f"{signal.Signals(number).name}: going on until the users of {', '.join(sorted(self._down))} are served.")
+            notice = f"\n{signal.Signals(number).name}: going on until the users of {', '.join(sorted(self._down))} are served.\n"
+            with suppress(OSError):
+                os.write(2, notice.encode())  # the signal may have interrupted a write to `sys.stderr`
         self._signals.append(number)
         _replace(0, os.open(os.devnull, os.O_RDONLY))  # the answer to each question is no
 

@@ -62,7 +62,7 @@ def test_rollback_empties_k3s_only_while_talos_has_the_database(case):
         return "y"
 
     case.migrate("advance app orders --to prepared -y")
-    assert "replicas-follow" in case.migrate("advance app orders --to protected", answer=cut_the_link, status=6)
+    assert "replicas-follow" in case.migrate("advance app orders --to protected", answer=cut_the_link, status=3)
     case.source.kubectl("scale", "--namespace=pm-entrance", "deployment/pm-entrance", "--replicas=1")
     wait_for("the entrance", lambda: case.source.get("/apis/apps/v1/namespaces/pm-entrance/deployments/pm-entrance")["status"].get("readyReplicas"))
     case.target.wait_for_workloads("pm-entrance")

@@ -31,8 +31,9 @@ def pin_images_again(inventory: AppInventory) -> list[Item]:
 
 
 def compare_images(inventory: AppInventory) -> list[Item]:
-    """Without data, the versions may differ."""
-    return [Check("images-are-equal")] if pins_images(inventory) and not inventory.installed else []
+    """Without data, the versions may differ. The images of another operator's Pods are in its object, which is copied as it is."""
+    has_images = any(not member.stopped for member in inventory.members)
+    return [Check("images-are-equal")] if has_images and pins_images(inventory) and not inventory.installed else []
 
 
 def unpin_images(inventory: AppInventory) -> list[Item]:

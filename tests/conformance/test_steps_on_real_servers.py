@@ -289,7 +289,8 @@ def assert_nothing_is_left(engine_run: EngineRun, before_move: Mapping[str, set[
 
 
 def created_by_migrate(objects: Mapping[tuple[str, str, str], Mapping[str, Any]]) -> list[tuple[str, str, str]]:
-    annotations = {name: obj["metadata"].get("annotations") or {} for name, obj in objects.items()}
+    """Without Events, which have the name of their object and outlast it."""
+    annotations = {name: obj["metadata"].get("annotations") or {} for name, obj in objects.items() if name[0] != "Event"}
     return [name for name, annotation in annotations.items() if MADE_BY in annotation or MARK in annotation or name[2].startswith("pm-")]
 
 

@@ -46,7 +46,7 @@ migration: $(READY) ## The whole plan in the lab: each machine becomes a Talos n
 crash: $(READY) ## Crash tests: the tool killed at each point, each rollback, each scenario, each delayed duplicate
 	@$(BIN)/python -m portkey_migrate.rehearsal.crash_suite $(ARGS)
 
-mutation: $(READY) ## Mutation tests: 31 faults put into the tool, each of which the lab has to detect
+mutation: $(READY) ## Mutation tests: faults put into the tool, each of which the lab has to detect
 	@$(PYTEST) --dist loadgroup tests/mutation $(PYTEST_ARGS)
 
 additions: $(READY) ## Add a check, a method, a GitOps engine and others to copies of the project, and use each

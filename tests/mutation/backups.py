@@ -28,7 +28,7 @@ FOREIGN = Metric("foreign_backups", "backups", lambda result: backup_audit.targe
 
 def start_scheduled_backup(world: Simulation, app: str) -> None:
     """While the app is being prepared, its scheduled backup begins. It runs for at least a minute."""
-    add_hook(world, CallHook("after", "source", "POST", rf"/namespaces/{app}/ingresses", start_backup, (app,)))
+    add_hook(world, CallHook("after", "source", "POST", rf"/namespaces/{app}/replicasets", start_backup, (app,)))
 
 
 def empty_source_directory(world: Simulation, app: str) -> None:

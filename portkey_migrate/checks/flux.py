@@ -10,6 +10,7 @@ from portkey_migrate.checks import check
 from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import FLUX, MADE_BY_FIELD
+from portkey_migrate.cluster.relay_names import STAND_IN_FIELD
 from portkey_migrate.cluster.workloads import ON_NO_NODE, OWNERS, REPLICAS, containers_of, pod_spec
 from portkey_migrate.model import AppInventory, Fields, Ref, contains, value_at
 from portkey_migrate.model.results import CheckResult, block, ok, warn
@@ -57,7 +58,7 @@ def flux_can_resume(context: Context) -> CheckResult:
             return block(f"Git suspends {kind} {short} on the target", f"commit: remove `suspend: true` from {kind} {short}", cluster="target")
     changed = []
     for step, change in context.changes.items():
-        if step.startswith("object:target/") and change.before is None:
+        if step.startswith("object:target/") and (change.before is None or STAND_IN_FIELD in change.before):
             content = {path: value for path, value in change.sent_only.items() if path not in _NOT_COMPARED}
             found = context.get(change.ref).object
             if not contains(found, content) and not contains(found, _without_digests(content)):

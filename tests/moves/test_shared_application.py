@@ -33,10 +33,11 @@ def clusters(operator):
 
 def test_sync_on_k3s_is_paused_until_the_last_app_is_back(operator):
     migrate(operator, "advance app alpha --to protected")
-    assert clusters(operator) == (None, None, ["Deployment alpha", "Service alpha", "Service nas"])
+    services = ["Service alpha", "Service beta", "Service nas"]  # a planned app has its Services on Talos, for its callers
+    assert clusters(operator) == (None, None, ["Deployment alpha", *services])
     migrate(operator, "advance app beta --to protected")
     migrate(operator, "rollback app alpha --to planned")
-    assert clusters(operator) == (None, None, ["Deployment beta", "Service beta", "Service nas"])
+    assert clusters(operator) == (None, None, ["Deployment beta", *services])
     migrate(operator, "rollback app beta --to planned")
     assert clusters(operator) == (POLICY, None, [])
 

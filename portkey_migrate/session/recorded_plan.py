@@ -12,7 +12,7 @@ from pathlib import Path
 from portkey_migrate.errors import NoPlan, PlanInvalid
 from portkey_migrate.journal import state_files
 from portkey_migrate.model import Plan
-from portkey_migrate.plan.home import SHARED, phase_files
+from portkey_migrate.plan.home import SHARED, phase_files, shared_file
 from portkey_migrate.session.plan_files import load_plan
 
 _FOLDER = "plans"
@@ -22,7 +22,8 @@ def save(plan: Plan, state: Path) -> None:
     """Copies the files of a plan to `state/plans/HASH/phases/`, unless they are there."""
     phases, copy = Path(plan.home, "phases"), state / _FOLDER / plan.hash / "phases"
     with suppress(OSError):  # a full disk is reported by the journal, and only if the command has to write
-        missing = [file for file in (*(phases / name for name in SHARED), *phase_files(phases)) if not (copy / file.name).exists()]
+        files = [*(shared_file(phases, name) for name in SHARED), *phase_files(phases)]
+        missing = [file for file in files if not (copy / file.name).exists()]
         for folder in (copy.parents[1], copy.parent, copy) if missing else ():
             state_files.make_folder(folder)
         for file in missing:

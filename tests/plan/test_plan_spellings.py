@@ -5,6 +5,7 @@ import re
 import pytest
 
 from portkey_migrate.plan import load, windows
+from portkey_migrate.session import recorded_plan
 from portkey_migrate.session.plan_files import names
 
 MERGED = """\
@@ -63,3 +64,13 @@ def test_files_can_end_with_yml(load_plan, tmp_path):
         file.rename(file.with_suffix(".yml"))
     renamed = load(file.parents[1], names())
     assert (list(renamed.apps), [phase.name for phase in renamed.phases]) == (list(plan.apps), [phase.name for phase in plan.phases])
+
+
+@pytest.mark.parametrize("suffix", [".yaml", ".yml"])
+def test_copy_for_a_rollback_is_the_same_plan(load_plan, tmp_path, suffix):
+    load_plan({})
+    for file in list(tmp_path.glob("**/phases/*.yaml")):
+        file.rename(file.with_suffix(suffix))
+    plan = load(file.parents[1], names())
+    recorded_plan.save(plan, tmp_path / "state")
+    assert load(tmp_path / "state" / "plans" / plan.hash, names()).hash == plan.hash

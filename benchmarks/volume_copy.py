@@ -114,7 +114,7 @@ def passes(work: Path, rounds: int, write: Callable[[], None], repeats: int = 1)
     """The costs of the first and of `repeats` last passes in each round, beside those of rsync. `write` changes the source between them."""
     first, last = [], []
     for number in range(rounds):
-        time.sleep(AT_REST)
+        time.sleep(AT_REST)  # the copier takes a file that has just changed for one in use
         with Copy(work / "source", work / f"copy-{number}", work, at_rest=AT_REST) as copy, rsync_to(work) as rsync:
             first.append((own_pass(copy, "early"), rsync()))
             for _ in range(repeats):
@@ -163,7 +163,7 @@ def million(work: Path, scale: float, _: int) -> Iterator[Result]:
     small_files(work / "source", count * 4 // 5, size=40, in_folder=count)
     for number in range(count // 5):
         os.link(f"{work}/source/0000/file-{number}.jpg", f"{work}/source/0000/link-{number}.jpg")
-    time.sleep(AT_REST)
+    time.sleep(AT_REST)  # the copier takes a file that has just changed for one in use
     with Copy(work / "source", work / "copy", work, at_rest=AT_REST) as copy:
         for kind in ("early", "last"):
             cost = own_pass(copy, kind)

@@ -180,6 +180,7 @@ class _ForAddress(Step):
         return f"{self.kind}:target/{self.address}"
 
     def _spec(self, context: Context) -> Manifest | None:
+        """The spec of the object, or None if the load balancer needs none. Each subclass gives its own."""
         raise NotImplementedError
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:

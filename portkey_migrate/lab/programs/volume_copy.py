@@ -162,7 +162,7 @@ class Main(Program):
             self._write(warning=f"No connection to {address}: Connection refused. Trying again")
             return now + 1.0
         if other._key(world) != self._key(world):  # noqa: SLF001 (a process of the same program)
-            other._write(warning="A connection was refused, because the other side has another key")  # noqa: SLF001 (as above)
+            other._write(warning="A connection was refused, because the other side has another key")  # noqa: SLF001 (a process of the same program)
             return self._failed(now, f"The program at {address} has another key")
         return self._begin_pass(world, now, other)
 
@@ -204,7 +204,7 @@ class Main(Program):
         size, self.receiver, self.has_index = self._size(world), None, True
         figures = {"pass": self.request["pass"], "entries": size.files, "bytes": size.bytes, "seconds": round(now - self.asked_at, 2)}
         for side in (self, receiver):
-            side._write(phase="done", **figures, sha256=whole)  # noqa: SLF001 (as above)
+            side._write(phase="done", **figures, sha256=whole)  # noqa: SLF001 (a process of the same program)
         if is_last and self.request.get("seal"):
             _containers(world, receiver.cluster).end_process(world, receiver.pod, 0)
         return self._end_request(now, 0)

@@ -17,11 +17,11 @@ from portkey_migrate.discovery.hosts import read_hosts
 from portkey_migrate.discovery.objects import ClusterObjects, ObjectKey, read_cluster
 from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.discovery.refusal import refuse
-from portkey_migrate.discovery.relays import read_relays
+from portkey_migrate.discovery.relays import read_relays, service_selects
 from portkey_migrate.discovery.selection import NOT_FOUND_FIXES
 from portkey_migrate.discovery.workloads import Workload, members_of, read_workloads
 from portkey_migrate.errors import Blocked, NotServed, Refused
-from portkey_migrate.model import App, AppInventory, Host, Ref, Selector, matches, value_at
+from portkey_migrate.model import App, AppInventory, Host, Ref, Selector, matches
 from portkey_migrate.model.inventory import BY_POLICY, NO_FENCE, Adoption
 from portkey_migrate.model.relays import BY_RELAYS, Relay
 from portkey_migrate.model.tasks import ROLLING
@@ -109,11 +109,11 @@ def _with_k3s(app: App, inventory: AppInventory, relays: Sequence[Relay], on_k3s
     if not all(ObjectKey("Namespace", "", namespace) in on_k3s.objects for namespace in inventory.namespaces):
         return inventory
     fenced = with_fences(app.name, inventory, context)
-    selectors = [(key.namespace, value_at(on_k3s.objects[key], "spec.selector")) for key in on_k3s.index.of_kind("Service")]
+    services = on_k3s.index.of_kind("Service")
     selected = [
         replace(relay, source_nodes=())
         for relay in relays
-        if any(namespace == relay.namespace and selector and selector.items() <= relay.labels.items() for namespace, selector in selectors)
+        if any(key.namespace == relay.namespace and service_selects(on_k3s.objects[key], relay.labels) for key in services)
     ]
     return replace(
         fenced, fences={"source": BY_POLICY if fenced.fence("source") == BY_POLICY else NO_FENCE, "target": NO_FENCE}, relays=tuple(selected)

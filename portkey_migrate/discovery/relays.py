@@ -87,7 +87,7 @@ def _relays_of(workload: Workload, selecting: _Selecting, assignment: Assignment
     name = workload.name if workload.kind == "Deployment" else f"{workload.name}/{workload.kind}"
     pods = _named_pods(workload, labels, in_namespace)
     for pod, own in pods.items() or [("", {})]:
-        services = [service for service in in_namespace if _selects(service, {**labels, **own})]
+        services = [service for service in in_namespace if service_selects(service, {**labels, **own})]
         if not services or not (ports := _ports(_pods(workload, assignment), services)):
             continue
         selected = {key: value for service in services for key, value in service["spec"]["selector"].items()}
@@ -115,7 +115,7 @@ def _relays_of_operator(workload: Workload, selecting: _Selecting, assignment: A
     """One for each role of its Pods."""
     in_namespace = selecting.of_kind("Service", workload.namespace)
     for name, selector, common in selected_groups(workload, in_namespace, assignment):
-        services = [service for service in in_namespace if _selects(service, selector)]
+        services = [service for service in in_namespace if service_selects(service, selector)]
         if ports := _ports(workload.pods, services):
             yield Relay(
                 workload.namespace,
@@ -144,8 +144,10 @@ def _named_pods(workload: Workload, labels: Mapping[str, str], services: Sequenc
         return {}
     first = int(value_at(workload.object, "spec.ordinals.start") or 0)
     pods = {f"{workload.name}-{n}": {_POD_NAME: f"{workload.name}-{n}", _POD_INDEX: str(n)} for n in range(first, first + workload.member.replicas)}
-    for_one = any(_selects(service, {**labels, **own}) and not _selects(service, labels) for service in services for own in pods.values())
-    return pods if for_one or any(_gives_names(service, workload) and _selects(service, labels) for service in services) else {}
+    for_one = any(
+        service_selects(service, {**labels, **own}) and not service_selects(service, labels) for service in services for own in pods.values()
+    )
+    return pods if for_one or any(_gives_names(service, workload) and service_selects(service, labels) for service in services) else {}
 
 
 def _gives_names(service: Mapping[str, Any], workload: Workload) -> bool:
@@ -156,7 +158,8 @@ def _is_headless(service: Mapping[str, Any]) -> bool:
     return bool(value_at(service, "spec.clusterIP") == "None")
 
 
-def _selects(service: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
+def service_selects(service: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
+    """Kubernetes ignores the selector of a Service of type ExternalName."""
     selector = value_at(service, "spec.selector") if value_at(service, "spec.type") != "ExternalName" else None
     return bool(selector and selector.items() <= labels.items())
 
@@ -170,7 +173,7 @@ def _beside_app(relay: Relay, workloads: Sequence[Workload], selecting: _Selecti
     avoided = {is_required for spec in specs for term, is_required in _avoided(spec) if _matches(term, relay.labels)}
     # Policies do not know a relay on standby, so a mere preference is not worth the calls that they would refuse.
     is_bridged = True in avoided or (bool(avoided) and not any(map(selecting.is_in_a_policy, relay.labels)) and not relay.has_policies)
-    services = (service for service in selecting.of_kind("Service", relay.namespace) if is_bridged and _selects(service, relay.labels))
+    services = (service for service in selecting.of_kind("Service", relay.namespace) if is_bridged and service_selects(service, relay.labels))
     return replace(
         relay,
         budgets=tuple(budget["metadata"]["name"] for budget in budgets if selects_labels(value_at(budget, "spec.selector"), relay.labels)),

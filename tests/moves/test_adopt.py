@@ -1,7 +1,10 @@
 """An app that the operator has started on Talos is adopted, and one that was deleted is forgotten."""
 
+import json
+
 import pytest
 
+from portkey_migrate.cluster.relay_names import RELAY_LABEL
 from tests.handover.test_handover_by_hand import _run_command
 from tests.lab_operator import REPO, lab_operator
 from tests.moves.test_finish import said
@@ -18,6 +21,15 @@ def test_prepared_apps_are_adopted_and_forgotten(tmp_path, monkeypatch):
     def by_hand(side, command):
         _run_command(["kubectl", "--context", side, *command.split()])
         operator.wait(60)
+
+    def adopt_and_roll_back():
+        """Returns the number of relays that stood in for the app on K3s."""
+        by_hand("target", "-n wiki scale deployments/wiki --replicas=1")
+        expect(0, "app/wiki is committed", "adopt", "app", "wiki", *YES)
+        relays = json.loads(_run_command(["kubectl", "--context", "source", "-n", "wiki", "get", "replicasets", f"--selector={RELAY_LABEL}"]))
+        by_hand("target", "-n wiki scale deployments/wiki --replicas=0")
+        expect(0, "Start it on K3s yourself", "rollback", "app", "wiki", *YES)
+        return len(relays["items"])
 
     with lab_operator(tmp_path, "rack", REPO / "tests" / "plans" / "rack") as operator:
         monkeypatch.setenv("PORTKEY_MIGRATE_LAB", operator.lab.path)
@@ -41,10 +53,14 @@ def test_prepared_apps_are_adopted_and_forgotten(tmp_path, monkeypatch):
             expect(0, "", *argv)
 
         for _ in ("with the fence of its move", "with the fence of the adoption"):
-            by_hand("target", "-n wiki scale deployments/wiki --replicas=1")
-            expect(0, "app/wiki is committed", "adopt", "app", "wiki", *YES)
-            by_hand("target", "-n wiki scale deployments/wiki --replicas=0")
-            expect(0, "Start it on K3s yourself", "rollback", "app", "wiki", *YES)
+            assert adopt_and_roll_back() == 1
+
+        # Kubernetes ignores the selector that such a patch leaves behind, so a relay would get no request.
+        by_hand("source", '-n wiki patch services wiki -p {"spec":{"type":"ExternalName","externalName":"wiki.example.net"}}')
+        by_hand("target", "-n wiki scale deployments/wiki --replicas=1")
+        expect(3, "change in DNS wiki.rack.example", "adopt", "app", "wiki", *YES)
+        operator.lab.ask("point", host="wiki.rack.example", address="10.1.0.220")
+        assert adopt_and_roll_back() == 0
         by_hand("source", "-n wiki scale deployments/wiki --replicas=1")
         assert (operator.states()["app/wiki"], operator.states()["app/status"]) == ("planned", "forgotten")
         expect(3, "still runs on K3s", "adopt", "app", "wiki", *YES)

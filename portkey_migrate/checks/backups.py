@@ -13,7 +13,7 @@ from portkey_migrate.checks.schedules import runs
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
-from portkey_migrate.text import durations
+from portkey_migrate.text import durations, plurals
 from portkey_migrate.text.quoting import shell_word
 from portkey_migrate.volumes.volsync import is_idle, last_sync_start, replication_sources, saved_snapshot, secret_on_target
 
@@ -223,7 +223,12 @@ def target_repository_is_its_own(context: Context) -> CheckResult:
     missing = sorted({*(context.inventory.backups if context.inventory is not None else ())} - {name for name, *_ in pairs})
     if missing:
         return unknown(f"the target has no Secret that names the repository of {', '.join(missing)}", _OWN_REPOSITORY, cluster="target")
-    return ok(f"{len(pairs)} backups on the target have their own repositories" if pairs else "no backup is configured on the target yet", **values)
+    return ok(
+        f"{plurals.count(len(pairs), 'backup on the target has its own repository', 'backups on the target have their own repositories')}"
+        if pairs
+        else "no backup is configured on the target yet",
+        **values,
+    )
 
 
 def _pairs(context: Context) -> Iterator[tuple[str, str, str]]:

@@ -12,6 +12,7 @@ from portkey_migrate.model import Node, value_at
 from portkey_migrate.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.nodes.placement import Place, place
 from portkey_migrate.plan.windows import next_opening
+from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import shell_word
 
 #: A system with systemd creates them at boot (facts/kubernetes#room-on-other-nodes).
@@ -60,7 +61,10 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
         return block(f"these Pods fit on no other node of K3s: {_with_reasons(refused)}", fix, **values)
     if waiting:
         return warn(f"these Pods will wait, as the plan accepts: {_with_reasons(waiting)}", **values)
-    return ok(f"{len(moving)} Pods fit on {', '.join(sorted(one['metadata']['name'] for one in usable)) or 'no other node'}", **values)
+    return ok(
+        f"{plurals.count(len(moving), 'Pod fits', 'Pods fit')} on {', '.join(sorted(one['metadata']['name'] for one in usable)) or 'no other node'}",
+        **values,
+    )
 
 
 def _with_reasons(pods: Sequence[tuple[Mapping[str, Any], str]]) -> str:

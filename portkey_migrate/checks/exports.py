@@ -13,7 +13,7 @@ from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import EXPORTED, AppInventory, Ref, value_at
 from portkey_migrate.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn
 from portkey_migrate.nodes.k3s_servers import address_of as machine_address
-from portkey_migrate.text import durations
+from portkey_migrate.text import durations, plurals
 from portkey_migrate.text.quoting import listed, shell_line
 from portkey_migrate.volumes.exports import EXPORTS, OBJECTS
 
@@ -77,7 +77,7 @@ def everything_is_exported(context: Context) -> CheckResult:
     objects = k3s_objects_are_exported(context)
     if not objects.passes:
         return objects
-    return _warning_about_key(context) or ok(f"{len(context.plan.apps)} apps and the objects of K3s are exported", cluster="source")
+    return _warning_about_key(context) or ok(f"{plurals.count(len(context.plan.apps), 'app')} and the objects of K3s are exported", cluster="source")
 
 
 @check(scenario="downtime-too-long", reads=("source",), sources="facts/simplifications#durations")

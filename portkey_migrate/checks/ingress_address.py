@@ -9,6 +9,7 @@ from portkey_migrate.checks import check
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import AppInventory
 from portkey_migrate.model.results import CheckResult, not_yet, ok, unknown
+from portkey_migrate.text import plurals
 
 _SHOWN = 3
 
@@ -40,4 +41,4 @@ def apps_answer_at_the_ingress_address(context: Context) -> CheckResult:
     found = [difference for reply in context.in_parallel([request.send for request in requests]) for difference in reply]
     if down := [difference.text for difference in found if difference.severity == Severity.DOWN]:
         return not_yet(f"at {address}: {'; '.join(down[:_SHOWN])}", waits_for="the apps to answer at the address", cluster="target")
-    return ok(f"{len(requests)} hosts and paths answer at {address}", cluster="target")
+    return ok(f"{plurals.count(len(requests), 'host and path answers', 'hosts and paths answer')} at {address}", cluster="target")

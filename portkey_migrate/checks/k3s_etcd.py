@@ -11,6 +11,7 @@ from portkey_migrate.cluster.context import Context, is_node_ready
 from portkey_migrate.model import NodeInventory, Ref, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.nodes.k3s_servers import ETCD, REMOVE, is_removed, is_voter, labels_of
+from portkey_migrate.text import plurals
 from portkey_migrate.text.durations import age
 
 SNAPSHOT_LIMIT = timedelta(hours=24)
@@ -59,7 +60,7 @@ def k3s_member_is_removed(context: Context) -> CheckResult:
     values = {"value": len(others) - len(sick), "threshold": len(others), "cluster": "source"}
     if sick:
         return not_yet(f"these members of K3s' etcd do not vote: {', '.join(sick)}", _NODES, "the other etcd members to vote", **values)
-    return ok(f"{name} is no longer a member; {len(others)} members vote", **values)
+    return ok(f"{name} is no longer a member; {plurals.count(len(others), 'member votes', 'members vote')}", **values)
 
 
 @check(scenario="member-not-removed", reads=("source",), sources="facts/k3s#removing-a-server, facts/etcd#removing-a-member")
@@ -135,7 +136,7 @@ def _has(context: Context, size: int) -> CheckResult:
     values = {"value": len(members) - len(sick), "threshold": size, "cluster": "source"}
     if len(members) != size or sick:
         why = f"; not working: {', '.join(sick)}" if sick else ""
-        return block(f"K3s' etcd has {len(members)} members, not {size}{why}", "kubectl get nodes", **values)
+        return block(f"K3s' etcd has {plurals.count(len(members), 'member')}, not {size}{why}", "kubectl get nodes", **values)
     return ok(f"{size} of {size} members vote: {', '.join(sorted(members))}", **values)
 
 

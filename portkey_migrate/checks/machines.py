@@ -134,4 +134,4 @@ def reboots_are_paused(context: Context) -> CheckResult:
     values = {"value": len(active), "threshold": 0, "cluster": "source"}
     if active:
         return block(f"these can reboot a machine during the conversion: {', '.join(active)}", fixes, **values)
-    return ok(f"{len(nodes)} machines do not reboot by themselves", **values)
+    return ok(f"no machine reboots by itself ({len(nodes)} checked)", **values)

@@ -14,6 +14,7 @@ from portkey_migrate.errors import Blocked
 from portkey_migrate.model import CLUSTERS, AppInventory, Side
 from portkey_migrate.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.model.tasks import ROLLING
+from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import listed
 
 _SHOWN = 8
@@ -96,7 +97,7 @@ def names_lead_to_talos(context: Context) -> CheckResult:
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "both"}
     if wrong and not context.has_target:
         ending = f"These names lead to K3s: {listed([name.text for name in wrong], _SHOWN)}. If Talos gets another address, you have to change DNS."
-        return warn(f"{len(wrong)} names lead to an address of K3s", **values, **{FOR_THE_QUESTION: ending})
+        return warn(f"{plurals.count(len(wrong), 'name leads', 'names lead')} to an address of K3s", **values, **{FOR_THE_QUESTION: ending})
     changes = f"Change in DNS: {_changes(wrong, 'target', len(wrong))}." if wrong else ""
     statement = " ".join(filter(None, (changes, _to_confirm(names, inventories))))
     return warn(statement.removesuffix("."), **values) if statement else ok(_summary(names, "target"), **values)

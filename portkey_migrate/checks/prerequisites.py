@@ -14,6 +14,7 @@ from portkey_migrate.cluster.names import AUTOMATED
 from portkey_migrate.cluster.workloads import containers_of
 from portkey_migrate.model import Plan, value_at
 from portkey_migrate.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import shell_word
 
 _OPTIONS = "argocd.argoproj.io/sync-options"
@@ -158,7 +159,7 @@ def target_follows_an_allow_list(context: Context) -> CheckResult:
             _lines(f"argocd app set {shell_word(name)} --sync-policy none" for name in automated_apps),
             **values,
         )
-    return ok(f"automated sync is off for all apps of the plan ({len(applications)} Applications checked)", **values)
+    return ok(f"automated sync is off for all apps of the plan ({plurals.count(len(applications), 'Application')} checked)", **values)
 
 
 def _made_by(context: Context, set_: str, on_target: Mapping[str, Mapping[str, Any]]) -> frozenset[str]:

@@ -29,6 +29,7 @@ from portkey_migrate.nodes.talos_machines import (
 )
 from portkey_migrate.systems.talos import state_of
 from portkey_migrate.systems.talos.configuration import Setup
+from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import listed, shell_line
 
 _BOOT, _INSTALL = 900.0, 1800.0  # seconds to start from the ISO; to download the image, install it and restart
@@ -281,7 +282,7 @@ def control_planes_accept_pods(context: Context) -> CheckResult:
     refusing = sorted(one["metadata"]["name"] for one in nodes if any(taint["key"] == CONTROL_PLANE_LABEL for taint in one["spec"].get("taints", ())))
     values: dict[str, Any] = {"value": len(nodes) - len(refusing), "threshold": len(nodes), "cluster": "target"}
     if not refusing:
-        return ok(f"{len(nodes)} control planes accept Pods", **values)
+        return ok(f"{plurals.count(len(nodes), 'control plane accepts', 'control planes accept')} Pods", **values)
     own = context.plan is not None and all(name in context.plan.nodes and context.plan.nodes[name].config for name in refusing)
     if own:
         return warn(f"your own machine configuration keeps Pods away from {', '.join(refusing)}", **values)
@@ -346,7 +347,9 @@ def talos_etcd_has_3_of_3(context: Context) -> CheckResult:
     values = {"value": len(members) - len(missing), "threshold": _ETCD_SIZE, "cluster": "talos"}
     if len(members) != _ETCD_SIZE or missing:
         why = f"; not working: {', '.join(missing)}" if missing else ""
-        return block(f"the etcd of Talos has {len(members)} members, not {_ETCD_SIZE}{why}", _list_members(context, answering), **values)
+        return block(
+            f"the etcd of Talos has {plurals.count(len(members), 'member')}, not {_ETCD_SIZE}{why}", _list_members(context, answering), **values
+        )
     return ok(f"{_ETCD_SIZE} of {_ETCD_SIZE} members answer: {', '.join(sorted(members))}", **values)
 
 
@@ -410,7 +413,7 @@ def addresses_have_one_owner(context: Context) -> CheckResult:
     if twice:
         why = "; ".join(f"{address}: {sides['source']} on K3s and {sides['target']} on Talos" for address, sides in sorted(twice.items()))
         return block(f"both clusters use {why}", "give one of them another address, or remove it there", **values)
-    return ok(f"{len(owners)} addresses, each used by one cluster", **values)
+    return ok(f"no address is used by both clusters ({len(owners)} checked)", **values)
 
 
 def _addresses(context: Context, side: str) -> Iterator[tuple[str, str]]:

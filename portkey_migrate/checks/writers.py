@@ -17,6 +17,7 @@ from portkey_migrate.cluster.workloads import stopped_fields
 from portkey_migrate.model import Ref, matches, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.nodes.folder_users import pods_in_folders
+from portkey_migrate.text import plurals
 
 _RENEWAL = 45.0  # seconds; a node renews its Lease every 10 s, and a Pod has 30 s to end
 
@@ -128,7 +129,7 @@ def source_pods_have_ended(context: Context) -> CheckResult:
             f"{', '.join(ending)} has not ended yet", watch=watch, waits_for="Pods to end", value=len(ending), threshold=0, cluster="source"
         )
     if pods:
-        return ok(f"{len(pods)} Pods run on the source, none is Terminating", value=0, threshold=0, cluster="source")
+        return ok(f"{plurals.count(len(pods), 'Pod runs', 'Pods run')} on the source, none is Terminating", value=0, threshold=0, cluster="source")
     if not any(name.startswith(("scale-to-0:source/", "suspend:source/")) for name in context.changes):
         return ok("the source was not stopped by this move", value=0, threshold=0, cluster="source")
     return nodes_responded(context, "source")

@@ -12,8 +12,9 @@ from portkey_migrate.errors import MigrateError, PlanInvalid
 from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.read import load
 from portkey_migrate.model import Plan
-from portkey_migrate.report import team_page, words
+from portkey_migrate.report import team_page
 from portkey_migrate.session import load_plan
+from portkey_migrate.text import plurals
 
 
 class TeamStatus:
@@ -44,7 +45,7 @@ class TeamStatus:
             if self._files != files:
                 self._loaded, self._files = load_plan(folder), files
         except PlanInvalid as error:
-            return None, f"The plan has {words.count(len(error.data['faults']), 'fault')}, so parts of this page are unknown: migrate lint"
+            return None, f"The plan has {plurals.count(len(error.data['faults']), 'fault')}, so parts of this page are unknown: migrate lint"
         except MigrateError as error:
             return None, f"The plan cannot be read, so parts of this page are unknown: {error.what}."
         except OSError as error:

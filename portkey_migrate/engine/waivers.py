@@ -32,6 +32,7 @@ from portkey_migrate.model import AppInventory, Host, Inventory, Ref, value_at
 from portkey_migrate.model.inventory import HTTP
 from portkey_migrate.nodes.machine_data import only_node, selects_node
 from portkey_migrate.steps import items
+from portkey_migrate.text import plurals
 
 TALOS_IS_OFF, WITHOUT_COPY, OVERWRITE = "--talos-is-off", "--without-copy", "--overwrite"
 _WATCHER_TIMEOUT = 120.0  # seconds; Ceph stops listing a dead client after 30 (facts/ceph#frozen-writers)
@@ -257,7 +258,8 @@ def before_talos_returns(subject: Subject, rows: Sequence[Row], inventory: Inven
     names = [row.name for row in rows if is_postponed(row)]
     if not names:
         return []
-    lines = [f"{len(names)} steps and checks wait for Talos. As soon as it answers, run: migrate rollback {subject.id}"]
+    waiting = plurals.count(len(names), "step or check waits", "steps and checks wait")
+    lines = [f"{waiting} for Talos. As soon as it answers, run: migrate rollback {subject.id}"]
     if any(is_postponed(row) and items.effect_of(items.from_data(row.item)) == "stops:target" for row in rows):
         shares_data = isinstance(inventory, AppInventory) and bool(inventory.reused or inventory.shares)
         copies_data = isinstance(inventory, AppInventory) and bool(inventory.copied or inventory.replicated)

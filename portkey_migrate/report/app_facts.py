@@ -15,6 +15,7 @@ from portkey_migrate.model.tasks import ADOPTED
 from portkey_migrate.report import active_writer, words
 from portkey_migrate.report.rollback_end import RollbackEnd, source_nodes
 from portkey_migrate.report.serving import CLUSTERS, OpenTransition, effect
+from portkey_migrate.text import plurals
 from portkey_migrate.text.durations import duration
 from portkey_migrate.text.quoting import listed
 
@@ -220,7 +221,8 @@ def _postponed(facts: _RecordedFacts, subject: Any) -> str:
     """What a rollback could not do while Talos was off."""
     latest = max((move.id for move in facts.past.moves), default=0)
     count = sum(row.transition == latest and effect(row) == POSTPONED for row in facts.past.rows)
-    return f"{count} steps and checks of the rollback wait for Talos, where the app may still run: migrate rollback {subject.id}" if count else ""
+    waiting = plurals.count(count, "step or check of the rollback waits", "steps and checks of the rollback wait")
+    return f"{waiting} for Talos, where the app may still run: migrate rollback {subject.id}" if count else ""
 
 
 def _leftovers(facts: _RecordedFacts) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.report import words
+from portkey_migrate.text import plurals
 
 _FAILED = ("block", "unknown", "not-yet")
 _FIX_LABELS = (
@@ -50,7 +50,7 @@ def summary(records: Sequence[Any], *, down: bool = False) -> list[str]:
     failed = sum(len(cause.checks) for cause in causes)
     counted = [(sum(cause.by == by for cause in causes), how) for by, how in _FIX_LABELS]
     fixes = ", ".join(f"{number} {how}" for number, how in counted if number)
-    counts = f"{words.count(failed, 'check')} failed for {words.count(len(causes), 'reason')}. Fixes: {fixes}."
+    counts = f"{plurals.count(failed, 'check')} failed for {plurals.count(len(causes), 'reason')}. Fixes: {fixes}."
     return [f"{subject.partition('/')[2] or subject}: {causes[0].why}", f"{counts}{'' if down else ' Nothing was changed.'}"]
 
 

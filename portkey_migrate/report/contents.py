@@ -17,6 +17,7 @@ from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Change
 from portkey_migrate.report import API_VERSION, words
 from portkey_migrate.report.pages import Block, Column, Line, Table
+from portkey_migrate.text import plurals
 
 _FACTS = (Column("TOPIC"), Column("IN THE JOURNAL", folds=True))
 _UNFINISHED = (Column("SUBJECT"), Column("MOVE"), Column("STARTED"), Column("OPERATOR"))
@@ -110,7 +111,9 @@ class Contents(NamedTuple):
         rest = len(self.effects) - len(deletions)
         out += [
             Line(),
-            Line(f"Commands would make these changes: {words.count(len(deletions), 'deletion')}, {words.count(rest, 'other change')}.", strong=True),
+            Line(
+                f"Commands would make these changes: {plurals.count(len(deletions), 'deletion')}, {plurals.count(rest, 'other change')}.", strong=True
+            ),
         ]
         shown = self.effects if wide else deletions
         return [*out, _table(_EFFECTS, shown)] if shown else out

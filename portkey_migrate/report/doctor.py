@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.report import API_VERSION, fixes, words
 from portkey_migrate.report.pages import MARK_COLUMN, Block, Column, Command, Line, Table
+from portkey_migrate.text import plurals
 
 #: The symbol and the word for each verdict.
 _SHOWN = {"ok": ("✔", "ok"), "skip": ("·", "not used"), "warn": ("!", "warning"), "block": ("✖", "problem"), "unknown": ("✖", "unknown")}
@@ -45,8 +46,8 @@ class Doctor(NamedTuple):
             for n, line in enumerate(one.result.fix.split("\n") if one.result.fix else ()):
                 out += fixes.blocks(line, "fix " if n == 0 else "    ", f"{one.topic}: " if n == 0 else "")
         if self.problems:
-            return [*out, Line(words.count(len(self.problems), "problem"), prefix="✖ "), Command("migrate doctor", "looks again", "then:")]
+            return [*out, Line(plurals.count(len(self.problems), "problem"), prefix="✖ "), Command("migrate doctor", "looks again", "then:")]
         warnings = sum(one.result.verdict == "warn" for one in self.findings)
         if warnings:
-            return [*out, Line(f"{words.count(warnings, 'warning')}, no problem", prefix="! ")]
+            return [*out, Line(f"{plurals.count(warnings, 'warning')}, no problem", prefix="! ")]
         return [*out, Line("everything works", prefix="✔ ")]

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.report import API_VERSION, words
 from portkey_migrate.report.pages import MARK_COLUMN, Block, Column, Line, Table
+from portkey_migrate.text import plurals
 from portkey_migrate.text.durations import duration
 
 _SYMBOLS = {"done": "✔", "rolled-back": "✖", "blocked": "✖", "parked": "✖", None: "◐"}
@@ -64,7 +65,9 @@ class History(NamedTuple):
         """Checks that ran without a move: they blocked it, or a preflight ran them."""
         failed = [record for record in one.check_records if not record.result.passes]
         warnings = sum(record.result.verdict == "warn" for record in one.check_records)
-        passed = f"{words.count(len(one.check_records) - warnings, 'check')} passed" + (f", {words.count(warnings, 'warning')}" if warnings else "")
+        passed = f"{plurals.count(len(one.check_records) - warnings, 'check')} passed" + (
+            f", {plurals.count(warnings, 'warning')}" if warnings else ""
+        )
         result = "; ".join(f"{record.check}: {record.result.message}" for record in failed) or passed
         text = f"checks before a move: {result}"
         return ("✖" if failed else "✔", "", words.clock(one.at, latest, self.tz), "-", text if self.subject else f"{one.subject} {text}")

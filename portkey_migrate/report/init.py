@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from portkey_migrate.report import API_VERSION, words
+from portkey_migrate.report import API_VERSION
 from portkey_migrate.report.lab_start import WHOLE_EXAMPLE
 from portkey_migrate.report.pages import Block, Command, Line, Verbatim
+from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import listed
 
 
@@ -33,7 +34,7 @@ class InitPage(NamedTuple):
         folders = {path.partition("/")[0]: None for path in result.written}
         out.append(
             Line(
-                f"wrote {words.count(len(result.written), 'file')} to {listed([f'{one}/' for one in folders])}. Read and change them.",
+                f"wrote {plurals.count(len(result.written), 'file')} to {listed([f'{one}/' for one in folders])}. Read and change them.",
                 prefix="✔ ",
             )
         )
@@ -45,14 +46,14 @@ class InitPage(NamedTuple):
         if result.settings:
             out.append(Line(f"wrote the contexts of your clusters to {result.settings}", prefix="✔ "))
         if result.faults:
-            out.append(Line(f"the plan has {words.count(len(result.faults), 'fault')}, for example: {result.faults[0]}", prefix="! "))
+            out.append(Line(f"the plan has {plurals.count(len(result.faults), 'fault')}, for example: {result.faults[0]}", prefix="! "))
         if result.is_example:
             return [*out, Line("To simulate its clusters in this shell:"), Command(f'eval "$(migrate lab up --world {WHOLE_EXAMPLE})"')]
         return [*out, self._next()]
 
     def _next(self) -> Command:
         if self.result.undecided:
-            return Command("migrate lint", f"lists {words.count(self.result.undecided, 'value')} for you to decide")
+            return Command("migrate lint", f"lists {plurals.count(self.result.undecided, 'value')} for you to decide")
         if self.result.faults:
             return Command("migrate lint", "lists all faults")
         return Command("migrate preflight", "runs the checks; changes nothing")

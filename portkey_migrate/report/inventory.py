@@ -7,8 +7,9 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from portkey_migrate.model.kind_names import kind_name
-from portkey_migrate.report import API_VERSION, words
+from portkey_migrate.report import API_VERSION
 from portkey_migrate.report.pages import Block, Column, Command, Line, Table
+from portkey_migrate.text import plurals
 
 #: The sections after those of the apps.
 _SECTIONS = {"shared": "Shared", "platform": "Platform", "left-behind": "Left behind", "unassigned": "Unassigned"}
@@ -69,14 +70,14 @@ class InventoryPage(NamedTuple):
     def _summary(self, *, wide: bool) -> Iterator[Block]:
         objects, apps = self.content["objects"], self.content["apps"]
         counts = Counter(found["assignment"] for found in objects)
-        parts = [f"{counts['app']} in {words.count(len(apps), 'app')}", *(f"{counts[name]} {title.lower()}" for name, title in _SECTIONS.items())]
-        yield Line(f"K3s has {words.count(len(objects), 'object')}: {', '.join(parts)}.{'' if wide else ' `-o wide` lists all of them.'}")
+        parts = [f"{counts['app']} in {plurals.count(len(apps), 'app')}", *(f"{counts[name]} {title.lower()}" for name, title in _SECTIONS.items())]
+        yield Line(f"K3s has {plurals.count(len(objects), 'object')}: {', '.join(parts)}.{'' if wide else ' `-o wide` lists all of them.'}")
         for kind, reason in self.content["unread"].items():
             yield Line(f"The objects of kind {kind} are unknown: {reason}", prefix="! ")
         if blocked := [app["name"] for app in apps if app["blockedBy"]]:
             yield Line(f"Blocked: {', '.join(blocked)}.", prefix="✖ ")
         if open_ := Counter(found["role"] for found in objects if found["assignment"] == "unassigned" and "role" in found):
-            what = ", ".join(words.count(open_[role], role) for role in _ROLES if open_[role])
+            what = ", ".join(plurals.count(open_[role], role) for role in _ROLES if open_[role])
             yield Line(f"Unassigned: {what}. K3s cannot end until the plan names each in `select` of an app or in `leave-behind`.", prefix="! ")
         yield Command("migrate preflight", "runs all checks; changes nothing")
 

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from portkey_migrate.report import words
 from portkey_migrate.report.user_notices import clock, next_minute
+from portkey_migrate.text import plurals
 
 _MINUTE = 60
 
@@ -76,7 +77,7 @@ def problem(subject: str, title: str, text: str) -> Message:
 
 def minutes(seconds: float) -> str:
     """`3 minutes`, rounded up."""
-    return words.count(max(-int(-seconds // _MINUTE), 1), "minute")
+    return plurals.count(max(-int(-seconds // _MINUTE), 1), "minute")
 
 
 def _text(*sentences: str) -> str:

@@ -10,6 +10,7 @@ from portkey_migrate.kinds import lifecycle
 from portkey_migrate.kinds.lifecycles.phase import PENDING
 from portkey_migrate.report import API_VERSION, words
 from portkey_migrate.report.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table
+from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import shell_line
 
 _COLUMNS = (MARK_COLUMN, Column("SUBJECT"), Column("METHOD"), Column("STATE"), Column("GOAL"))
@@ -105,7 +106,7 @@ class PlanOverview(NamedTuple):
             row = (item.symbol, item.subject, item.method, item.state, item.to)
             rows.append((*row, _note(item)) if wide else row)
         out: list[Block] = [
-            Line(f"Plan {self.plan}: {words.count(len(self.goals), 'phase')}, {words.count(len(self.items), 'item')}, {len(self.left)} left"),
+            Line(f"Plan {self.plan}: {plurals.count(len(self.goals), 'phase')}, {plurals.count(len(self.items), 'item')}, {len(self.left)} left"),
             Line(),
             Table((*_COLUMNS, _NOTE) if wide else _COLUMNS, tuple(rows)),
         ]

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.report import API_VERSION, words
+from portkey_migrate.report import API_VERSION
 from portkey_migrate.report.pages import Block, Line
+from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import listed
 
 
@@ -40,5 +41,5 @@ class Faults(NamedTuple):
         if self.tasks_without_commands:
             names = listed(list(self.tasks_without_commands), len(self.tasks_without_commands) if wide else 4)
             out.append(Line(f"these tasks need `run` and `done` before their turn: {names}", prefix="· "))
-        warnings = f", {words.count(len(self.warnings), 'warning')}" if self.warnings else ""
-        return [*out, Line(f"plan {self.plan}: {words.count(self.subjects, 'subject')}, {self.products}, no faults{warnings}", prefix="✔ ")]
+        warnings = f", {plurals.count(len(self.warnings), 'warning')}" if self.warnings else ""
+        return [*out, Line(f"plan {self.plan}: {plurals.count(self.subjects, 'subject')}, {self.products}, no faults{warnings}", prefix="✔ ")]

@@ -9,6 +9,7 @@ from portkey_migrate.errors import MigrateError
 from portkey_migrate.model.results import RECORDED_ANSWERS
 from portkey_migrate.report import API_VERSION, causes, fixes, words
 from portkey_migrate.report.pages import MARK_COLUMN, Block, Column, Command, Line, Table
+from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import listed
 
 SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
@@ -71,7 +72,7 @@ class Preflight(NamedTuple):
 
     def blocks(self, *, wide: bool) -> list[Block]:
         unchanged = "" if self.down else ", nothing was changed"
-        out: list[Block] = [Line(f"Preflight {self.subject}: {words.count(len(self.results), 'check')}{unchanged}")]
+        out: list[Block] = [Line(f"Preflight {self.subject}: {plurals.count(len(self.results), 'check')}{unchanged}")]
         out += [Line(sentence, strong=True) for sentence in self.down]
         if words.world(self.world):
             out.append(Line(words.world(self.world)))
@@ -92,7 +93,7 @@ class Preflight(NamedTuple):
             return [
                 *out,
                 Line(
-                    f"{words.count(len(self.blocked_by), 'check blocks', 'checks block')}: {', '.join(dict.fromkeys(self.blocked_by))}", prefix="✖ "
+                    f"{plurals.count(len(self.blocked_by), 'check blocks', 'checks block')}: {', '.join(dict.fromkeys(self.blocked_by))}", prefix="✖ "
                 ),
                 *(Command(cause.fix, "fixes it", "Next:" if n == 0 else "or:  ") for n, cause in enumerate(with_command)),
                 Command(f"migrate preflight {typed}".strip(), "runs the checks again", "then:" if with_command else "Next:"),
@@ -100,7 +101,7 @@ class Preflight(NamedTuple):
         hints = [command for refusal in self._refusals.values() for command in words.commands(refusal.hint)]
         return [
             *out,
-            Line("no check blocks the move" + (f", {words.count(len(self.warned_by), 'warning')}" if self.warned_by else ""), prefix="✔ "),
+            Line("no check blocks the move" + (f", {plurals.count(len(self.warned_by), 'warning')}" if self.warned_by else ""), prefix="✔ "),
             Command(hints[0] if hints else f"migrate advance {typed}".strip()),
         ]
 
@@ -110,7 +111,7 @@ class Preflight(NamedTuple):
         many = len(subjects) > 1
         shown = [record for record in ordered if wide or record.result.verdict not in ("ok", "skip") or (_measures(record) and not many)]
         hidden = len(ordered) - len(shown)
-        passed = [Line(f"{words.count(hidden, 'check')} passed", prefix="✔ ")] if hidden else []
+        passed = [Line(f"{plurals.count(hidden, 'check')} passed", prefix="✔ ")] if hidden else []
         if not shown:
             return [Line(), *passed] if passed else []
         columns = (MARK_COLUMN, Column("RESULT"), *([Column("SUBJECT")] if many else []), Column("CHECK"), Column("DETAILS", folds=True, below=True))

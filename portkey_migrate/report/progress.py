@@ -9,6 +9,7 @@ from typing import Any
 
 from portkey_migrate.report import words
 from portkey_migrate.report.escaping import complete, shown
+from portkey_migrate.text import plurals
 from portkey_migrate.text.durations import duration
 
 _SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
@@ -53,7 +54,7 @@ class Progress:
     def before_question(self) -> list[str]:
         """The lines that count checks and steps. They are held back until another line follows."""
         lines = [_passed(self._passed, with_names=self._wide)] if self._passed else []
-        lines += [f"  ✔ {words.count(self._stand_ins, 'step')} for stand-ins"] if self._stand_ins else []
+        lines += [f"  ✔ {plurals.count(self._stand_ins, 'step')} for stand-ins"] if self._stand_ins else []
         self._passed, self._stand_ins = [], 0
         return lines
 
@@ -185,7 +186,7 @@ def _passed(checks: Sequence[tuple[str, str]], *, with_names: bool) -> str:
     """Subjects that move in parallel have many checks in common, so each name is shown once."""
     subjects, names = (list(dict.fromkeys(column)) for column in zip(*checks, strict=True))
     of = f" ({', '.join(subjects)})" if len(subjects) > 1 else ""
-    return f"  ✔ {words.count(len(checks), 'check')} passed{of}" + (f": {', '.join(names)}" if with_names else "")
+    return f"  ✔ {plurals.count(len(checks), 'check')} passed{of}" + (f": {', '.join(names)}" if with_names else "")
 
 
 def _wait(event: Mapping[str, Any]) -> str:

@@ -17,6 +17,7 @@ from portkey_migrate.report.activities import Activity, activity_of
 from portkey_migrate.report.escaping import shown
 from portkey_migrate.report.progress import FIRST_WAIT, Progress, escaped
 from portkey_migrate.steps.items import Check, Confirm, Question
+from portkey_migrate.text import plurals
 from portkey_migrate.text.durations import duration
 from portkey_migrate.text.quoting import listed
 
@@ -165,7 +166,7 @@ class ShortProgress:
         if subject.has_line or not subject.passed:
             return []
         subject.has_line = True
-        return [f"✔ {subject.name}  {words.count(subject.passed, 'check')} passed"]
+        return [f"✔ {subject.name}  {plurals.count(subject.passed, 'check')} passed"]
 
     def _finished(self, subject: _Subject) -> list[str]:
         """Of several results none is shown, because it could be taken for their sum."""

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.report import API_VERSION, fixes, words
 from portkey_migrate.report.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table, Verbatim
 from portkey_migrate.report.rollback_end import RollbackEnd
+from portkey_migrate.text import plurals
 
 INTERRUPTED = "Interrupted: "  # the beginning of the sentence about a move whose command has died
 _IN_A_DOWNTIME = ("rollback", "backup")  # topics of facts; the headline says where the data is
@@ -54,7 +55,7 @@ def waiting_apps(apps: Sequence[SubjectStatus], now: datetime | None, tz: tzinfo
     since = longest.down_since
     assert since is not None  # noqa: S101 (an app that waits is down)
     has = words.down_since(since, now or since, tz, longest.down_seconds, longest.budget)
-    return f"{words.count(len(apps), 'app')} {has if len(apps) == 1 else has.replace('has been', 'have been')}"
+    return f"{plurals.count(len(apps), 'app')} {has if len(apps) == 1 else has.replace('has been', 'have been')}"
 
 
 class Report(NamedTuple):

@@ -15,6 +15,7 @@ from portkey_migrate.model import NEW_NODE
 from portkey_migrate.plan.windows import next_opening
 from portkey_migrate.report import words
 from portkey_migrate.report.status import Report, SubjectStatus
+from portkey_migrate.text import plurals
 from portkey_migrate.text.durations import duration
 from portkey_migrate.text.quoting import listed
 
@@ -224,6 +225,8 @@ def _sentences(report: Report, down: Sequence[DownApp], uncertain: Sequence[str]
     others = sum(report.totals.get("app", {}).values()) - len(down) - len(uncertain)
     if down and others > 0:
         out.append(
-            f"The migration has not stopped the other {words.count(others, 'app')}." if others > 1 else "The migration has not stopped the other app."
+            f"The migration has not stopped the other {plurals.count(others, 'app')}."
+            if others > 1
+            else "The migration has not stopped the other app."
         )
     return out

@@ -52,11 +52,6 @@ def arguments(subject: str) -> str:
     return subject.replace("/", " ", 1)
 
 
-def count(number: int, one: str, many: str = "") -> str:
-    """`1 app`, `3 apps`."""
-    return f"{number} {one if number == 1 else many or one + 's'}"
-
-
 def world(name: str) -> str:
     """The first sentence of every screen of the lab; "" for real clusters."""
     if name in ("", "real"):

@@ -11,6 +11,7 @@ from portkey_migrate.model import Change, Fields, Observation, Ref, Side
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.node import leaves_talos
+from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import shell_word
 
 
@@ -66,7 +67,12 @@ class Drain(Step):
         waiting = [*left["pods"], *left["ending"]]
         if not waiting:
             return ok(f"no Pod is left on {self.node}")
-        return not_yet(f"{len(waiting)} Pods have not ended: {', '.join(waiting[:5])}", Ref(self.side, "Drain", "", ""), "Pods to end", left=waiting)
+        return not_yet(
+            f"{plurals.count(len(waiting), 'Pod has', 'Pods have')} not ended: {', '.join(waiting[:5])}",
+            Ref(self.side, "Drain", "", ""),
+            "Pods to end",
+            left=waiting,
+        )
 
 
 @dataclass(frozen=True)

@@ -24,6 +24,7 @@ from portkey_migrate.steps import Step
 from portkey_migrate.steps.entrance import MakeOnce, image_of, node_port_of
 from portkey_migrate.steps.relay_resources import resources_beside
 from portkey_migrate.systems.kube.relay import KIND, LABELS, NAME, STATE
+from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import shell_word
 
 
@@ -132,7 +133,7 @@ class MakeRelay(OfRelay, MakeOnce):
         ends = [pod["metadata"].get("deletionTimestamp") for pod in relay_pods(context, self.side, self.relay)]
         if waiting := [end for end in ends if not end or datetime.fromisoformat(end) > context.now()]:
             watch = Ref(self.side, "Pod", self.relay.namespace, "")
-            return not_yet(f"{len(waiting)} Pods have not ended", watch, "Pods to end", **{RETRY_AFTER: 2.0})
+            return not_yet(f"{plurals.count(len(waiting), 'Pod has', 'Pods have')} not ended", watch, "Pods to end", **{RETRY_AFTER: 2.0})
         return ok("its Pods have ended")
 
 

@@ -16,6 +16,7 @@ from portkey_migrate.cluster.workloads import REPLICAS, WORKLOADS, is_off, stopp
 from portkey_migrate.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.steps import Step
+from portkey_migrate.text import plurals
 
 _MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"
 
@@ -221,7 +222,7 @@ def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
         why, command = explain(context, change.ref, pods)
         message = f"{values['ready']} of {replicas} Pods ready, {len(pods)} created{f': {why}' if why else ''}"
         return not_yet(message, watch=watch, waits_for="Pods to be ready", **values).changed(fix=command)
-    result = not_yet(f"{len(pods)} Pods have not ended", watch=watch, waits_for="Pods to end", **values)
+    result = not_yet(f"{plurals.count(len(pods), 'Pod has', 'Pods have')} not ended", watch=watch, waits_for="Pods to end", **values)
     if change.ref.system != "source":
         return result
     record_nodes(context, "source", pods)

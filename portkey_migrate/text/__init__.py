@@ -1,1 +1,1 @@
-"""Text for people and for shells: durations, quoting and YAML. It imports nothing else of this project."""
+"""Text for people and for shells: durations, plurals, quoting and YAML. It imports nothing else of this project."""

@@ -12,8 +12,8 @@ import click
 from portkey_migrate.cli import options, printing
 from portkey_migrate.cli.run_command import SharedOptions, shared_options
 from portkey_migrate.errors import Refused, Unreachable, Usage
-from portkey_migrate.report import words
 from portkey_migrate.report.pages import Lines
+from portkey_migrate.text import plurals
 
 if TYPE_CHECKING:
     from portkey_migrate.session.guard import Finding
@@ -63,7 +63,7 @@ def command(**values: Any) -> int:
     if guard.errors:
         raise guard.errors[0]
     if not guard.new:
-        _show_on_terminal(f"{words.count(guard.checked, 'moved app')} checked, no problem")
+        _show_on_terminal(f"{plurals.count(guard.checked, 'moved app')} checked, no problem")
     return 0
 
 

@@ -84,6 +84,7 @@ def back(copy, tmp_path):
         yield back
 
 
+@pytest.mark.usefixtures("recorded_changes")
 def test_only_files_that_changed_since_the_mark_are_read(back):
     fill(back.source, {"data/base": "new ", "data/added": "x"})
     assert back.send("last", expect="move", since_mark=True)["read_bytes"] == len("new x")
@@ -91,6 +92,7 @@ def test_only_files_that_changed_since_the_mark_are_read(back):
 
 
 @pytest.mark.parametrize("side", ["source", "target"])
+@pytest.mark.usefixtures("recorded_changes")
 def test_folders_that_were_swapped_since_the_mark_are_compared_by_their_contents(back, side):
     root = getattr(back, side)
     for old, new in (("left", "aside"), ("right", "left"), ("aside", "right")):

@@ -149,6 +149,7 @@ def test_empty_source_deletes_nothing_unless_allowed(copy):
     assert list(copy.target.iterdir()) == []
 
 
+@pytest.mark.usefixtures("recorded_changes")
 def test_last_pass_reads_only_what_has_changed_also_after_a_restart(trusting):
     for name in ("same", "changed", "deleted"):
         write(trusting.source / name, name)

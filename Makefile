@@ -24,9 +24,12 @@ help: ## Show this list
 demo: $(READY) ## Move two apps to Talos, back to K3s and to Talos again, in the lab
 	@$(BIN)/python -m portkey_migrate.rehearsal.demo
 
-test: lint ## Linters and tests; run this before each commit
+# mypy uses one processor, so the linters run beside the tests.
+test: $(READY) ## Linters and tests; run this before each commit
 	@command -v strace >/dev/null || echo "strace is not installed: the tests that need it are skipped and listed below" >&2
-	@$(PYTEST) --dist worksteal $(PYTEST_ARGS)
+	@$(MAKE) --no-print-directory lint >.venv/lint.txt 2>&1 & linters=$$!; \
+		$(PYTEST) --dist worksteal $(PYTEST_ARGS); status=$$?; \
+		if wait $$linters; then echo "The linters found nothing."; else cat .venv/lint.txt; status=1; fi; exit $$status
 
 test-moves: $(READY) ## Move apps, and whole homes, in labs with faults, crashes and other operators
 	@$(PYTEST) --dist worksteal tests/moves $(PYTEST_ARGS)
@@ -58,7 +61,7 @@ conformance: servers ## The lab compared with a real API server
 e2e: $(READY) ## Whole migrations on two real clusters, with users who write (needs root)
 	@tests/e2e/run $(PYTEST_ARGS)
 
-test-services: .venv/.browser-ready ## The status page in Chromium; notifications and exports with the real ntfy, Alertmanager and restic
+test-services: .venv/.browser-ready ## The status page in Chromium; notifications, exports and undo commands with the real programs
 	@$(PYTEST) --dist loadfile tests/browser tests/services $(PYTEST_ARGS)
 
 test-volumes: $(READY) ## Copy a volume with 100,000 files and 2 GB between two processes, with kills

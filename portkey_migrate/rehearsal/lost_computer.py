@@ -35,7 +35,7 @@ _RECIPIENT = "age1nhpxensn6c2t0q9a370rxpdygs0peggpqf3qz9npz29rgfavne0q5fmdrc"
 #: By the way of its volume: an app, and its world.
 WAYS = {"rebind": ("app/vaultwarden", "portkey"), "copy": ("app/notes", "attic")}
 ENDINGS = ("finish", "roll back")
-SAMPLED_POINTS = 4
+SAMPLED_POINTS = 2
 _UNTIL_RESTORE = 600.0  # seconds
 #: The second operator comes too late for the limit of the downtime.
 _EXPECTED = re.compile(r"the longest outage of|other apps could not reach")

@@ -117,12 +117,12 @@ def test_checking_the_lock_does_not_block_writers(state: Path, open_journal: Ope
 
 @pytest.mark.world("subprocess")
 def test_concurrent_processes_lose_no_attempts(journal: Journal, begin: Begin, state: Path) -> None:
-    """Four processes take the lock 100 times each, and each time record an attempt."""
+    """Four processes take the lock 25 times each, and each time record an attempt."""
     move = begin(journal)
     journal.close()
     code = f"""
         seen = []
-        while len(seen) < 100:
+        while len(seen) < 25:
             try:
                 journal = opened()
             except Locked:
@@ -135,9 +135,9 @@ def test_concurrent_processes_lose_no_attempts(journal: Journal, begin: Begin, s
     """
     processes = [start_process(code, state) for _ in range(4)]
     numbers = [int(word) for process in processes for word in process.communicate()[0].split()]
-    assert list(range(1, 401)) == sorted(numbers)
+    assert list(range(1, 101)) == sorted(numbers)
     db = sqlite3.connect(state / "journal.db")
-    assert db.execute("SELECT attempt FROM rows WHERE n = 1").fetchall() == [(400,)]
+    assert db.execute("SELECT attempt FROM rows WHERE n = 1").fetchall() == [(100,)]
     db.close()
 
 

@@ -5,9 +5,9 @@ import json
 import pytest
 
 from portkey_migrate.cluster.relay_names import RELAY_LABEL
-from tests.handover.test_handover_by_hand import _run_command
 from tests.lab_operator import REPO, lab_operator
 from tests.moves.test_finish import said
+from tests.moves.test_handover_by_hand import _run_command
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 YES = ("-y", "--confirm", "rack")

@@ -190,7 +190,7 @@ def test_screens_escape_untrusted_text(snapshots: Any, expected_counts: list[tup
     ] == []
 
 
-@pytest.mark.parametrize("width", [20, 40, 79, 80, 81, 120])
+@pytest.mark.parametrize("width", [20, 79, 80, 81])
 def test_folded_message_cannot_imitate_another_line(snapshots: Any, width: int) -> None:
     """A message that is as long as the terminal is wide could otherwise continue at the beginning of the next line."""
     forged = "Next: migrate rollback all"

@@ -248,8 +248,9 @@ def settled_copy(copy: Path, folder: Path, change: Callable[[Simulation], None] 
     return folder
 
 
-def unexpected_differences(lab: processes.Lab, expected: Path) -> str:
-    differences = [difference for difference in lab.ask("differences", copy=str(expected)) if not difference["allowed_by"]]
+def unexpected_differences(lab: processes.Lab, expected: Path, *, except_field: str | None = None) -> str:
+    found = lab.ask("differences", copy=str(expected))
+    differences = [difference for difference in found if not difference["allowed_by"] and difference["field"] != except_field]
     return "; ".join(
         f"{difference['object']} {difference['field']}: {difference['before']} without the interruption, {difference['after']} with it"
         for difference in differences[:5]

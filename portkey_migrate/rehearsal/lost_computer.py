@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from portkey_migrate.cluster.names import MARK
 from portkey_migrate.errors import Usage
 from portkey_migrate.journal import state_files
 from portkey_migrate.journal.encryption import CopyKey, repository_password
@@ -39,6 +40,8 @@ SAMPLED_POINTS = 2
 _UNTIL_RESTORE = 600.0  # seconds
 #: The second operator comes too late for the limit of the downtime.
 _EXPECTED = re.compile(r"the longest outage of|other apps could not reach")
+#: A copy can have an attempt without a reply. Its rollback leaves this annotation (docs/decisions/0013).
+_MARK = f"metadata.annotations.{MARK}"
 
 
 def lab_key() -> CopyKey:
@@ -141,7 +144,7 @@ def _restore_and_end(request: RehearsalRequest, home: Path, scratch: Path, point
         yield from _judged(rehearsal, "source")
         yield from _failure(rehearsal.run_command("rollback", *typed, "--to", life.first))
         yield from _judged(rehearsal, "source")
-        if ending == ENDINGS[1] and (differences := crash_points.unexpected_differences(lab, scratch / "original")):
+        if ending == ENDINGS[1] and (differences := crash_points.unexpected_differences(lab, scratch / "original", except_field=_MARK)):
             yield f"the clusters are not as before the move: {differences}"
 
 

@@ -29,6 +29,7 @@ from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, text
 from portkey_migrate.journal.to_undo import transitions_to_undo
 from portkey_migrate.model import CLUSTERS, Change
+from portkey_migrate.model.effects import DONE_ON_LOST_COMPUTER, LOST_COMPUTER
 from portkey_migrate.model.results import CheckResult, skip, warn
 from portkey_migrate.steps import Step, items
 from portkey_migrate.volumes.copies import LAST, Pass
@@ -43,7 +44,7 @@ _CLOSES_K3S = ("blocks-starts:source", "stops:source")
 _OPENS_TALOS = ("allows-starts:target", "starts:target")
 #: Only a rollback takes these back. People and autoscalers also start and stop workloads.
 _UNDONE_BY_A_ROLLBACK = ("blocks-starts:source", "allows-starts:target", "routes:")
-_PASSED = skip("done on the lost computer")
+_PASSED = skip(DONE_ON_LOST_COMPUTER)
 
 
 @dataclass
@@ -102,7 +103,8 @@ class CatchUp:
         can_return = "source" in self._context.identity and life.prepared in self._subjects.lifecycle(subject).states  # an adopted app cannot
         self._receiving = self._claims_that_receive() if can_return and side != "source" and self._has_sent(_OPENS_TALOS) else set()
         rolls_back = rolls_back or bool(self._receiving) or (can_return and self._has_undone_step())
-        self._record_advances(rolls_back=rolls_back)
+        with self._journal.in_the_name_of(LOST_COMPUTER):
+            self._record_advances(rolls_back=rolls_back)
         if rolls_back:
             self._record_rollback(side)
         self.execution.write_runbook(self._subject, self._method)
@@ -319,13 +321,13 @@ class CatchUp:
         """The latest result of the same check since the app left its first state. Later checks and questions compare with its values."""
         moves = transitions_to_undo(self._journal.transitions(self.id_), self._life.first, self._life.states)
         same = (other for move in moves for other in self._journal.rows(move.id) if "id" in row.item and other.item.get("id") == row.item["id"])
-        return next(reversed([other.result for other in same if other.result is not None]), None)
+        return next(reversed([other.result.changed(message=DONE_ON_LOST_COMPUTER) for other in same if other.result is not None]), None)
 
     def _record_attempt(self, transition: Transition, row: Row, expected: Expected) -> Row:
         """The restore has waited until no request of the lost computer can land any more, so the attempt is not in doubt."""
         if row.item.get("effect") in _CLOSES_K3S and self._forecast is not None:
             self._begin_downtime(transition, since_forecast=True)
-        return self._journal.reply(self._journal.attempt(row, expected.change, expected.undo, ""), "ok")
+        return self._journal.reply(self._journal.attempt(row, expected.change, expected.undo, LOST_COMPUTER), "ok")
 
     def _record_rollback(self, side: Side | None) -> None:
         subject, open_ = self._subjects.find(self.id_), self._journal.open_transition(self.id_)
@@ -349,7 +351,7 @@ class CatchUp:
                 self._receiving.discard((step.namespace, step.claim))
                 if not row.attempt:
                     change = Change(step.ref(self._context), None, {MADE_BY_FIELD: back.key})
-                    self._journal.reply(self._journal.attempt(row, change, step.rollback(change, self._context), ""), "ok")
+                    self._journal.reply(self._journal.attempt(row, change, step.rollback(change, self._context), LOST_COMPUTER), "ok")
 
     def _begin_downtime(self, transition: Transition, *, since_forecast: bool) -> None:
         if self._method.outage_states and not outages.is_down(self._journal.transitions(self.id_)):

@@ -338,6 +338,15 @@ class Journal(ForRestores):
 
     # ---- rows ----
 
+    @contextmanager
+    def in_the_name_of(self, who: str) -> Iterator[None]:
+        """For transitions that another operator has made."""
+        own, self.who = self.who, who
+        try:
+            yield
+        finally:
+            self.who = own
+
     def attempt(self, row: Row, change: Change, undo: tuple[Change, ...], sent_under: str, doubt_until: datetime | None = None) -> Row:
         """Records the next attempt, with its change, its undo and the expected version, in one commit. Must be called before the send.
 

@@ -32,6 +32,9 @@ from __future__ import annotations
 from portkey_migrate.model.relays import OTHER_SIDE
 
 POSTPONED = "postponed:target"
+#: In what a restore records: the operator of a transition and the version of an attempt, and the message of a row. Their times are of the restore.
+LOST_COMPUTER = "the lost computer"
+DONE_ON_LOST_COMPUTER = f"done on {LOST_COMPUTER}"
 _REVERSED = {
     "starts": "stops", "blocks-starts": "allows-starts", "blocks-writer": "allows-writer", "backs-up": "stops-backups",
     "stops": "starts", "allows-starts": "blocks-starts", "allows-writer": "blocks-writer", "stops-backups": "backs-up",

@@ -14,7 +14,7 @@ from portkey_migrate.model.effects import POSTPONED
 from portkey_migrate.model.tasks import ADOPTED
 from portkey_migrate.report import active_writer, words
 from portkey_migrate.report.rollback_end import RollbackEnd, source_nodes
-from portkey_migrate.report.serving import CLUSTERS, OpenTransition, effect
+from portkey_migrate.report.serving import CLUSTERS, OpenTransition, effect, is_restored
 from portkey_migrate.text import plurals
 from portkey_migrate.text.durations import duration
 from portkey_migrate.text.quoting import listed
@@ -85,6 +85,9 @@ class _RecordedFacts:
     def when(self, at: datetime) -> str:
         return f"{words.clock(at, self.now, self.tz)} ({words.ago(at, self.now)})"
 
+    def when_done(self, row: Any) -> str:
+        return f"before the restore at {words.clock(row.done_at, self.now, self.tz)}" if is_restored(row) else self.when(row.done_at)
+
 
 def _values(row: Any) -> dict[str, Any]:
     return dict(row.result.values) if row is not None and row.result is not None else {}
@@ -101,14 +104,14 @@ def _data(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None, se
         to, started = CLUSTERS[effect(copied).partition(":")[2]], facts.row("starts:target")
         if to != serves == "K3s" and started is not None and started.transition > copied.transition:
             return "K3s has its files from before the move; what was written on Talos was not copied back"
-        return f"copied to {to}, where all files have the same checksums ({copied.result.message}); {facts.when(copied.done_at)}"
+        return f"copied to {to}, where all files have the same checksums ({copied.result.message}); {facts.when_done(copied)}"
     if check is None:
         return "unknown: no check is recorded" if begun else "not checked yet"
     side = effect(check).partition(":")[2]
     answer = facts.row(f"answers:{side}", f"serves:{side}")
     nodes = _values(check).get("nodes") or []
     opened = f"only {listed([str(one) for one in nodes])} has the RBD image open" if nodes else str(check.result.message or "checked")
-    return f"{opened}, {answered(answer)}contents not checked; last check {facts.when(check.done_at)}"
+    return f"{opened}, {answered(answer)}contents not checked; last check {facts.when_done(check)}"
 
 
 def answered(row: Any) -> str:
@@ -128,11 +131,11 @@ def _users(facts: _RecordedFacts, serves: str) -> str:
     if CLUSTERS.get(effect(row).partition(":")[2]) != serves:
         return f"served by {serves}, not checked since the last change"
     if row.name.startswith("app-runs-on-") or _values(row).get("without_route"):
-        return f"served by {serves}, without an ingress; last check {facts.when(row.done_at)}"
+        return f"served by {serves}, without an ingress; last check {facts.when_done(row)}"
     path = f", also through {entry}" if serves == "Talos" else f" through {entry}"
     if _values(row).get("direct"):
         path = f" at {address}"
-    return f"served by {serves}{path}; last check {facts.when(row.done_at)}"
+    return f"served by {serves}{path}; last check {facts.when_done(row)}"
 
 
 def _written(facts: _RecordedFacts, subject: Any) -> str:
@@ -197,7 +200,7 @@ def _backup(facts: _RecordedFacts) -> str:
         row = facts.row(what)
         if row is not None:
             snapshot = _values(row).get("snapshot")
-            known.append((row.done_at, f"{label} {facts.when(row.done_at)}{f', restic snapshot {snapshot}' if snapshot else ''}"))
+            known.append((row.done_at, f"{label} {facts.when_done(row)}{f', restic snapshot {snapshot}' if snapshot else ''}"))
     fresh = facts.entry_check("scheduled-backup:source")
     if fresh is not None and fresh.result.passes and fresh.result.values.get("ended"):
         ended = datetime.fromisoformat(str(fresh.result.values["ended"]))
@@ -242,7 +245,7 @@ def _blocked_client(facts: _RecordedFacts) -> str:
     added, removed = (next((row for row in reversed(sent) if effect(row) == what), None) for what in ("blocks-writer:source", "allows-writer:source"))
     if added is None or (removed is not None and removed.transition > added.transition):
         return ""
-    return f"{added.change.ref.name}, the old writer on K3s, cannot use Ceph since {facts.when(added.done_at)}; `migrate rollback` unblocks it"
+    return f"{added.change.ref.name}, the old writer on K3s, cannot use Ceph since {facts.when_done(added)}; `migrate rollback` unblocks it"
 
 
 def _snapshot_name(row: Any) -> str:

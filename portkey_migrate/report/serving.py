@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Any, NamedTuple
 
 from portkey_migrate.journal import outages
+from portkey_migrate.model.effects import DONE_ON_LOST_COMPUTER
 from portkey_migrate.model.tasks import ADOPTED, ALL_AT_ONCE, NOWHERE
 from portkey_migrate.report.rollback_end import RollbackEnd, k3s_is_destroyed
 
@@ -38,6 +39,11 @@ class OpenTransition(NamedTuple):
 def effect(row: Any) -> str:
     """The recorded effect of a row or of an entry check's result (`model/effects.py`)."""
     return str((row.item if hasattr(row, "item") else row.data).get("effect", ""))
+
+
+def is_restored(row: Any) -> bool:
+    """Whether a restore has recorded the result of a row, so that its true time is earlier and unknown."""
+    return row.result is not None and row.result.message == DONE_ON_LOST_COMPUTER
 
 
 def switch_unconfirmed(moving: OpenTransition | None) -> bool:

@@ -7,6 +7,7 @@ from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN
+from portkey_migrate.model.effects import LOST_COMPUTER
 from portkey_migrate.model.tasks import FINISH_TASK, NOWHERE, method_text, waits_for_talos
 from portkey_migrate.report import next_commands, rollback_end, serving, words
 from portkey_migrate.report.rollback_end import RollbackEnd
@@ -242,7 +243,8 @@ def _headline(
 
 def _last_check(known: Mapping[str, _MovesOfSubject], now: datetime, tz: tzinfo | None) -> str:
     pasts = [one.past for one in known.values() if one.past is not None]
-    times = [row.done_at for past in pasts for row in past.rows if serving.effect(row).startswith(_OF_THE_DATA) and row.done_at is not None]
+    rows = [row for past in pasts for row in past.rows if serving.effect(row).startswith(_OF_THE_DATA) and not serving.is_restored(row)]
+    times = [row.done_at for row in rows if row.done_at is not None]
     times += [
         record.at for past in pasts for record in past.check_records if serving.effect(record).startswith(_OF_THE_DATA) and record.result.passes
     ]
@@ -311,7 +313,7 @@ def _interrupted(snapshot: Any, one: OpenTransition, now: datetime, tz: tzinfo |
     if open_ is None or open_.sent_at is None:
         return f"{start} ({name}) not started. Run the same command to continue."
     result = "accepted, result not confirmed yet" if open_.reply == "ok" else "no reply"
-    sent = words.clock(open_.sent_at, now, tz)
+    sent = f"{'before ' if open_.sent_under == LOST_COMPUTER else ''}{words.clock(open_.sent_at, now, tz)}"
     return f"{start} ({open_.name}) sent {sent}, {result}. The next command checks the result before it repeats the step."
 
 

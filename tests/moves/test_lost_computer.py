@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 import shutil
 from pathlib import Path
 
@@ -168,6 +169,19 @@ def test_writes_on_k3s_survive_a_whole_rollback_and_a_second_move_that_no_copy_k
     assert "newest data is on K3s" in output
     assert team.run("rollback", *NOTES, "-y").count("Warning: the journal is not copied") == 1
     team.assert_served_by("source")
+
+
+def test_work_of_the_lost_computer_gets_neither_the_name_nor_the_time_of_the_restore(team):
+    team.kill_after("advance", "scale-up:target/notes")
+    team.lose_computer()
+    team.restore()
+    status = team.run("status")
+    assert re.search(r"transferred -> started by the lost computer, .* sent before \d", status), status
+    moves = ReadOnlyJournal(team.operator.state).transitions("app/notes")
+    assert f"Last data check: {moves[-1].begun:%H:%M:%S}" not in status
+    team.run("advance", *NOTES, "-y")
+    assert "same checksums (done on the lost computer); before the restore at" in team.run("status", *NOTES)
+    assert ReadOnlyJournal(team.operator.state).transitions("app/notes")[-1].who == moves[0].who
 
 
 def test_copy_back_that_no_copy_knows_is_undone_before_k3s_starts_without_it(team):

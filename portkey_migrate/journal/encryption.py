@@ -11,7 +11,7 @@ import json
 from dataclasses import asdict, dataclass, field
 from functools import cache
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from portkey_migrate.errors import CopyRefused, Usage
 from portkey_migrate.journal import state_files
@@ -87,19 +87,31 @@ def decrypt_file(encrypted: bytes, passphrase: str, path: Path) -> bytes:
         raise CopyRefused(f"{path} cannot be opened", why=why, hint=f"migrate state restore {shell_word(path)}") from None
 
 
+def opened_identity(identity: bytes, passphrase: str, place: str) -> Any:
+    """The private key of the copy in a place. `identity`: as in `CopyKey`."""
+    import pyrage
+
+    try:
+        return pyrage.x25519.Identity.from_str(_open_identity(identity, passphrase))
+    except (pyrage.DecryptError, pyrage.IdentityError):
+        raise CopyRefused(_unopened(place), why="The passphrase is wrong, or its key was changed", hint="migrate state restore") from None
+
+
 def decrypt(encrypted: bytes, identity: bytes, passphrase: str, place: str) -> bytes:
     """Opens what `CopyKey.encrypt` has made. `identity`: as in `CopyKey`."""
     import pyrage
 
-    what = f"the copy of the journal {place} cannot be opened"
-    try:
-        opened = pyrage.x25519.Identity.from_str(_open_identity(identity, passphrase))
-    except (pyrage.DecryptError, pyrage.IdentityError):
-        raise CopyRefused(what, why="The passphrase is wrong, or its key was changed", hint="migrate state restore") from None
+    opened = opened_identity(identity, passphrase, place)
     try:
         return bytes(pyrage.decrypt(encrypted, [opened]))
     except (pyrage.DecryptError, OSError):  # a damaged part after the header is an error of reading
-        raise CopyRefused(what, why="It was changed after `migrate` stored it", hint="migrate state restore FILE (from a backup)") from None
+        raise CopyRefused(
+            _unopened(place), why="It was changed after `migrate` stored it", hint="migrate state restore FILE (from a backup)"
+        ) from None
+
+
+def _unopened(place: str) -> str:
+    return f"the copy of the journal {place} cannot be opened"
 
 
 @cache

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from portkey_migrate.engine.transition_runner import SERVER_TIMEOUT
 from portkey_migrate.errors import (
     CopyRefused,
+    MigrateError,
     NoCopy,
     NoKubeconfig,
     NoPlan,
@@ -88,6 +89,24 @@ class Restore:
         self._from_file: Archive | None = None
 
     def run(self) -> None:
+        try:
+            self._restore()
+        except MigrateError as error:
+            error.hint = " | ".join(map(self._with_typed_options, error.hint.split(" | ")))
+            raise
+
+    def _with_typed_options(self, hint: str) -> str:
+        """Nothing is remembered before a restore has written the journal, so its next command needs the same way to the clusters."""
+        typed = {
+            "--kubeconfig": self.options.kubeconfig,
+            "--source-context": self.options.source_context,
+            "--target-context": self.options.target_context,
+            "--repository": self.request.repository,
+        }
+        lacking = "".join(f" {option} {shell_word(value)}" for option, value in typed.items() if value and option not in hint)
+        return hint.replace(RESTORE, RESTORE + lacking, 1)
+
+    def _restore(self) -> None:
         file = self.request.file
         from_file = self._from_file = self._open_file(file) if file is not None else None
         with tempfile.TemporaryDirectory(prefix="portkey-migrate-") as scratch:
@@ -119,9 +138,8 @@ class Restore:
             kube = connect()
             kube.identity()
             self._kubes[side] = kube
-            if self._from_file is not None:  # an app can be down, so the refusal comes before the wait
-                self._read_secrets(kube, place)
-                self._refuse_older_file()
+            self._read_secrets(kube, place)
+            self._refuse_older_file()  # an app can be down, so refusals come before the wait
             self._wait_for_last_request(side)
             self._read_secrets(kube, place)
             self._unread.pop(place, None)
@@ -147,6 +165,7 @@ class Restore:
                 if left <= 0:
                     return
                 if lease is first:
+                    self._refuse_wrong_passphrase(CLUSTERS[side])
                     self._note(f"{described(lease, CLUSTERS[side])}. Waiting {left:.0f} s, until no request of it can arrive any more")
                 self._clock.sleep(min(left + 1, _LOOK_INTERVAL))
                 lease = api.read()
@@ -200,7 +219,9 @@ class Restore:
         if not stored:
             reasons = [f"{place}: {why}" for place, why in self._unread.items()] + [f"{CLUSTERS[side]} has none" for side in self._kubes]
             reasons += ["The repository for exports has none for this passphrase"] if self._repositories and REPOSITORY not in self._unread else []
-            raise NoCopy("no copy of a journal was found", why=". ".join(reasons), hint=f"{RESTORE} FILE (from `migrate state backup FILE`)")
+            hints = [] if self._kubes else [f"{RESTORE} --source-context NAME --target-context NAME"]
+            hints += [f"{RESTORE} FILE (from `migrate state backup FILE`)"]
+            raise NoCopy("no copy of a journal was found", why=". ".join(reasons), hint=" | ".join(hints))
         newest, refusals = max(copy.position for copy in stored.values()), list[CopyRefused]()
         for place in (place for place, copy in stored.items() if copy.position == newest):
             try:
@@ -220,6 +241,10 @@ class Restore:
         return copy
 
     # ---- what is refused ----
+
+    def _refuse_wrong_passphrase(self, place: str) -> None:
+        if self._from_file is None and place in self._stored:
+            encryption.opened_identity(self._stored[place].identity, self._asked_passphrase(), _at(place))
 
     def _refuse_older_file(self) -> None:
         file = self.request.file

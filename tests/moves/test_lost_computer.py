@@ -112,6 +112,18 @@ def test_wrong_passphrase_and_changed_copy_are_refused_and_nothing_changes(team)
     assert (team.operator.state / "journal.db.replaced").read_text() == "damaged"
 
 
+def test_wrong_passphrase_is_refused_before_the_wait_and_the_next_command_keeps_the_contexts(team):
+    team.kill_after("advance", "copy-last:source/notes")
+    team.lose_computer()
+    (wrong := team.operator.folder / "wrong").touch(0o600)
+    wrong.write_text("another passphrase")
+    output = team.run("state", "restore", "--source-context", "source", "--passphrase-from", f"file:{wrong}", status=8)
+    assert "passphrase is wrong" in output
+    assert "Waiting" not in output
+    assert "next migrate state restore --source-context source" in output
+    assert "Waiting" in team.restore()
+
+
 def test_old_backup_is_refused_and_restores_the_move_if_no_cluster_has_a_copy(team):
     file = str(team.operator.folder / "journal.age")
     team.run("state", "backup", file, *team.passphrase)

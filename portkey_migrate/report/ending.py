@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from portkey_migrate.report import API_VERSION, words
@@ -57,7 +57,7 @@ class Ending(NamedTuple):
 
     def blocks(self, *, wide: bool) -> list[Block]:
         is_over = self.ended is not None
-        out: list[Block] = self._summary() if is_over else []
+        out: list[Block] = self._summary(self.ended) if self.ended is not None else []
         out += [Line("Removed:" if is_over else "This is removed:", strong=True), *_grouped(self.removed), Line()]
         out += [Line("This stays:", strong=True), *_grouped(self.stays), Line()]
         if self.address:
@@ -66,10 +66,10 @@ class Ending(NamedTuple):
             out.append(Line(f"These {'cannot' if is_over else 'can then no longer'} be rolled back: {', '.join(ending)}."))
         return [*out, *(Line(f"Warning: {warning}.") for warning in self.warnings)]
 
-    def _summary(self) -> list[Block]:
+    def _summary(self, ended: datetime) -> list[Block]:
         rows = tuple((app.name, app.state, app.method, duration(app.down_seconds) if app.down_seconds else "none") for app in self.apps)
-        head = Line(f"The migration {self.plan} from K3s to Talos was finished at {words.utc(self.ended)} by {self.who}.", strong=True)
-        return [head, Line(), Table((Column("APP"), Column("STATE"), Column("METHOD"), Column("DOWNTIME")), rows), Line()]
+        head = Line(f"The migration {self.plan} from K3s to Talos was finished on {words.moment(ended, UTC)} UTC by {self.who}.", strong=True)
+        return [head, Line(), Table((Column("APP"), Column("STATE"), Column("METHOD"), Column("TOTAL DOWNTIME")), rows), Line()]
 
 
 def _grouped(several: Sequence[Listed]) -> list[Block]:

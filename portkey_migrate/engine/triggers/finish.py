@@ -36,10 +36,14 @@ class Finish(Advance):
             raise refusal
         ids = dict.fromkeys([*self.subjects.plan.subjects(), *(subject.id for subject in self.subjects.journal.subjects())])
         if left := [subject for subject in map(self.subjects.find, ids) if self._is_left(subject)]:
+            unmoved = [subject for subject in left if subject.serves != "target"]
+            named = listed([f"{subject.name} ({subject.state})" for subject in unmoved or left], _SHOWN)
+            if not unmoved:
+                raise Refused(f"these run on Talos, and are not committed yet: {named}", hint=f"migrate advance {left[0].id}")
             raise Refused(
-                f"these have not moved yet: {listed([f'{subject.name} ({subject.state})' for subject in left], _SHOWN)}",
+                f"these have not moved yet: {named}",
                 why="move each of them, adopt one that you have moved by hand, or forget one that is gone",
-                hint=" | ".join(f"migrate {verb} {left[0].id}" for verb in ("advance", "adopt", "forget")),
+                hint=" | ".join(f"migrate {verb} {unmoved[0].id}" for verb in ("advance", "adopt", "forget")),
             )
 
     def _is_left(self, subject: Subject) -> bool:

@@ -36,7 +36,6 @@ from portkey_migrate.steps.command import SnapshotFiles
 from portkey_migrate.steps.leftovers import EMPTY_NAMESPACE, KEPT_FILES
 from portkey_migrate.steps.temporary import LABEL
 from portkey_migrate.text.quoting import listed
-from portkey_migrate.volumes.volume_copy.tree import FILLED
 
 REPORT = "closing-report.md"
 _TALOS, _K3S, _HERE = "Talos", "K3s", "this computer"
@@ -214,8 +213,8 @@ class Finisher:
             elif not machines:
                 is_fenced = any(row.item.get("effect") == "blocks-starts:source" for _, row in self.subjects.started_rows(app, "planned"))
                 yield Listed(_K3S, "stopped app, and its fence" if is_fenced else "stopped app, without a fence", app.name)
-            if inventory.copied:
-                yield Listed(_TALOS, f"the file {FILLED} in the volumes of", app.name)
+            if inventory.copied and inventory.strategy == ROLLING:
+                yield Listed(_TALOS, "the file .portkey-migrate-filled in the volumes of", app.name)
             volumes = [f"{volume.volume} of {volume.namespace}/{volume.claim}" for volume in inventory.copied]
             # A volume on the disk of a converted machine ends with that disk. One on a file server or in Ceph does not.
             yield from (Listed(_K3S, "old volume, if on other storage" if machines else "old volume", name) for name in volumes)

@@ -125,7 +125,11 @@ def test_tutorial_leads_from_k3s_to_the_end(case):
     assert case.target.objects_of_migrate() == []
     assert case.target.get("/api/v1/namespaces/old") is None
     assert not [name for name in case.source.objects_of_migrate() if name.startswith(("Lease", "Secret", "ReplicaSet"))]
-    assert "forgotten" in (case.folder / "state" / "closing-report.md").read_text()
+    report = " ".join((case.folder / "state" / "closing-report.md").read_text().split())
+    assert "forgotten" in report
+    assert "stopped app, and its fence: links, notes" in report or "stopped app, and its fence: notes, links" in report, report
+    assert "portkey-migrate-filled in the volumes of: notes" in report.replace("\\", ""), report
+    assert (case.target.volume_folder("notes", "notes") / ".portkey-migrate-filled").exists()
 
     case.source.stop()
     tutorial.follow(9)

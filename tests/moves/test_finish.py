@@ -37,6 +37,11 @@ def test_finish_is_refused_until_all_apps_are_committed_and_continues_after_kill
         }.items():
             refused = operator.run_command(*argv)
             assert (refused.code, words in said(refused)) == (3, True), refused
+        for app, state in (("alpha", "protected"), ("alpha", "committed"), ("beta", "protected")):
+            operator.wait(86400 if state == "committed" else 0)
+            assert operator.run_command("advance", "app", app, "--to", state, "-y", "--confirm", "two-apps").code == 0
+        refusal = said(operator.run_command(*FINISH))
+        assert ("not committed yet: beta (protected)" in refusal, "forget" in refusal) == (True, False), refusal
         advance_until_done(operator)
         assert all("migrate finish" in said(result) for result in (operator.results[-1], operator.run_command("status")))
         assert "no-name-ends-with-k3s" in said(operator.run_command(*FINISH))
@@ -47,6 +52,7 @@ def test_finish_is_refused_until_all_apps_are_committed_and_continues_after_kill
         preview = operator.run_command("finish", "--dry-run", "-o", "json")
         assert preview.code == 0, preview
         assert {"K3s", "Talos"} <= {listed["place"] for listed in json.loads(preview.out)["removed"]}
+        assert {"place": "K3s", "what": "stopped app, without a fence", "name": "alpha"} in json.loads(preview.out)["stays"]
         unconfirmed = operator.run_command("finish", "-y", "--confirm", "other")
         assert (unconfirmed.code != 0, "can then no longer be rolled back: alpha, beta" in said(unconfirmed)) == (True, True), unconfirmed
         assert (operator.lab.ask("ledger", ours=True), FINISH_TASK in operator.states()) == (changes, False)

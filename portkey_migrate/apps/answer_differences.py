@@ -146,4 +146,4 @@ def _route(place: Place) -> str:
 def _look_at_pods(place: Place, side: str) -> str:
     owner = place.host or place.open_port
     namespace = owner.service_ref(side).namespace if owner is not None else ""
-    return f"look at the Pods of the app and of its relay, and at their logs, on both clusters: kubectl get pods -n {shell_word(namespace)}"
+    return f"look at the Pods of the app, at any relay of it on either cluster, and at their logs: kubectl get pods -n {shell_word(namespace)}"

@@ -14,6 +14,7 @@ from portkey_migrate.cluster.workloads import BUILT_IN, STOPPED_LABEL, container
 from portkey_migrate.model import Member, value_at
 from portkey_migrate.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
 from portkey_migrate.nodes.placement import is_selected
+from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import listed, shell_word
 from portkey_migrate.volumes.helper_pods import DEADLINE
 
@@ -35,7 +36,9 @@ def target_admits_the_pods(context: Context) -> CheckResult:
     """In a dry run, Talos accepts a Pod of each workload, with the limits, logins, priority and containers that it has on K3s."""
     results = [_admission(context, member) for member in _starting_members(context)]
     problems = [result for result in results if result.verdict != "ok"]
-    return first_problem(problems, none=ok(f"Talos accepts the Pods of {len(results)} workloads (checked with a dry run)", cluster="target"))
+    return first_problem(
+        problems, none=ok(f"Talos accepts the Pods of {plurals.count(len(results), 'workload')} (checked with a dry run)", cluster="target")
+    )
 
 
 @check(real_case=_CASE, needs_target=False, sources="facts/kubernetes#room-on-other-nodes")

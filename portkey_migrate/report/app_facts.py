@@ -143,7 +143,7 @@ def _written(facts: _RecordedFacts, subject: Any) -> str:
     measured = facts.entry_check("written:target")
     last_rollback = max((move.id for move in facts.past.moves if move.direction == "back"), default=0)
     if measured is None or (measured.transition or 0) < last_rollback:
-        return f"since the switchover: not measured yet (`migrate preflight {words.arguments(subject.id)}` does)"
+        return f"since the switchover: not measured yet (`migrate preflight {words.arguments(subject.id)}` measures Ceph volumes and databases)"
     return f"since the switchover: {measured.result.message}; measured {facts.when(measured.at)}"
 
 

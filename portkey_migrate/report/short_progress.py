@@ -87,7 +87,11 @@ class ShortProgress:
 
     def _on_begin(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
         lines = self._unfinished(subject)
-        return [*lines, f"! {subject.name}  Automatic rollback. Reason: {event['why']}"] if event.get("automatic") else lines
+        if not event.get("automatic"):
+            return lines
+        if event["why"].endswith(": the answer was no"):
+            return [*lines, f"· {subject.name}  Undoing the steps before the question"]
+        return [*lines, f"! {subject.name}  Automatic rollback. Reason: {event['why']}"]
 
     def _on_resumed(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
         return [f"· {subject.name}  Continuing where {event.get('who') or 'the last command'} has stopped"]

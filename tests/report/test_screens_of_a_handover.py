@@ -292,7 +292,10 @@ def test_measurement_before_a_rollback_is_not_shown_for_the_next_move(snapshots:
     assert _facts(snapshot, now)[0]["written"] == "since the switchover: at most about 812 KiB; measured 14:00:02 (2m 05s ago)"
     rollback = replace(past.moves[-1], id=12, direction="back")
     again = replace(snapshot, past={"app/vaultwarden": replace(past, moves=[*past.moves, rollback, replace(past.moves[-1], id=13)])})
-    assert _facts(again, now)[0]["written"] == "since the switchover: not measured yet (`migrate preflight app vaultwarden` does)"
+    assert (
+        _facts(again, now)[0]["written"]
+        == "since the switchover: not measured yet (`migrate preflight app vaultwarden` measures Ceph volumes and databases)"
+    )
 
 
 def test_new_image_ends_the_rollback_without_loss(snapshots: Any, now: datetime) -> None:

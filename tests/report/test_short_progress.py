@@ -117,6 +117,15 @@ def test_copy_has_a_bar_and_its_figures():
     assert progress.live() == [f"◐ vaultwarden  Copy the volumes                 5s  {'█' * 5}{'░' * 15} 25%", f"    {why}"]
 
 
+@pytest.mark.parametrize(
+    ("why", "text"),
+    [("confirm: the answer was no", "Undoing the steps before the question"), ("scale-up: no Pod", "Automatic rollback. Reason: scale-up: no Pod")],
+)
+def test_answer_no_is_not_shown_as_a_failure(why, text):
+    [line] = ShortProgress(UTC, 80).lines({"event": "begin", "subject": APP, "direction": "back", "automatic": True, "why": why})
+    assert line.endswith(text)
+
+
 def test_downtime_is_counted_below_what_runs():
     progress, [stop] = ShortProgress(UTC, 80), scale("source", make_inventory("vaultwarden"), up=False)
     progress.lines({"event": "row", "subject": APP, "item": stop, "since": NOW, "down": 14.0, "budget": 180.0})

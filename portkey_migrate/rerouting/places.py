@@ -82,6 +82,9 @@ class Rerouting:
     def hand_over(self) -> list[Item]:
         return [*(switch for switch, _ in self._routes()), *stop_leading_to_source(self.inventory), *lead_to_target(self.inventory)]
 
+    def beside_source(self) -> list[Item]:
+        return []
+
     def hand_back(self) -> list[Item]:
         return [*(Undo(switch) for switch, _ in self._routes()), *undo(lead_to_target(self.inventory)), *self._lead_callers_back()]
 

@@ -129,6 +129,15 @@ def test_an_app_without_data_stops_only_while_its_service_selects_the_relays():
         assert [event for event in events if event in wanted] == wanted
 
 
+def test_a_service_selects_its_app_again_before_a_rollback_asks_it():
+    """A move can stop while the Service on K3s selects only the relays."""
+    names = [[item.name for item in back] for _, back in rollbacks("stateless")]
+    with_selector = [back for back in names if "undo-select-only-relays:source/shop/web" in back]
+    assert with_selector
+    for back in with_selector:
+        assert back.index("undo-select-only-relays:source/shop/web") < back.index("source-answers")
+
+
 def seconds_unlisted(sequence, side):
     """How long the relays of a side still lead to the app after they have left their Services, and how long the app still runs there."""
     now, left, seconds = 0.0, {}, []

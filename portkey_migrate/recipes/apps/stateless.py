@@ -79,6 +79,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *callers.before_rollback(inventory),
             *traffic.make_room_on_source(),
             *undo(scale("source", serving, up=False)),
+            *traffic.beside_source(),
             *([Check("source-answers")] if inventory.hosts else []),
             *traffic.hand_back(),
             *addresses.to_source(inventory),

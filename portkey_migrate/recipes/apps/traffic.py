@@ -99,11 +99,14 @@ class Traffic:
         activate = self._activate_source(settle=_SETTLE, effect="routes:target", undo_effect="routes:source")
         return [*self._close_source(settle=_SETTLE), *self._open_target(settle=_SETTLE), *activate]
 
+    def beside_source(self) -> list[Item]:
+        """After the app has started on K3s again. A move that has stopped in `around_stop` has left Services that select only relays."""
+        return undo(self._select_only_relays("source"))
+
     def hand_back(self) -> list[Item]:
         relays = [relay for relay in reversed(self.inventory.relays) if not relay.bridged_services]
         activations = [ActivateRelay("source", relay, effect="routes:target", undo_effect="routes:source") for relay in relays]
         return [
-            *undo(self._select_only_relays("source")),
             *self._end_bridges("source"),
             *map(Undo, self._until_forgotten(activations)),
             *undo([*self._close_source(settle=_SETTLE), *self._open_target(settle=_SETTLE)]),

@@ -90,6 +90,12 @@ class Operator:
         path = self.folder / "phases" / file
         path.write_text(yaml.safe_dump(_merged(yaml.safe_load(path.read_text()) if path.exists() else {}, change), sort_keys=False))
 
+    def kill_after(self, command, step):
+        """Runs the command, and kills it with SIGKILL when it has completed a step whose name begins with `step`."""
+        with self.start(f"{command} --events jsonl", stderr=subprocess.PIPE) as process:
+            assert any(f'"{step}' in line and '"verdict"' in line for line in process.stderr), f"`migrate {command}` has no step {step}"
+            process.kill()
+
     def kill_in_downtime(self, command, after_step):
         """Runs the command, and kills it with SIGKILL once users are down and it reports a step whose name contains `after_step`."""
         with self.start(f"{command} --events jsonl", stderr=subprocess.PIPE) as process:

@@ -1,7 +1,6 @@
 """Node ports and addresses of load balancers follow their app, and `preflight` names what cannot."""
 
 import socket
-import subprocess
 
 import pytest
 
@@ -43,12 +42,6 @@ def assert_served_by(case, node, guest):
     assert guest.call(ask, "GET", URL, patience=1).status == 0
 
 
-def kill_after(case, command, step):
-    with case.start(f"{command} --events jsonl", stderr=subprocess.PIPE) as process:
-        assert any(f'"{step}' in line and '"verdict"' in line for line in process.stderr), f"`migrate {command}` has no step {step}"
-        process.kill()
-
-
 def test_address_moves_with_its_app_and_never_has_two_holders(pools, case, guest):
     case.deploy("hub.yaml", users={URL: "hub", "http://192.168.1.10:30081/": "hub"})
     assert guest.call(ask, "GET", URL, patience=1).status == 0
@@ -56,7 +49,7 @@ def test_address_moves_with_its_app_and_never_has_two_holders(pools, case, guest
     case.migrate("advance app hub --to prepared -y")
     assert_served_by(case, "attic", guest)
 
-    kill_after(case, "advance app hub --to protected -y", "release-service-address:")
+    case.kill_after("advance app hub --to protected -y", "release-service-address:")
     # The released address returns to the pool of K3s, where another Service can get it.
     late = {"type": "LoadBalancer", "loadBalancerIP": ADDRESS, "ports": [{"port": 81}]}
     metadata = {"name": "late", "annotations": {"metallb.io/allow-shared-ip": "hub"}}
@@ -68,7 +61,7 @@ def test_address_moves_with_its_app_and_never_has_two_holders(pools, case, guest
     case.migrate("advance app hub --to protected -y")
     assert_served_by(case, "cellar", guest)
 
-    kill_after(case, "rollback app hub -y", "undo-take-service-address:")
+    case.kill_after("rollback app hub -y", "undo-take-service-address:")
     case.migrate("rollback app hub --to planned -y")
     assert (holders(case), case.served_by(URL), wait_for("an answer by UDP", by_udp)) == (["attic"], "attic", ["attic", COMPUTER])
     assert guest.call(ask, "GET", URL, patience=1).status == 0

@@ -31,6 +31,11 @@ def test_apps_are_reached_through_both_clusters_in_each_state(case):
     for app, url in (("notes", NOTES), ("blog", BLOG)):
         case.migrate(f"rollback app {app} -y")
         wait_for("the route of Talos", lambda url=url: served_through_both(case, url) == ["attic", "attic"])
+
+    case.kill_after("advance app blog --to protected -y", "select-only-relays:")
+    assert "portkey-migrate.io/relay-state" in case.source.get("/api/v1/namespaces/blog/services/blog")["spec"]["selector"]
+    case.migrate("rollback app blog -y")
+    wait_for("the app on K3s", lambda: served_through_both(case, BLOG) == ["attic", "attic"])
     assert case.faults() == []
     case.stop_users()
 

@@ -499,7 +499,8 @@ class TransitionRunner:
             return None
         forward = self.journal.row(*row.undoes)
         same = forward.change is not None and forward.change.ref == row.change.ref
-        return forward if same and forward.in_doubt else None
+        is_helper = isinstance(item := items.from_data(row.item), Undo) and item.step.creates_helper
+        return forward if forward.in_doubt and (same or is_helper) else None
 
     def _wait_for_unanswered_requests(self, rows: Sequence[Row]) -> None:
         """A namespace is deleted only if it is empty, so no object of ours may still be created in it."""

@@ -41,6 +41,7 @@ class Step:
     exclusive: ClassVar[bool] = False  # parallel moves run it one after the other on one object, as they do a shared step
     shared: ClassVar[bool] = False  # several apps can need it: the first one makes the change, the last one undoes it (`engine/shared_steps.py`)
     stays_if_changed: ClassVar[bool] = False  # a rollback leaves its object in place if somebody else has changed it, and does not stop
+    creates_helper: ClassVar[bool] = False  # its call also creates the object that its undo deletes, so that undo waits for a late request
     needs_target: ClassVar[bool] = False  # its object is on K3s, but a rollback without Talos postpones it
 
     def __init_subclass__(cls) -> None:

@@ -62,6 +62,7 @@ class TryDump(DumpDatabase):
     kind: ClassVar[str] = "try-dump"
     timeout: ClassVar[float] = TRIAL_TIMEOUT
     stays: ClassVar[bool] = False
+    creates_helper: ClassVar[bool] = True
 
     @property
     def name(self) -> str:

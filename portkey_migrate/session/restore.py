@@ -101,7 +101,6 @@ class Restore:
             "--kubeconfig": self.options.kubeconfig,
             "--source-context": self.options.source_context,
             "--target-context": self.options.target_context,
-            "--repository": self.request.repository,
         }
         lacking = "".join(f" {option} {shell_word(value)}" for option, value in typed.items() if value and option not in hint)
         return hint.replace(RESTORE, RESTORE + lacking, 1)

@@ -107,6 +107,8 @@ class Both:
             else:
                 self.real.ask(asked, f"cluster/member/{verb}", {"ID": self.real.members(asked)[self.real.address(name)]["ID"]})
         except EtcdRefused as error:
+            if (verb, name) == ("remove", asked) and "server stopped" in str(error):
+                return ""  # a member that removes itself can stop before it replies; `compare` sees whether it is gone
             return TIMED_OUT if "timed out" in str(error) else str(error)
         return ""
 

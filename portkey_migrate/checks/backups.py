@@ -223,12 +223,8 @@ def target_repository_is_its_own(context: Context) -> CheckResult:
     missing = sorted({*(context.inventory.backups if context.inventory is not None else ())} - {name for name, *_ in pairs})
     if missing:
         return unknown(f"the target has no Secret that names the repository of {', '.join(missing)}", _OWN_REPOSITORY, cluster="target")
-    return ok(
-        f"{plurals.count(len(pairs), 'backup on the target has its own repository', 'backups on the target have their own repositories')}"
-        if pairs
-        else "no backup is configured on the target yet",
-        **values,
-    )
+    counted = plurals.count(len(pairs), "backup on the target has its own repository", "backups on the target have their own repositories")
+    return ok(counted if pairs else "no backup is configured on the target yet", **values)
 
 
 def _pairs(context: Context) -> Iterator[tuple[str, str, str]]:

@@ -16,7 +16,7 @@ def home(named: str | None) -> Path:
         if (folder / "phases").is_dir():
             return folder.absolute()
     searched = str(start) if named else f"{start} and every folder above it"
-    hint = "migrate init | migrate state restore (if the migration has begun on a lost computer)"
+    hint = "migrate init | migrate state restore (after the loss of a computer)"
     raise NoPlan("no plan was found: there is no folder phases/", why=f"searched {searched}", hint=hint)
 
 

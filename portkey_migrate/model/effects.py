@@ -32,7 +32,8 @@ from __future__ import annotations
 from portkey_migrate.model.relays import OTHER_SIDE
 
 POSTPONED = "postponed:target"
-#: In what a restore records: the operator of a transition and the version of an attempt, and the message of a row. Their times are of the restore.
+#: A restore records what it finds in the clusters at its own time. These texts mark such records, so that screens do not show them as new:
+#: the first is the `who` of a transition and the `sent_under` of an attempt, the second the message of a result.
 LOST_COMPUTER = "the lost computer"
 DONE_ON_LOST_COMPUTER = f"done on {LOST_COMPUTER}"
 _REVERSED = {

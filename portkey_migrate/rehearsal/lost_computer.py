@@ -15,6 +15,7 @@ from portkey_migrate.cluster.names import MARK
 from portkey_migrate.errors import Usage
 from portkey_migrate.journal import state_files
 from portkey_migrate.journal.encryption import CopyKey, repository_password
+from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.model import API_VERSION
 from portkey_migrate.rehearsal import crash_points, processes, run, subjects
 from portkey_migrate.rehearsal.run import RehearsalRequest, RunningRehearsal
@@ -130,6 +131,8 @@ def _restore_and_end(request: RehearsalRequest, home: Path, scratch: Path, point
         rehearsal = RunningRehearsal(request, subjects.load_plan(home), home, state, folder, lab)
         lab.ask("advance", seconds=_UNTIL_RESTORE)
         yield from _failure(restored := rehearsal.run_command("state", "restore", *passphrase_option(folder)))
+        journal = ReadOnlyJournal(state)
+        is_in_doubt = any(row.in_doubt for move in journal.open_transitions() for row in journal.rows(move.id))
         if ending == ENDINGS[0]:
             if "Repeat it after the restore" in " ".join(restored.err.split()):
                 yield from _failure(rehearsal.run_command("rollback", *typed))
@@ -144,7 +147,8 @@ def _restore_and_end(request: RehearsalRequest, home: Path, scratch: Path, point
         yield from _judged(rehearsal, "source")
         yield from _failure(rehearsal.run_command("rollback", *typed, "--to", life.first))
         yield from _judged(rehearsal, "source")
-        if ending == ENDINGS[1] and (differences := crash_points.unexpected_differences(lab, scratch / "original", except_field=_MARK)):
+        mark = _MARK if is_in_doubt else None
+        if ending == ENDINGS[1] and (differences := crash_points.unexpected_differences(lab, scratch / "original", except_field=mark)):
             yield f"the clusters are not as before the move: {differences}"
 
 

@@ -219,7 +219,7 @@ class Restore:
             reasons = [f"{place}: {why}" for place, why in self._unread.items()] + [f"{CLUSTERS[side]} has none" for side in self._kubes]
             reasons += ["The repository for exports has none for this passphrase"] if self._repositories and REPOSITORY not in self._unread else []
             hints = [] if self._kubes else [f"{RESTORE} --source-context NAME --target-context NAME"]
-            hints += [f"{RESTORE} FILE (from `migrate state backup FILE`)"]
+            hints += [f"{RESTORE} FILE (from a backup)"]
             raise NoCopy("no copy of a journal was found", why=". ".join(reasons), hint=" | ".join(hints))
         newest, refusals = max(copy.position for copy in stored.values()), list[CopyRefused]()
         for place in (place for place, copy in stored.items() if copy.position == newest):

@@ -23,4 +23,4 @@ def recorded_changes(tmp_path):
     """On other file systems, such as a /tmp in memory, each pass reads all files."""
     with chdir(tmp_path):
         if disk.file_system_type() not in disk.RECORD_EACH_CHANGE:
-            pytest.skip("TMPDIR is not on ext4, XFS or Btrfs")
+            pytest.skip("a pass skips unchanged files only on ext4, XFS and Btrfs, and TMPDIR is on none of them")

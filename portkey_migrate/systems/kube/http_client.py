@@ -1,7 +1,9 @@
 """Sends one HTTP request to a cluster and returns its reply.
 
-The `kubernetes` library has no default timeout and repeats PUT and DELETE by itself. Here, each request has two timeouts and is sent once
-(docs/decisions/0014). Each thread has its own connections, because the lab knows a connection by the thread that opened it.
+The `kubernetes` library has no default timeout and repeats PUT and DELETE by itself. Here, each request has two timeouts and is sent once,
+with urllib3 and without redirects, because only the caller knows whether it may be repeated.
+
+Each thread has its own connections, because the lab knows a connection by the thread that opened it.
 """
 
 from __future__ import annotations

@@ -55,7 +55,6 @@ class Simulation:
         self._controllers_by_kind: dict[str, list[str]] = {}
         self._due: dict[str, float] = {}  # controller → time of its next run
         self.parts: dict[str, Any] = {}  # other parts by name: environment, pods, operator, ceph …; events can name them
-        self.quirks: set[str] = set()  # names of the quirks that are on
         self.tokens: dict[str, dict[str, Any]] = {}
         self.releases: dict[str, str] = {}
         self.hosts: dict[str, str] = {}

@@ -25,12 +25,7 @@ FACTS = {
 _HELPERS = ("__init__.py", "records.py", "talos_command.py")
 #: The modules of the lab that imitate a real system.
 PARTS = [
-    *(
-        part
-        for folder in ("api", "argocd", "controllers", "flux", "pve", "quirks")
-        for part in (LAB / folder).glob("*.py")
-        if part.stem != "__init__"
-    ),
+    *(part for folder in ("api", "argocd", "controllers", "flux", "pve") for part in (LAB / folder).glob("*.py") if part.stem != "__init__"),
     *(part for folder in ("machines", "network", "storage") for part in (LAB / folder).glob("*.py") if part.name not in _HELPERS),
     *(LAB / f"{name}.py" for name in ("controllers/cron", "connection/replies", "faults/frozen_nodes", "worlds/chart")),
 ]

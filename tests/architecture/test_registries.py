@@ -1,4 +1,4 @@
-"""Requirements for all steps, quirks, formats, errors, checks and scenarios. New ones are tested automatically."""
+"""Requirements for all steps, formats, errors, checks and scenarios. New ones are tested automatically."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import is_dataclass
 import pytest
 
 from portkey_migrate import checks, errors, steps
-from portkey_migrate.lab import quirks, scenarios
+from portkey_migrate.lab import scenarios
 from portkey_migrate.report import formats, status_page
 from portkey_migrate.report.terminal import Terminal
 
@@ -32,13 +32,6 @@ def test_step_is_a_documented_dataclass(kind: str) -> None:
     assert is_dataclass(step)
     assert (step.__doc__ or "").strip()
     assert not (step.__doc__ or "").startswith(f"{step.__name__}(")
-
-
-@pytest.mark.parametrize("name", sorted(quirks.registry()))
-def test_quirk_has_a_summary(name: str) -> None:
-    quirk = quirks.registry()[name]
-    assert re.fullmatch(r"[a-z0-9]+(-[a-z0-9]+)*", name)
-    assert quirk.summary.endswith(".")
 
 
 @pytest.mark.parametrize("name", formats.names())

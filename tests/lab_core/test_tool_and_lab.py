@@ -219,7 +219,6 @@ def test_lost_reply_raises_a_connection_error_and_keeps_the_effect(run: Callable
 def test_delayed_duplicate_takes_effect_after_the_next_read(run: Callable[..., Any], lands_after: str, second_status: int) -> None:
     """The read returns 404. The first request then takes effect before the second one or after it."""
     world = new_world()
-    world.quirks.add("delayed-duplicate")
     world.faults.planned, world.faults.lands_after = [PlannedFault("delayed-duplicate", 1)], lands_after
 
     def client(lab: Lab) -> tuple[int, int]:
@@ -231,19 +230,6 @@ def test_delayed_duplicate_takes_effect_after_the_next_read(run: Callable[..., A
     assert run(client, world)[0] == (404, second_status)
     world.run_until(world.now + 100)
     assert [line["status"] for line in world.store.ledger if line["kind"] == "ConfigMap"] == [201, 409]
-
-
-def test_delayed_duplicate_takes_effect_before_the_next_read_without_the_quirk(run: Callable[..., Any]) -> None:
-    world = new_world()
-    world.faults.planned = [PlannedFault("delayed-duplicate", 1)]
-
-    def client(lab: Lab) -> int:
-        with pytest.raises(ConnectionResetError):
-            Api(lab)("POST", MAPS, config_map("x"))
-        return Api(lab)("GET", f"{MAPS}/x")[0]
-
-    assert run(client, world)[0] == 200
-    assert world.delayed_calls == []
 
 
 def test_conflict_fault_returns_409_and_changes_nothing(run: Callable[..., Any]) -> None:

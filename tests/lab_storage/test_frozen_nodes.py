@@ -67,7 +67,7 @@ def start_target_beside_frozen_writer(operator: Operator, world: Simulation, *, 
 
 
 def test_frozen_writer_continues_to_write_beside_the_target(operator: Operator, world: Simulation) -> None:
-    """An empty list of watchers does not prove that there is no writer (quirk frozen-writer)."""
+    """An empty list of watchers does not prove that there is no writer."""
     start_target_beside_frozen_writer(operator, world, add_to_blocklist=False)
     assert len(operator.watchers()) == 2
     assert write_audit.two_writer_seconds(world, APP, world.started).same_image > 20
@@ -83,14 +83,8 @@ def test_blocklisted_writer_cannot_write_after_it_continues(operator: Operator, 
     assert len(operator.watchers()) == 1
 
 
-def test_without_the_quirk_a_frozen_writer_never_writes_again(operator: Operator, world: Simulation) -> None:
-    world.quirks.discard("frozen-writer")
-    start_target_beside_frozen_writer(operator, world, add_to_blocklist=False)
-    assert write_audit.two_writer_seconds(world, APP, world.started) == (0.0, 0.0)
-
-
 def test_volume_is_detached_from_a_silent_node_after_six_minutes(operator: Operator, world: Simulation) -> None:
-    """The Pod object still exists, and its process may still write (quirk force-detach)."""
+    """The Pod object still exists, and its process may still write."""
     operator.pause_sync("source")
     operator.scale("source", 0)
     operator.wait_until(lambda: "deletionTimestamp" in operator.pods("source")[0]["metadata"])

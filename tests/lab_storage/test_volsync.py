@@ -97,37 +97,19 @@ def test_backup_of_an_empty_directory_is_reported_as_successful(operator: Operat
     assert repository(world).backups == before
 
 
-def test_without_the_quirk_a_backup_of_an_empty_directory_fails(operator: Operator, world: Simulation) -> None:
-    """The Job is retried with a growing delay, and the status does not contain the tag (quirk empty-success)."""
-    world.quirks.discard("empty-success")
-    operator.image.base = ()
-    world.parts["environment"].users.series[APP] = []
-    before, last = list(repository(world).backups), operator.backup_status().get("lastSyncTime")
-    request_backup(operator, "mine")
-    operator.wait_until(lambda: operator.backup_status()["latestMoverStatus"]["result"] == "Failed", within=400)
-    operator.wait(1200)
-    assert "lastManualSync" not in operator.backup_status()
-    assert operator.backup_status().get("lastSyncTime") == last
-    assert reason(operator.backup_status()) == "SyncInProgress"
-    assert repository(world).backups == before
-
-
-@pytest.mark.parametrize("has_quirk", [True, False])
-def test_running_sync_adopts_a_tag_that_was_set_after_its_start(has_quirk: bool, operator: Operator, world: Simulation) -> None:  # noqa: FBT001 (a parameter of the test)
-    """The backup may lack writes made after it started (quirk tag-adopted; facts/volsync#trigger-during-a-sync)."""
-    if not has_quirk:
-        world.quirks.discard("tag-adopted")
+def test_running_sync_adopts_a_tag_that_was_set_after_its_start(operator: Operator, world: Simulation) -> None:
+    """The backup may lack writes made after it started (facts/volsync#trigger-during-a-sync)."""
     syncs: Any = world.controllers["source/volsync"]
     syncs.start_sync(world, "ReplicationSource", APP, APP)
     operator.wait(25)
     asked_at = world.now
     request_backup(operator, "mine")
     operator.wait_until(lambda: "lastSyncStartTime" not in operator.backup_status(), within=400)
-    assert (operator.backup_status().get("lastManualSync") == "mine") is has_quirk
+    assert operator.backup_status().get("lastManualSync") == "mine"
     assert datetime.fromisoformat(operator.backup_status()["lastSyncTime"]).timestamp() > asked_at
     operator.wait(400)
-    assert operator.backup_status()["lastManualSync"] == "mine"  # without the quirk, another sync follows
-    assert (len([backup for backup in repository(world).backups if backup.t > asked_at]) == 1) is has_quirk
+    assert operator.backup_status()["lastManualSync"] == "mine"
+    assert len([backup for backup in repository(world).backups if backup.t > asked_at]) == 1
 
 
 def test_manual_trigger_suspends_the_schedule(operator: Operator) -> None:
@@ -143,20 +125,12 @@ def test_manual_trigger_suspends_the_schedule(operator: Operator) -> None:
     assert "nextSyncTime" in operator.backup_status()
 
 
-@pytest.mark.parametrize(("has_quirk", "kept"), [(True, 1), (False, 12)])
-def test_without_retain_one_backup_is_kept(has_quirk: bool, kept: int, world: Simulation, operator: Operator) -> None:  # noqa: FBT001 (a parameter of the test)
-    """VolSync runs `restic forget` with `--keep-last 1` (quirk keep-last-one; facts/volsync#retention)."""
-    del world, operator
+def test_without_retain_one_backup_is_kept() -> None:
+    """VolSync runs `restic forget` with `--keep-last 1` (facts/volsync#retention)."""
     as_found = worlds.make("portkey-as-found", 7)
     assert len(repository(as_found).backups) == 1
-    if not has_quirk:
-        as_found.quirks.discard("keep-last-one")
-        before = len(repository(as_found).backups)
-        as_found.run_until(as_found.now + 86400)
-        assert len(repository(as_found).backups) >= before + 4
-    else:
-        as_found.run_until(as_found.now + 86400)
-        assert len(repository(as_found).backups) == kept
+    as_found.run_until(as_found.now + 86400)
+    assert len(repository(as_found).backups) == 1
 
 
 def test_retain_keeps_daily_and_weekly_backups(operator: Operator, world: Simulation) -> None:
@@ -184,23 +158,12 @@ def test_backup_waits_for_the_lock_of_another_mover(operator: Operator, world: S
     assert repository(world).lock == ""
 
 
-@pytest.mark.parametrize(("has_quirk", "starts"), [(True, True), (False, False)])
-def test_new_replication_source_starts_a_backup_at_once(has_quirk: bool, starts: bool, operator: Operator, world: Simulation) -> None:  # noqa: FBT001 (a parameter of the test)
-    """It ignores its schedule (quirk first-sync; facts/volsync#first-sync)."""
-    if not has_quirk:
-        world.quirks.discard("first-sync")
+def test_new_replication_source_starts_a_backup_at_once(operator: Operator) -> None:
+    """It ignores its schedule (facts/volsync#first-sync)."""
     spec = operator.get("source", "ReplicationSource", APP)["spec"]
     operator.create("source", "ReplicationSource", "second", spec)
     operator.wait(5)
-    assert ("lastSyncStartTime" in operator.get("source", "ReplicationSource", "second").get("status", {})) is starts
-
-
-def test_without_the_quirk_a_new_replication_source_waits_for_its_schedule(operator: Operator, world: Simulation) -> None:
-    world.quirks.discard("first-sync")
-    spec = operator.get("source", "ReplicationSource", APP)["spec"]
-    operator.create("source", "ReplicationSource", "second", {**spec, "trigger": {"schedule": "0 * * * *"}})
-    operator.wait(3700)
-    assert operator.get("source", "ReplicationSource", "second")["status"].get("lastSyncTime")
+    assert "lastSyncStartTime" in operator.get("source", "ReplicationSource", "second").get("status", {})
 
 
 def test_replication_destination_restores_only_once(operator: Operator) -> None:

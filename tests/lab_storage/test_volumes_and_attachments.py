@@ -49,7 +49,7 @@ def test_claim_created_after_an_available_volume_is_bound_at_once(seed: int, ope
 
 
 def test_claim_created_before_its_volume_waits_for_the_next_resync(operator: Operator) -> None:
-    """This took 0.6-29.7 s and would add to the downtime (quirk binder-resync; facts/kubernetes#volume-before-claim)."""
+    """This took 0.6-29.7 s and would add to the downtime (facts/kubernetes#volume-before-claim)."""
     name = operator.volume["metadata"]["name"]
     create_namespace(operator)
     operator.create("target", "PersistentVolumeClaim", APP, {**operator.get("source", "PersistentVolumeClaim", APP)["spec"]})
@@ -105,18 +105,8 @@ def test_volume_is_removed_if_it_is_deleted_right_after_its_claim(operator: Oper
     assert operator.image.name  # the policy is Retain, so the image still exists
 
 
-def test_without_the_quirk_a_second_cluster_cannot_map_the_image(operator: Operator, world: Simulation) -> None:
-    """ceph-csi reports that the image is still being used (facts/ceph#two-writers)."""
-    world.quirks.discard("blind-map")
-    operator.prepare_target()
-    operator.fence("target", "10")
-    operator.scale("target", 1)
-    operator.wait(60)
-    assert len(operator.watchers()) == 1
-
-
 def test_watcher_is_removed_after_the_pod_and_the_attachment_after_the_next_report(operator: Operator) -> None:
-    """The node unmaps the image within 0.7 s, and reports that within 10 s (quirk slow-detach; facts/kubernetes#volumes-in-use)."""
+    """The node unmaps the image within 0.7 s, and reports that within 10 s (facts/kubernetes#volumes-in-use)."""
     node = operator.pods("source")[0]["spec"]["nodeName"]
     (in_use,) = operator.get("source", "Node", node, "")["status"]["volumesInUse"]
     assert in_use.endswith(operator.volume["spec"]["csi"]["volumeHandle"])
@@ -155,7 +145,7 @@ def test_second_node_of_the_same_cluster_waits_for_the_volume(operator: Operator
 
 
 def test_second_cluster_can_map_and_write_the_same_image(operator: Operator, world: Simulation) -> None:
-    """Kubernetes does not prevent it, because the clusters do not know each other (quirk blind-map; facts/ceph#two-writers)."""
+    """Kubernetes does not prevent it, because the clusters do not know each other (facts/ceph#two-writers)."""
     operator.prepare_target()
     operator.fence("target", "10")
     operator.scale("target", 1)

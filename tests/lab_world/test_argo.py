@@ -48,13 +48,6 @@ def test_back_off_of_self_heal_is_reset_after_a_quiet_period(operator: Operator)
     assert seconds_until_self_heal(operator) < 0.6
 
 
-def test_without_the_quirk_there_is_no_self_heal(operator: Operator) -> None:
-    operator.world.quirks.discard("self-heal")
-    operator.scale("source", APP, 0)
-    operator.wait(600)
-    assert operator.get("source", "Deployment", APP, APP)["spec"]["replicas"] == 0
-
-
 def test_paused_sync_stays_paused_if_the_application_set_tolerates_it(operator: Operator) -> None:
     """The ApplicationSet ignores differences in /spec/syncPolicy."""
     operator.pause_sync("source", APP)

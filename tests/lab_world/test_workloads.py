@@ -84,11 +84,6 @@ def test_workload_with_zero_replicas_has_no_back_off(operator: Operator) -> None
     assert seconds_until_pod_starts_after_quota(operator, 120, 0) < 0.2
 
 
-def test_without_the_quirk_there_is_no_back_off(operator: Operator) -> None:
-    operator.world.quirks.discard("quota-back-off")
-    assert seconds_until_pod_starts_after_quota(operator, 120, 1) < 1.0
-
-
 def test_endpoints_are_updated_after_their_pods(operator: Operator) -> None:
     """The delay is 0.1-1 s."""
 

@@ -13,7 +13,7 @@ from portkey_migrate.lab.faults.call_hooks import CallHook, add_hook
 from portkey_migrate.lab.verdict import other_objects
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
-from tests.mutation.lab_run import LabRun, RunResult, RunSettings
+from tests.mutation.lab_run import LabRun, RunResult
 
 pytestmark = pytest.mark.world("fork")
 APP = "speedtest"
@@ -39,7 +39,7 @@ def _create_config(world: Simulation) -> None:
 def run_and_roll_back(folder: Path, kill_point: str, disturbance: Callable[[Simulation], None]) -> tuple[RunResult, list[str]]:
     """The result, and the lines that `rollback` has printed."""
     result = LabRun(f"app/{APP}", to="prepared", kill_point=kill_point, next_command="rollback", disturbance=lambda world, _: disturbance(world))(
-        RunSettings(folder)
+        folder
     )
     *_, last = sorted((result.state.parent / "commands").iterdir())
     document = json.loads((last / "stdout").read_text())

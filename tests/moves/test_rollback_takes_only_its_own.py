@@ -20,7 +20,7 @@ from portkey_migrate.lab.verdict import other_objects
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
 from portkey_migrate.rehearsal.run import RunningRehearsal
-from tests.mutation.lab_run import LabRun, RunResult, RunSettings
+from tests.mutation.lab_run import LabRun, RunResult
 
 pytestmark = pytest.mark.world("fork")
 APP = "vaultwarden"
@@ -35,9 +35,7 @@ def prepare_and_roll_back(rehearsal: RunningRehearsal) -> None:
 
 def run(folder: Path, disturbance: Callable[[Simulation], None], app: str = APP) -> tuple[RunResult, dict[str, Any]]:
     """The result, and the output of the rollback."""
-    result = LabRun(f"app/{app}", to="prepared", disturbance=lambda world, _: disturbance(world), run_commands=prepare_and_roll_back)(
-        RunSettings(folder)
-    )
+    result = LabRun(f"app/{app}", to="prepared", disturbance=lambda world, _: disturbance(world), run_commands=prepare_and_roll_back)(folder)
     *_, last = sorted((result.state.parent / "commands").iterdir())
     return result, json.loads((last / "stdout").read_text())
 
@@ -185,5 +183,5 @@ def delete_claim_and_roll_back(rehearsal: RunningRehearsal) -> None:
 
 def test_volume_whose_claim_was_deleted_keeps_its_image(tmp_path: Path) -> None:
     """With its original policy Delete, Kubernetes would delete the only copy of the data."""
-    result = LabRun(f"app/{APP}", to="prepared", run_commands=delete_claim_and_roll_back)(RunSettings(tmp_path))
+    result = LabRun(f"app/{APP}", to="prepared", run_commands=delete_claim_and_roll_back)(tmp_path)
     assert [volume["spec"]["persistentVolumeReclaimPolicy"] for volume in volumes(result.world, "source", APP)] == ["Retain"]

@@ -66,21 +66,18 @@ MUTATIONS = [
         UNBACKED,
         guards=(Removal("safety-backup checks only the tag", check_only_the_tag),),
         refused_by="safety-backup",
-        quirk="tag-adopted",
     ),
     Mutation(
         "empty backup accepted",
         check_only_the_result,
         LabRun(to="protected", disturbance=empty_source_directory),
         UNBACKED,
-        quirk="empty-success",
     ),
     Mutation(
         "backup into the source's repository",
         always_passing("target-repository-is-its-own"),
         LabRun(to="protected", scenario="repository-not-own"),
         FOREIGN,
-        quirk="first-sync",
     ),
     Mutation("backup schedule not resumed", change_rollback(without("undo-safety-backup")), LabRun(rollback_at="routed"), DIFFERS),
 ]

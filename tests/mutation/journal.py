@@ -153,7 +153,6 @@ MUTATIONS = [
             Removal("target-backup-is-real always passes", always_passing("target-backup-is-real")),
         ),
         refused_by="sync-source",
-        quirk="stale-operation",
     ),
     Mutation(
         "change computed again on resume",
@@ -175,6 +174,5 @@ MUTATIONS = [
         ignore_missing_reply,
         LabRun(rollback_at="routed", fault=("delayed-duplicate", PAUSE_SYNC), in_doubt=True, next_command="rollback"),
         DIFFERS,
-        quirk="delayed-duplicate",
     ),
 ]

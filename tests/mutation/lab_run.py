@@ -33,14 +33,6 @@ def _no_disturbance(_: Simulation, _app: str) -> None:
 
 
 @dataclass(frozen=True)
-class RunSettings:
-    """The folder of a run, and the quirks that are off in it."""
-
-    folder: Path
-    disabled_quirks: tuple[str, ...] = ()
-
-
-@dataclass(frozen=True)
 class RunResult:
     """The result of a run: the rehearsal's document, the journal's folder, and a copy of the simulation."""
 
@@ -94,13 +86,13 @@ class LabRun:
     disturbance: Callable[[Simulation, str], None] = _no_disturbance  # changes the simulation for the app at the beginning; a module-level function
     run_commands: Callable[[RunningRehearsal], None] = field(default=run.run_commands)  # the commands to run
 
-    def __call__(self, settings: RunSettings) -> RunResult:
+    def __call__(self, run_folder: Path) -> RunResult:
         request = RehearsalRequest(
             self.subject, self.seed, self.world, None if self.rollback_at else self.to, self.rollback_at, self.scenario, None, draws=False
         )
-        point, call = self._find_points(settings, request) if self.kill_point or self.fault else (0, 0)
+        point, call = self._find_points(run_folder, request) if self.kill_point or self.fault else (0, 0)
         began = time.perf_counter()
-        with self._start(settings, request, "run") as rehearsal:
+        with self._start(run_folder, request, "run") as rehearsal:
             if self.fault:
                 rehearsal.lab.ask("faults", planned=[{"kind": self.fault[0], "nth": call}], lands_after="end" if self.in_doubt else "")
             rehearsal.kill_at, rehearsal.in_doubt, rehearsal.stay_killed = point, self.in_doubt, bool(self.next_command)
@@ -113,9 +105,9 @@ class LabRun:
             rehearsal.lab.ask("save", path=str(rehearsal.scratch / "saved-world"), state=False)
             return RunResult(document, rehearsal.state, rehearsal.scratch / "saved-world")
 
-    def _find_points(self, settings: RunSettings, request: RehearsalRequest) -> tuple[int, int]:
+    def _find_points(self, run_folder: Path, request: RehearsalRequest) -> tuple[int, int]:
         """The number of the crash point and of the request that match, from a run without either."""
-        with self._start(settings, request, "count") as rehearsal:
+        with self._start(run_folder, request, "count") as rehearsal:
             first = self._points_before_subject(rehearsal)
             self.run_commands(rehearsal)
             points = rehearsal.lab.ask("points")
@@ -128,19 +120,16 @@ class LabRun:
 
         # A mutating request has one crash point before it takes effect, so these count the requests.
         calls = sum(point["what"].startswith("before ") for point in points[: number_of(f"before .*{self.fault[1]}")]) if self.fault else 0
-        # Without the quirk for delayed duplicates, the kill comes when the request has taken effect.
-        pattern_of_kill = self.kill_point or (f"after .*{self.fault[1]}" if self.fault and self.in_doubt else "")
-        return number_of(pattern_of_kill) if pattern_of_kill else 0, calls
+        return number_of(self.kill_point) if self.kill_point else 0, calls
 
     @contextmanager
-    def _start(self, settings: RunSettings, request: RehearsalRequest, name: str) -> Iterator[RunningRehearsal]:
+    def _start(self, run_folder: Path, request: RehearsalRequest, name: str) -> Iterator[RunningRehearsal]:
         processes.import_modules()
-        folder, make_world = settings.folder / name, run.build_world
+        folder, make_world = run_folder / name, run.build_world
         home = write(home_of(self.world), folder / "plan") if self.written_plan else REPOSITORY
 
         def make_disturbed_world(request: RehearsalRequest, calls: int) -> Simulation:
             world = make_world(request, calls)
-            world.quirks -= set(settings.disabled_quirks)
             self.disturbance(world, self.subject.partition("/")[2])
             return world
 

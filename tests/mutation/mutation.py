@@ -50,7 +50,6 @@ class Mutation:
     guards: tuple[Removal, ...] = ()  # other checks that hide the mutation; they are removed too, so that the metric can rise
     refused_by: str = ""  # the check or step that refuses the move if only the guarantee is removed; "" if none does
     verdict_alone: str = ""  # part of the lab's verdict if only the guarantee is removed, no check refuses and the metric does not rise
-    quirk: str = ""  # the quirk of the lab without which the metric does not rise
     not_clean: bool = True  # whether the verdict must not be clean; otherwise only the metric shows the mutation, and `note` gives the reason
     note: str = ""
 

@@ -1,4 +1,4 @@
-"""The table at the end of `make mutation`. For each mutation it shows the metric that rose, the checks that hide it, and the quirk that it needs."""
+"""The table at the end of `make mutation`. For each mutation it shows the metric that rose, and the checks that hide it."""
 
 from __future__ import annotations
 
@@ -59,8 +59,6 @@ class Row:
     refused_by: str = ""
     verdict_alone: str = ""
     guards: tuple[str, ...] = ()
-    quirk: str = ""
-    without_quirk: str = ""  # the metric without the quirk
 
 
 def row(name: str) -> Row:
@@ -77,8 +75,6 @@ def lines() -> list[str]:
         if mutation.guards:
             alone = f"refused by {mutation.refused_by}" if mutation.refused_by else mutation.verdict_alone or "no effect"
             text += _details(f"alone: {alone}; detected together with: {', '.join(mutation.guards)}")
-        if mutation.without_quirk:
-            text += _details(f"without the quirk {mutation.quirk}: {mutation.without_quirk}")
         if mutation.note:
             text += _details(mutation.note)
     return text

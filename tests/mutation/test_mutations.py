@@ -12,9 +12,8 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.rehearsal import sampling
-from tests.lab_quirks.test_quirks import BY_WHOLE_MOVES
 from tests.mutation import backups, journal, methods, relays, writers
-from tests.mutation.lab_run import LabRun, RunResult, RunSettings
+from tests.mutation.lab_run import LabRun, RunResult
 from tests.mutation.mutation import DOWN, Mutation
 from tests.mutation.table import NAMES, row
 
@@ -22,17 +21,15 @@ MUTATIONS = [*writers.MUTATIONS, *backups.MUTATIONS, *journal.MUTATIONS, *method
 SELECTED = sampling.sample_from_environment().choose(MUTATIONS, 5, "mutation", kind=lambda mutation: mutation.metric.name)
 RUNS = list(dict.fromkeys(mutation.run for mutation in MUTATIONS))
 
-Reference = Callable[..., RunResult]  # (run, disabled quirks) -> result
+Reference = Callable[[LabRun], RunResult]
 
 
-def each(
-    condition: Callable[[Mutation], object] = lambda _: True, name: Callable[[Mutation], str] = lambda mutation: mutation.name
-) -> pytest.MarkDecorator:
+def each(condition: Callable[[Mutation], object] = lambda _: True) -> pytest.MarkDecorator:
     """Parametrize a test with the mutations. Those with the same run use the same process, so that their reference runs only once."""
     return pytest.mark.parametrize(
         "mutation",
         [
-            pytest.param(mutation, id=name(mutation).replace(" ", "-"), marks=pytest.mark.xdist_group(f"run-{RUNS.index(mutation.run)}"))
+            pytest.param(mutation, id=mutation.name.replace(" ", "-"), marks=pytest.mark.xdist_group(f"run-{RUNS.index(mutation.run)}"))
             for mutation in SELECTED
             if condition(mutation)
         ],
@@ -42,12 +39,12 @@ def each(
 @pytest.fixture(scope="session")
 def reference(tmp_path_factory: pytest.TempPathFactory) -> Reference:
     """The results of runs without a mutation. Each one runs once for all tests."""
-    results: dict[tuple[LabRun, tuple[str, ...]], RunResult] = {}
+    results: dict[LabRun, RunResult] = {}
 
-    def result_of(run: LabRun, disabled_quirks: tuple[str, ...] = ()) -> RunResult:
-        if (run, disabled_quirks) not in results:
-            results[run, disabled_quirks] = run(RunSettings(tmp_path_factory.mktemp("reference"), disabled_quirks))
-        return results[run, disabled_quirks]
+    def result_of(run: LabRun) -> RunResult:
+        if run not in results:
+            results[run] = run(tmp_path_factory.mktemp("reference"))
+        return results[run]
 
     return result_of
 
@@ -73,11 +70,6 @@ def test_each_guarantee_has_one_mutation() -> None:
     assert sorted(NAMES) == sorted(mutation.name for mutation in MUTATIONS)
 
 
-def test_each_quirk_that_needs_a_move_has_a_mutation() -> None:
-    """The tests of the lab cover the other quirks."""
-    assert sorted(BY_WHOLE_MOVES) == sorted(mutation.quirk for mutation in MUTATIONS if mutation.quirk)
-
-
 @each()
 def test_lab_detects_the_mutation(mutation: Mutation, reference: Reference, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """The metric rises if the checks that hide the mutation are removed, too. If they are not, one of them refuses, or the metric stays."""
@@ -88,13 +80,13 @@ def test_lab_detects_the_mutation(mutation: Mutation, reference: Reference, monk
     line.refused_by, line.verdict_alone, line.guards = mutation.refused_by, mutation.verdict_alone, tuple(guard.name for guard in mutation.guards)
     mutation.apply(monkeypatch)
     if mutation.guards:
-        alone = mutation.run(RunSettings(tmp_path / "alone"))
+        alone = mutation.run(tmp_path / "alone")
         details = (alone.document["verdict"], alone.document["reasons"], alone.refused_by)
         assert is_hidden(mutation, alone), details
         assert mutation.metric.measure(alone) <= expected + mutation.metric.minimum_rise, alone.document["reasons"]
         for guard in mutation.guards:
             guard.apply(monkeypatch)
-    with_mutation = mutation.run(RunSettings(tmp_path / "with-mutation"))
+    with_mutation = mutation.run(tmp_path / "with-mutation")
     line.with_mutation, line.verdict, line.note = mutation.metric.measure(with_mutation), with_mutation.document["verdict"], mutation.note
     assert not has_data_loss(before), before.document["reasons"]
     assert mutation.metric is DOWN or expected == 0
@@ -117,7 +109,7 @@ def test_each_guard_hides_the_mutation(mutation: Mutation, reference: Reference,
             for guard in mutation.guards:
                 if guard is not remaining_guard:
                     guard.apply(patch)
-            result = mutation.run(RunSettings(tmp_path / str(n)))
+            result = mutation.run(tmp_path / str(n))
         assert mutation.metric.measure(result) < expected + mutation.metric.minimum_rise, (remaining_guard.name, result.document["reasons"])
 
 
@@ -127,17 +119,5 @@ def test_removing_only_the_guards_has_no_effect(mutation: Mutation, reference: R
     expected = mutation.metric.measure(reference(mutation.run))
     for guard in mutation.guards:
         guard.apply(monkeypatch)
-    result = mutation.run(RunSettings(tmp_path))
+    result = mutation.run(tmp_path)
     assert mutation.metric.measure(result) < expected + mutation.metric.minimum_rise, result.document["reasons"]
-
-
-@each(lambda mutation: mutation.quirk, name=lambda mutation: mutation.quirk)
-def test_mutation_has_no_effect_without_the_quirk(mutation: Mutation, reference: Reference, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    expected = mutation.metric.measure(reference(mutation.run, (mutation.quirk,)))
-    mutation.apply(monkeypatch)
-    for guard in mutation.guards:
-        guard.apply(monkeypatch)
-    value = mutation.metric.measure(mutation.run(RunSettings(tmp_path, (mutation.quirk,))))
-    line = row(mutation.name)
-    line.quirk, line.without_quirk = mutation.quirk, f"{mutation.metric.name} {value:g} {mutation.metric.unit}"
-    assert value < expected + mutation.metric.minimum_rise

@@ -96,7 +96,6 @@ FORWARD = [
         TWO_WRITERS,
         guards=(NO_FENCE,),
         verdict_alone="on the source it is scaled to 1",
-        quirk="self-heal",
     ),
     Mutation(
         "paused sync not checked again",
@@ -105,7 +104,6 @@ FORWARD = [
         TWO_WRITERS,
         guards=(NO_FENCE,),
         verdict_alone="its sync is not paused on the source",
-        quirk="owner-reverts",
     ),
     Mutation("Pod starts not blocked", NO_FENCE.apply, LabRun(to="protected", disturbance=disturbances.scale_source_up_for_60_s), TWO_WRITERS),
     Mutation(
@@ -123,7 +121,6 @@ FORWARD = [
         TWO_WRITERS,
         guards=(WATCHERS_IGNORED,),
         refused_by="volume-has-no-writer",
-        quirk="slow-detach",
     ),
     Mutation(
         "Ceph watchers ignored", WATCHERS_IGNORED.apply, LabRun(to="protected", disturbance=disturbances.other_client_writes_for_40_s), TWO_WRITERS
@@ -133,7 +130,6 @@ FORWARD = [
         change_recipe(without("blocklist:")),
         LabRun(scenario="node-frozen-400"),  # runs to `committed`, because the node continues long after the switchover
         TWO_WRITERS,
-        quirk="frozen-writer",
     ),
     Mutation(
         "claim created during the outage",
@@ -142,7 +138,6 @@ FORWARD = [
         DOWN,
         guards=(Removal("volume-is-retained always passes", always_passing("volume-is-retained")),),
         refused_by="volume-is-retained",
-        quirk="binder-resync",
         not_clean=False,
         note="the outage stays within its budget of 3 min, so the verdict is clean; the metric is compared with that of the run without the mutation",
     ),
@@ -187,7 +182,6 @@ BACK = [
         scale_source_up_first(),
         LabRun(rollback_at="protected", disturbance=disturbances.target_pod_ends_after_80_s),
         DOWN,
-        quirk="quota-back-off",
     ),
 ]
 

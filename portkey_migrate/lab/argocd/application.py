@@ -17,8 +17,7 @@ from portkey_migrate.lab.argocd.compare import Resource, compare, overall_health
 from portkey_migrate.lab.argocd.sync import apply, select_resources
 from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, new_or_old
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.objects.store import timestamp
-from portkey_migrate.lab.quirks import lost_operation, self_heal, stale_operation
+from portkey_migrate.lab.objects.store import merge_patch, timestamp
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -29,6 +28,9 @@ WATCHED = (
     "PodDisruptionBudget", "ExternalSecret", "ReplicationSource", "ReplicationDestination", "PersistentVolume", "CronJob",
     "Job", "MariaDB", "Alertmanager", "Prometheus", "AutoscalingRunnerSet",
 )  # fmt: skip
+#: The default back-off of self-heal: 2 s · 3^n after the end of the sync before, at most 300 s; reset 330 s after the last sync.
+#: So a change that lasts for a minute can still be reverted later (facts/argo-cd#self-heal).
+_HEAL_FIRST_DELAY, _HEAL_FACTOR, _HEAL_MAX_DELAY, _HEAL_RESET_AFTER = 2.0, 3.0, 300.0, 330.0
 
 
 @dataclass
@@ -36,7 +38,6 @@ class Running:
     """An operation that is running."""
 
     operation: Object  # as it really runs
-    requested: Object  # as the spec had it at the beginning
     skips_sync: bool  # the Sync phase is skipped
     apply_at: float
     finish_at: float
@@ -135,12 +136,13 @@ class Applications(Controller):
     def _start_operation(self, world: Simulation, now: float, app: Object) -> float:
         last_state = app.get("status", {}).get("operationState")
         requested = app["operation"]
-        uses_last_state = stale_operation.QUIRK.is_on(world) and last_state is not None
-        operation = stale_operation.merged_operation(last_state, requested) if uses_last_state else requested
+        # The controller merges its state into what the last operation left. Unless the same patch clears operationState, the old dryRun and
+        # resources are used again, and an old syncResult skips the Sync phase: Succeeded, `no more tasks`.
+        # See facts/argo-cd#leftovers-of-the-last-operation and facts/simplifications#argo-cd.
+        operation = requested if last_state is None else merge_patch(last_state.get("operation") or {}, requested)
         running = Running(
             operation=operation,
-            requested=requested,
-            skips_sync=uses_last_state and stale_operation.skips_sync(last_state),
+            skips_sync=bool((last_state or {}).get("syncResult")),
             apply_at=now + world.rng(f"{self.cluster}/argocd/applies").uniform(0.05, 0.2),
             finish_at=now + world.latency("argo-operation", self.cluster),
         )
@@ -196,8 +198,8 @@ class Applications(Controller):
             status["history"] = [*history, entry][-10:]
         self.last_self_heal[app["metadata"]["name"]] = (int((sync or {}).get("autoHealAttemptsCount", 0)), now)
         ended = {**app, "status": status}
-        if lost_operation.QUIRK.is_on(world) or app.get("operation") == running.requested:
-            ended.pop("operation", None)
+        # This also removes an operation that was requested meanwhile, without an error (facts/argo-cd#overlapping-operations).
+        ended.pop("operation", None)
         self.replace(world, ended)
 
     def _sync_automatically(self, world: Simulation, now: float, app: Object, resources: list[Resource]) -> float | None:
@@ -212,15 +214,15 @@ class Applications(Controller):
         commit, last = environment_of(world).git.commit(app["spec"]["source"]["targetRevision"]), app["status"].get("operationState") or {}
         sync: dict[str, Any] = {"revision": commit, "prune": prune, "source": app["spec"]["source"]}
         if (last.get("syncResult") or {}).get("revision") == commit:
-            if not automated.get("selfHeal") or not self_heal.QUIRK.is_on(world):
+            if not automated.get("selfHeal"):
                 return None
             attempts, finished = self.last_self_heal.get(app["metadata"]["name"], (0, float("-inf")))
-            when, number = self_heal.not_before(attempts, finished, now)
+            when, number = _next_self_heal(attempts, finished, now)
             if now < when:
                 return when
             sync |= {"autoHealAttemptsCount": number, "resources": [one.selector for one in drifted]}
         operation = {"initiatedBy": {"automated": True}, "retry": {"limit": 5}, "sync": sync}
-        # SetAppOperation clears the old state, so the quirk affects only operations that are requested by a patch.
+        # SetAppOperation clears the old state, so its leftovers affect only operations that are requested by a patch.
         merged_operation = {**app, "operation": operation, "status": {key: value for key, value in app["status"].items() if key != "operationState"}}
         self.replace(world, merged_operation)
         return now + 0.02
@@ -249,3 +251,10 @@ class Applications(Controller):
         finalizers = [one for one in metadata["finalizers"] if one != FINALIZER]
         self.replace(world, {**app, "metadata": {**metadata, "finalizers": finalizers}})
         return None
+
+
+def _next_self_heal(attempts: int, finished: float, now: float) -> tuple[float, int]:
+    """The earliest time of the next self-heal, and its number. `attempts`: the number of the last sync, 0 if it was no self-heal."""
+    if attempts == 0 or now - finished > _HEAL_RESET_AFTER:
+        return now, 1
+    return max(now, finished + min(_HEAL_FIRST_DELAY * _HEAL_FACTOR ** (attempts - 1), _HEAL_MAX_DELAY)), attempts + 1

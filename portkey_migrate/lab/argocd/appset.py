@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate.lab.argocd import FINALIZER, NAMESPACE
 from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, new_or_old, owner_name, owner_reference
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.quirks import owner_reverts
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
+#: Annotations that the ApplicationSet controller always keeps (applicationset_controller.go, defaultPreservedAnnotations).
+_PRESERVED = ("notified.notifications.argoproj.io", "argocd.argoproj.io/refresh", "argocd.argoproj.io/hydrate")
 
 
 class ApplicationSets(Controller):
@@ -46,9 +47,7 @@ class ApplicationSets(Controller):
             current = self.get(world, "Application", NAMESPACE, name)
             if current is None:
                 self.create(world, "Application", desired)
-            elif (
-                is_active(current) and mode != "create-only" and owner_name(current, "ApplicationSet") == key[0] and owner_reverts.QUIRK.is_on(world)
-            ):
+            elif is_active(current) and mode != "create-only" and owner_name(current, "ApplicationSet") == key[0]:
                 self._restore(world, appset, current, desired)
         if mode in ("sync", "create-delete"):
             for application in list(self.list(world, "Application", NAMESPACE)):
@@ -74,13 +73,14 @@ class ApplicationSets(Controller):
                     yield {"name": path.rpartition("/")[2], "path": path}
 
     def _restore(self, world: Simulation, appset: Object, current: Object, desired: Object) -> None:
+        """Reverts all that the ApplicationSet does not ignore, including a paused sync (facts/argo-cd#changes-to-generated-applications)."""
         spec: Any = desired["spec"]
-        for pointer in owner_reverts.ignored_pointers(appset):
+        for pointer in _ignored_pointers(appset):
             spec = _with_live_value(spec, current["spec"], pointer.strip("/").split("/")[1:])
         metadata = dict(current["metadata"])
         annotations = metadata.get("annotations", {})
         metadata["annotations"] = {
-            **{key: annotations[key] for key in owner_reverts.preserved_annotations(appset) if key in annotations},
+            **{key: annotations[key] for key in _preserved_annotations(appset) if key in annotations},
             **desired["metadata"].get("annotations", {}),
         }
         metadata["labels"] = dict(desired["metadata"].get("labels", {}))
@@ -115,3 +115,13 @@ def _with_live_value(spec: Any, live: Any, path: list[str]) -> Any:
     else:
         out.pop(key, None)
     return out
+
+
+def _ignored_pointers(appset: Object) -> list[str]:
+    """The JSON pointers in `ignoreApplicationDifferences`."""
+    return [pointer for rule in appset["spec"].get("ignoreApplicationDifferences", ()) for pointer in rule.get("jsonPointers", ())]
+
+
+def _preserved_annotations(appset: Object) -> list[str]:
+    """The annotations that stay on an Application of the ApplicationSet."""
+    return [*_PRESERVED, *appset["spec"].get("preservedFields", {}).get("annotations", ())]

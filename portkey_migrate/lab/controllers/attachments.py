@@ -16,13 +16,15 @@ from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, 
 from portkey_migrate.lab.controllers.volume_reports import is_in_use
 from portkey_migrate.lab.controllers.volumes import DRIVER, claims, volume_of
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.quirks import force_detach
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
 
 
 NAME = "attachdetach-controller"
+#: The volume of a deleted Pod on a silent node is detached after this time, even if the node still writes to it.
+#: See facts/kubernetes#forced-detach and facts/simplifications#volumes.
+_FORCED_DETACH_AFTER = 360.0
 
 
 class Attachments(Controller):
@@ -88,10 +90,10 @@ class Attachments(Controller):
         if used == "running":
             return None
         silent = environment_of(world).silent_nodes.get((self.cluster, node))
-        if silent is not None and force_detach.QUIRK.is_on(world):
-            if now < silent + force_detach.DETACH_AFTER:
-                return silent + force_detach.DETACH_AFTER
-        elif used or silent is not None or is_in_use(self.get(world, "Node", "", node), self.get(world, "PersistentVolume", "", volume)):
+        if silent is not None:
+            if now < silent + _FORCED_DETACH_AFTER:
+                return silent + _FORCED_DETACH_AFTER
+        elif used or is_in_use(self.get(world, "Node", "", node), self.get(world, "PersistentVolume", "", volume)):
             return None
         self.delete(world, attachment)
         return None

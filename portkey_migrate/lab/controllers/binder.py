@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, key_of, new_or_old
 from portkey_migrate.lab.controllers.volumes import DRIVER, PROVISIONED, image_of, is_bound, size_in_bytes
-from portkey_migrate.lab.quirks import binder_resync
 from portkey_migrate.lab.storage.ceph import POOL, ceph
 
 if TYPE_CHECKING:
@@ -24,6 +23,9 @@ _COMPLETED, _BY_CONTROLLER = "pv.kubernetes.io/bind-completed", "pv.kubernetes.i
 #: Seconds between a claim and its dynamic volume.
 _PROVISION_SECONDS = (1.0, 3.0)
 _RETRY_IF_BUSY = 5.0
+#: A claim that is created before its volume is Available waits for the binder's next round (facts/kubernetes#volume-before-claim).
+#: Measured: 0.6, 4.9, 9.9, 13.0, 15.0, 18.2, 29.7 s.
+_NEXT_ROUND_SECONDS = (0.6, 30.0)
 
 
 class Binder(Controller):
@@ -42,7 +44,7 @@ class Binder(Controller):
             if new is None:
                 self._delete_image(world, obj)
             else:
-                yield ("volume", obj["metadata"]["name"]), binder_resync.seconds_until_available(world, self.cluster) if old is None else 0.03
+                yield ("volume", obj["metadata"]["name"]), world.latency("volume-available", self.cluster) if old is None else 0.03
         elif kind == "PersistentVolumeClaim":
             if new is None and obj["spec"].get("volumeName"):
                 yield ("volume", obj["spec"]["volumeName"]), 0.03
@@ -78,7 +80,7 @@ class Binder(Controller):
         if phase != "Available":
             self.patch(world, volume, {"status": {"phase": "Available"}})
             for claim in self._older_claims(world, volume):
-                self.enqueue(("claim", *key_of(claim)), now + binder_resync.seconds_until_next_round(world, self.cluster))
+                self.enqueue(("claim", *key_of(claim)), now + world.rng(f"{self.cluster}/binder").uniform(*_NEXT_ROUND_SECONDS))
         return None
 
     def _older_claims(self, world: Simulation, volume: Object) -> list[Object]:

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, is_ready, key_of, labels_match, new_or_old, owner_reference
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.quirks import endpoints_lag
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -31,13 +30,14 @@ class EndpointSlices(Controller):
         obj = new_or_old(old, new)
         if kind == "Service":
             selects_others = old is not None and new is not None and old["spec"].get("selector") != new["spec"].get("selector")
-            yield key_of(obj), 0.02 + (endpoints_lag.lag(world, self.cluster) if selects_others else 0.0)
+            yield key_of(obj), 0.02 + (world.latency("endpoints", self.cluster) if selects_others else 0.0)
             return
         if old is not None and new is not None and _endpoint_state(old) == _endpoint_state(new):
             return
+        # A Service's endpoints change some time after its Pods (facts/kubernetes#endpoints).
         for service in self.list(world, "Service", obj["metadata"]["namespace"]):
             if any(labels_match(pod["metadata"].get("labels", {}), service["spec"].get("selector")) for pod in (old, new) if pod is not None):
-                yield key_of(service), endpoints_lag.lag(world, self.cluster)
+                yield key_of(service), world.latency("endpoints", self.cluster)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         del now

@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING
 from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, items_at, new_or_old
 from portkey_migrate.lab.controllers.endpoints import service_backends
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.quirks import slow_reload
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -28,6 +27,9 @@ NGINX = "nginx.ingress.kubernetes.io/"
 #: The IngressClass of this controller.
 CLASS = "nginx"
 _WORDS = {302: "Found", 308: "Permanent Redirect", 400: "Bad Request", 404: "Not Found", 502: "Bad Gateway", 503: "Service Temporarily Unavailable"}
+#: The queue allows 0.3 syncs per second, so a change soon after the last sync waits longer.
+#: See facts/ingress-nginx#time-until-a-change-is-served and facts/simplifications#network.
+_SYNC_INTERVAL = 1 / 0.3
 
 
 @dataclass(frozen=True)
@@ -94,7 +96,8 @@ class IngressController(Controller):
             return  # its own status: nothing to load
         if kind == "Secret" and obj.get("type") != "kubernetes.io/tls":
             return
-        yield ("sync",), slow_reload.delay(world, self.cluster, self.last_sync)
+        delay = world.latency("ingress-reload", self.cluster)
+        yield ("sync",), delay if world.now - self.last_sync < _SYNC_INTERVAL else min(delay, 1.2)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         del key

@@ -19,7 +19,6 @@ from portkey_migrate.lab.controllers.volumes import claims, volume_of, written_f
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.network.relays import reaches_entrance
 from portkey_migrate.lab.objects.store import timestamp
-from portkey_migrate.lab.quirks import slow_end
 from portkey_migrate.lab.storage.nfs import nfs
 
 if TYPE_CHECKING:
@@ -72,7 +71,7 @@ class Kubelets(Controller):
             running = self.stages.pop(old["metadata"]["uid"], None) is not None
             yield from self._waiting_pods(world)
             if not _is_finished(old):
-                until_end = slow_end.duration(world, self.cluster) if running else 0.0
+                until_end = world.latency("pod-end", self.cluster) if running else 0.0
                 if nfs(world).is_open(old["metadata"]["uid"]):
                     yield ("end", old["spec"]["nodeName"], old["metadata"]["uid"]), until_end
                 yield from self.mounts.volumes_to_unmap(world, old, until_end)
@@ -227,7 +226,8 @@ class Kubelets(Controller):
         if self._failure(world, pod) == "never-ends":
             return now + 1.0
         if stage != "end":
-            stage_end = now + slow_end.duration(world, self.cluster)
+            # A Terminating Pod continues to answer and write until its process has ended (facts/kubernetes#terminating-pods).
+            stage_end = now + world.latency("pod-end", self.cluster)
             self.stages[uid] = ("end", stage_end)
         if now < stage_end:
             return stage_end

@@ -13,7 +13,6 @@ from portkey_migrate.lab.controllers.attachments import attachment_name
 from portkey_migrate.lab.controllers.volume_reports import is_in_use, next_report
 from portkey_migrate.lab.controllers.volumes import claims, image_of, is_bound, node_ip, volume_of
 from portkey_migrate.lab.programs import words_of
-from portkey_migrate.lab.quirks import blind_map, slow_detach
 from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.folders import folders, place
 
@@ -67,8 +66,7 @@ class Mounts:
         ref = volume["spec"]["csi"].get("nodeStageSecretRef") or {}
         if ref and world.store.get(self.cluster, "Secret", ref["namespace"], ref["name"]) is None:
             return now + _RETRY  # MountVolume.MountDevice failed: fetching NodeStageSecretRef … not found (facts/ceph#driver-secrets)
-        if not blind_map.QUIRK.is_on(world) and ceph(world).watchers(world, image):
-            return now + _RETRY  # rbd image … is still being used
+        # Watchers do not prevent this: a node of the other cluster can map an image in use (facts/ceph#two-writers, facts/simplifications#volumes).
         due = self.mapping.setdefault((node, name), now + 0.5 * world.latency("attach", f"{self.cluster}/map"))
         if now < due:
             return due
@@ -83,7 +81,8 @@ class Mounts:
             volume = volume_of(world, self.cluster, pod["metadata"]["namespace"], claim)
             image = image_of(world, volume)
             if volume is not None and image is not None and (self.cluster, node) in image.clients:
-                out.append((("unmap", node, volume["metadata"]["name"]), after + slow_detach.duration(world, self.cluster)))
+                # The image is unmapped some time after its Pod is gone (facts/kubernetes#detaching-volumes).
+                out.append((("unmap", node, volume["metadata"]["name"]), after + world.latency("detach", self.cluster)))
         return out
 
     def unmap(self, world: Simulation, node: str, name: str) -> None:

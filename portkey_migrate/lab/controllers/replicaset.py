@@ -24,13 +24,15 @@ from portkey_migrate.lab.controllers import (
 )
 from portkey_migrate.lab.controllers.admission import next_pod, refusal
 from portkey_migrate.lab.objects.store import timestamp
-from portkey_migrate.lab.quirks import quota_back_off
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
 
 
 _ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
+#: client-go's limiter for each item: 5 ms · 2^n, at most 1000 s. After refusals for 120 s, the next attempt is at 163.8 s: 44 s late, as measured.
+#: See facts/kubernetes#back-off-after-a-quota.
+_FIRST_BACK_OFF, _MAX_BACK_OFF = 0.005, 1000.0
 
 
 class ReplicaSets(Controller):
@@ -80,7 +82,7 @@ class ReplicaSets(Controller):
             return None
         failures = self.failures.get(key, 0)
         self.failures[key] = failures + 1
-        return now + (quota_back_off.delay(failures) if quota_back_off.QUIRK.is_on(world) else quota_back_off.delay_without_quirk())
+        return now + min(_FIRST_BACK_OFF * 2.0**failures, _MAX_BACK_OFF)
 
     def _create_pod(self, world: Simulation, rs: Object, key: Key) -> Object | None:
         n = self.pods_created[key] = self.pods_created.get(key, 0) + 1

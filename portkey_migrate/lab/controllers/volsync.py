@@ -19,7 +19,6 @@ from portkey_migrate.lab.controllers.admission import start_refusal
 from portkey_migrate.lab.controllers.volumes import image_of, volume_of
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Writer, timestamp
-from portkey_migrate.lab.quirks import empty_success, first_sync, keep_last_one, tag_adopted
 from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.restic import volsync
 
@@ -36,6 +35,8 @@ _SOURCE, _DESTINATION = "ReplicationSource", "ReplicationDestination"
 #: Seconds until a VolumeSnapshot is ready. The status of other objects follows within tens of milliseconds.
 _SNAPSHOT_SECONDS = (1.0, 3.0)
 _CLEAN_UP_SECONDS = (0.5, 2.0)
+#: The whole log of a mover that finds an empty directory. It saves nothing, but reports Successful (facts/volsync#success-without-data).
+EMPTY_BACKUP_LOG = "== Directory is empty skipping backup ==="
 
 
 @dataclass
@@ -43,7 +44,6 @@ class Run:
     """One running sync."""
 
     started_at: float
-    tag: str  # spec.trigger.manual at its beginning
     stage: str = "begin"  # begin, copy, mover or runs
     until: float = 0.0
     content: Records = ()
@@ -73,15 +73,14 @@ class VolSync(Controller):
         if owner:
             yield (obj["metadata"]["labels"]["volsync.backube/kind"], obj["metadata"]["namespace"], owner), 0.05
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:  # noqa: PLR0911 (one line for each state)
+    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         replication = self.get(world, *key)
         if replication is None or not is_active(replication):
             return None
         status = replication.get("status", {})
         condition = next((one for one in status.get("conditions", ()) if one["type"] == "Synchronizing"), None)
         if condition is None:
-            if not first_sync.QUIRK.is_on(world) and not self._due(replication, now):
-                return self._wait_for_trigger(world, now, replication)
+            # The first sync ignores the schedule, so a source that is created with stale data replaces the good backup (facts/volsync#first-sync).
             return self._start(world, now, key, replication)
         if condition["reason"] == "Error":
             return None
@@ -108,7 +107,7 @@ class VolSync(Controller):
         return cron.next_time(replication["spec"]["trigger"]["schedule"], _seconds(last) if last else now)
 
     def _start(self, world: Simulation, now: float, key: Key, replication: Object) -> float | None:
-        self.runs[key] = Run(now, (replication["spec"].get("trigger") or {}).get("manual") or "")
+        self.runs[key] = Run(now)
         self._write_status(world, replication, now, "True", "SyncInProgress", {"lastSyncStartTime": timestamp(now)})
         return now + 0.05
 
@@ -122,7 +121,7 @@ class VolSync(Controller):
         return next_sync
 
     def _continue(self, world: Simulation, now: float, key: Key, replication: Object) -> float | None:
-        run = self.runs.setdefault(key, Run(now, ""))
+        run = self.runs.setdefault(key, Run(now))
         if run.stage == "begin":
             run.stage, run.until = "copy", now + world.rng(f"{self.cluster}/volsync/copies").uniform(*_SNAPSHOT_SECONDS)
             if key[0] == _SOURCE:
@@ -189,8 +188,6 @@ class VolSync(Controller):
             self._back_up(world, replication, run, repository.path) if key[0] == _SOURCE else self._restore(world, key, replication, repository.path)
         )
         repository.lock = ""
-        if logs == empty_success.LOG and not empty_success.QUIRK.is_on(world):
-            return self._retry(world, now, replication, run, pod, logs)
         pod_status = {
             **pod["status"],
             "phase": "Succeeded",
@@ -199,7 +196,8 @@ class VolSync(Controller):
         world.store.replace(self.cluster, "Pod", {**pod, "status": pod_status}, Writer("kubelet"))
         replication = self.get(world, *key) or replication
         trigger = replication["spec"].get("trigger") or {}
-        tag = trigger.get("manual") if tag_adopted.QUIRK.is_on(world) else run.tag
+        # The tag is read at the end, so the backup with a tag may have begun before its request (facts/volsync#trigger-during-a-sync).
+        tag = trigger.get("manual")
         duration = now - int(run.started_at)  # facts/volsync#start-of-a-sync
         status = {
             "lastSyncTime": timestamp(now),
@@ -212,15 +210,6 @@ class VolSync(Controller):
         del self.runs[key]
         self.clean_up_at[key] = now + world.rng(f"{self.cluster}/volsync/cleans").uniform(*_CLEAN_UP_SECONDS)
         return self.clean_up_at[key]
-
-    def _retry(self, world: Simulation, now: float, replication: Object, run: Run, pod: Object, logs: str) -> float:
-        """Nothing was synced and no tag is copied. The Job creates another Pod, later each time."""
-        mover_status = {"latestMoverStatus": {"result": empty_success.result(quirk_is_on=False), "logs": logs}}
-        self._write_status(world, replication, now, "True", "SyncInProgress", mover_status)
-        self.delete(world, pod)
-        run.failures += 1
-        run.stage, run.until = "mover", now + min(_BACK_OFF * 2.0 ** (run.failures - 1), _MAX_BACK_OFF)
-        return run.until
 
     def _clean_up(self, world: Simulation, now: float, key: Key, replication: Object) -> float | None:
         """Removes the temporary objects of the sync, and then waits for the next trigger."""
@@ -301,13 +290,13 @@ class VolSync(Controller):
     def _back_up(self, world: Simulation, source: Object, run: Run, path: str) -> str:
         empty = f"{self.cluster}/{source['metadata']['namespace']}/{source['metadata']['name']}" in volsync(world).empty
         if not run.content or empty:
-            return empty_success.LOG
+            return EMPTY_BACKUP_LOG
         repository = volsync(world).repository(path)
         parent = f"using parent snapshot {repository.backups[-1].id}" if repository.backups else "no parent snapshot found, will read all files"
         saved = repository.save(world, run.content, self.cluster)
         retain = source["spec"].get("restic", {}).get("retain")
-        if retain or keep_last_one.QUIRK.is_on(world):
-            repository.forget(retain)
+        # Without `retain`, each backup removes the one before, although the documentation says otherwise (facts/volsync#retention).
+        repository.forget(retain)
         files = 180 + saved.t % 60 // 1
         lines = [parent, "Added to the repository: 1.214 MiB (402.118 KiB stored)", f"processed {files:.0f} files, 18.402 MiB in 0:02"]
         return "\n".join([*lines, f"snapshot {saved.id} saved", "Restic completed in 4s"])

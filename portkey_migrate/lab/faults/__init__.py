@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, Literal
 from portkey_migrate.lab.app_facts import RELAY
 from portkey_migrate.lab.controllers import is_active, is_ready, owner_name
 from portkey_migrate.lab.objects.store import Writer
-from portkey_migrate.lab.quirks import delayed_duplicate
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.calls import Call
@@ -70,17 +69,13 @@ class DelayedDuplicate(Fault):
     See facts/kubernetes#requests-without-a-reply.
 
     When it takes effect: `look`: right after the caller's next read from that API. `send`: after its next write there. `end`: shortly before the
-    server ends the request, which is the latest possible time. Without the quirk of this name it takes effect in time, and only its reply is
-    lost.
+    server ends the request, which is the latest possible time.
     """
 
     name = "delayed-duplicate"
     counts = "mutating"
 
     def on_sent(self, world: Simulation, call: Call) -> None:
-        if not delayed_duplicate.QUIRK.is_on(world):
-            world.schedule_effect(call)
-            return
         lands_after = world.faults.lands_after or world.rng("fault:delayed-duplicate").choice(["look", "send"])
         call.note["lands"] = lands_after
         world.schedule_disconnect(call)
@@ -88,8 +83,7 @@ class DelayedDuplicate(Fault):
         world.schedule(call.sent_at + SERVER_TIMEOUT - 1.0, "run_duplicate", call.id)
 
     def on_effect(self, world: Simulation, call: Call) -> None:
-        if "lands" not in call.note:
-            world.schedule_disconnect(call)  # nobody waits for the reply of a delayed duplicate
+        """Nobody waits for the reply of a delayed duplicate."""
 
 
 @fault

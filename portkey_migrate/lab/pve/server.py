@@ -21,7 +21,6 @@ from portkey_migrate.lab.pve.endpoints import CLUSTER, OPTIONS, USER, PveError, 
 from portkey_migrate.lab.pve.reads import Reads, Task, Values
 from portkey_migrate.lab.pve.usb import usb_devices
 from portkey_migrate.lab.pve.vms import Snapshot, Vm
-from portkey_migrate.lab.quirks import agent_expected
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.api import Request
@@ -198,7 +197,8 @@ class Pve(Reads):
         self._record(request, "shutdown", "VM", str(vm.vmid), changed=vm.status == "running")
         timeout, world = float(parameters.get("timeout", _SHUTDOWN_TIMEOUT)), self.world
         takes = world.latency("machine-shutdown", vm.machine.name)
-        ignored = not vm.machine.running or (vm.has_agent and agent_expected.QUIRK.is_on(world) and not machines_of(world).has_agent(vm.machine.name))
+        # A VM that is configured for a guest agent, but runs none, does not get the request (facts/proxmox#shutdowns).
+        ignored = not vm.machine.running or (vm.has_agent and not machines_of(world).has_agent(vm.machine.name))
         if vm.status == "running" and (ignored or takes > timeout):
             return self._start_task(vm, "qmshutdown", "finish_hanging_shutdown", (parameters.get("forceStop") == "1",), timeout)
         return self._start_task(vm, "qmshutdown", "finish_shutdown", (), takes if vm.status == "running" else 0.5)

@@ -13,7 +13,6 @@ import math
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple, cast
 
-from portkey_migrate.lab.quirks import frozen_writer
 from portkey_migrate.lab.storage.records import Records, union
 
 if TYPE_CHECKING:
@@ -147,15 +146,15 @@ class Ceph:
         self._update_users(world)
 
     def thaw_client(self, world: Simulation, at: NodeKey) -> None:
-        """The node's clients register again and continue to write, unless they are on the blocklist or the quirk is off."""
+        """The node's clients register again and continue to write, unless they are on the blocklist.
+
+        So do those that Ceph no longer listed as watchers (facts/ceph#frozen-writers).
+        """
         for image in self.images.values():
             client = image.clients.get(at)
             if client is None or client.frozen is None:
                 continue
-            late = world.now - client.frozen >= WATCHER_TIMEOUT
             client.frozen = None
-            if late and not frozen_writer.QUIRK.is_on(world):
-                client.blocked = True
             if client.writes:
                 client.opened = world.now
         self._update_users(world)

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from ipaddress import ip_network
 from typing import Any
 
-from portkey_migrate.lab import app_facts, commands, quirks
+from portkey_migrate.lab import app_facts, commands
 from portkey_migrate.lab.api.lifecycle import GarbageCollector, Namespaces, Protection
 from portkey_migrate.lab.api.rights import Rule, User
 from portkey_migrate.lab.argocd import NAMESPACE as ARGOCD
@@ -169,7 +169,6 @@ def build_world(facts: Facts, seed: int) -> Simulation:
     """The simulation after some hours, with the clock at the first command and an empty ledger."""
     world = Simulation(seed, str(facts["name"]), start=START - SETTLE_SECONDS)
     world.canary = "canary-" + hashlib.sha256(f"{facts['name']}:{seed}".encode()).hexdigest()[:24]
-    world.quirks = set(quirks.names())
     users = Users(facts, _clients(facts), START)
     environment = Environment(world, dict(facts), users, Git(), dict(facts["images"]), Dns(dict(facts["dns"])))
     environment.git = _git(facts, environment.images)

@@ -1,10 +1,10 @@
-"""Scenarios, quirks and the operator's scripted answers."""
+"""Scenarios, and the operator's scripted answers."""
 
 from __future__ import annotations
 
 import pytest
 
-from portkey_migrate.lab import quirks, scenarios
+from portkey_migrate.lab import scenarios
 from portkey_migrate.lab.prompts import ScriptedAnswers
 from portkey_migrate.lab.verdict import users
 from portkey_migrate.lab.verdict.fingerprint import normalized
@@ -27,15 +27,6 @@ def test_scenario_changes_the_clusters(name: str) -> None:
     before = normalized(world)
     scenarios.apply(world, name, "speedtest")
     assert normalized(world) != before
-
-
-@pytest.mark.parametrize("quirk", quirks.registry().values(), ids=quirks.names())
-def test_quirk_has_a_summary_and_is_on_until_it_is_disabled(quirk: quirks.Quirk) -> None:
-    assert quirk.summary.endswith(".")
-    world = new_world("small", 1)
-    assert quirk.is_on(world)
-    world.quirks.discard(quirk.name)
-    assert not quirk.is_on(world)
 
 
 def test_scripted_operator_approves_by_default() -> None:

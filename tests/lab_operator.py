@@ -11,7 +11,7 @@ from typing import Any
 
 from portkey_migrate.cli import journal_status
 from portkey_migrate.journal.read import history, load
-from portkey_migrate.lab import worlds
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.rehearsal import processes
 from portkey_migrate.rehearsal.processes import CommandResult, Lab
 

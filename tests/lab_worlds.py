@@ -3,8 +3,8 @@
 import pickle
 from functools import cache
 
-from portkey_migrate.lab import worlds
 from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds import catalog as worlds
 
 
 @cache

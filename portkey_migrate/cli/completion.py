@@ -61,14 +61,14 @@ def states(context: click.Context, parameter: click.Parameter, incomplete: str) 
 
 def scenarios(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
     """The scenarios of the lab."""
-    from portkey_migrate.lab.scenarios import names
+    from portkey_migrate.lab.scenarios.catalog import names
 
     return [name for name in names() if name.startswith(incomplete)]
 
 
 def worlds(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[Any]:
     """The worlds of the lab. If none begins like this, it is a file."""
-    from portkey_migrate.lab.worlds import names
+    from portkey_migrate.lab.worlds.catalog import names
 
     return [name for name in names() if name.startswith(incomplete)] or files(context, parameter, incomplete)
 

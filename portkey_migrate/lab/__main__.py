@@ -7,9 +7,11 @@ import signal
 import sys
 from pathlib import Path
 
-from portkey_migrate.lab import copies, scenarios, worlds
+from portkey_migrate.lab import copies
 from portkey_migrate.lab.connection import kubeconfig
 from portkey_migrate.lab.connection.server import Server, StuckError
+from portkey_migrate.lab.scenarios import catalog as scenarios
+from portkey_migrate.lab.worlds import catalog as worlds
 
 
 def main(argv: list[str] | None = None) -> int:

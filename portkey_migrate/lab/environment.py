@@ -1,24 +1,78 @@
 """The surroundings of the simulated clusters: Git, DNS, the image registry, the users, and what is broken.
 
 It is the part `environment` of the simulation. It also wakes each controller whose objects have changed.
+
+Reproduces facts/simplifications#argo-cd, facts/external-dns#wildcards-and-caches and facts/simplifications#network.
 """
 
 from __future__ import annotations
 
+import hashlib
+import json
 from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Any, cast
 
 from portkey_migrate.lab.api.rules import with_defaults, with_service_address
-from portkey_migrate.lab.argocd.git import Git
-from portkey_migrate.lab.network.dns import Dns
 
 if TYPE_CHECKING:
-    from portkey_migrate.lab.controllers import Controller
+    from portkey_migrate.lab.controllers.controller import Controller
     from portkey_migrate.lab.controllers.ingress import IngressController
     from portkey_migrate.lab.network.users import Users
     from portkey_migrate.lab.world import Simulation
 
 Object = dict[str, Any]
+
+# ---- Git ----
+# The clusters' Git repository: the rendered manifests of each app at each revision.
+
+
+@dataclass
+class Git:
+    """Branch or tag → path of an app → its manifests."""
+
+    revisions: dict[str, dict[str, list[Object]]] = field(default_factory=dict)
+    _commits: dict[str, tuple[dict[str, list[Object]], str]] = field(default_factory=dict)  # revision → the content that was hashed, and its commit
+
+    def commit(self, revision: str) -> str:
+        """The commit of a revision, computed from its content: equal content has an equal commit. "" for an unknown revision."""
+        if revision in self.revisions:
+            content = self.revisions[revision]
+            if self._commits.get(revision, ({}, ""))[0] is not content:  # a new content is a new object
+                digest = hashlib.sha1(json.dumps(content, sort_keys=True).encode()).hexdigest()  # noqa: S324 (Git's own names; nothing is secured by it)
+                self._commits[revision] = (content, digest)
+            return self._commits[revision][1]
+        return next((revision for name in self.revisions if self.commit(name) == revision), "")
+
+    def manifests(self, revision: str, path: str) -> list[Object] | None:
+        """The manifests of an app; None if the revision or the path does not exist."""
+        for name, paths in self.revisions.items():
+            if revision in (name, self.commit(name)):
+                return paths.get(path)
+        return None
+
+
+# ---- DNS ----
+# The DNS server of the LAN, that the users' devices use. A wildcard leads to the source's ingress.
+
+
+@dataclass
+class Dns:
+    """Names and addresses. An exact name wins, then the longest pattern. external-dns does not write here, but to Cloudflare."""
+
+    records: dict[str, str] = field(default_factory=dict)
+
+    def resolve(self, name: str) -> str:
+        """The address of a name; "" if there is none."""
+        patterns = [pattern for pattern in self.records if fnmatchcase(name, pattern)]
+        return self.records[max(patterns, key=lambda one: (one == name, len(one)))] if patterns else ""
+
+    def point(self, name: str, address: str) -> None:
+        """Sets one host's address. All clients see it at once: DNS caches are not simulated."""
+        self.records[name] = address
+
+
+# ---- environment ----
 
 
 @dataclass

@@ -7,10 +7,10 @@ import hashlib
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.lab.controllers.volumes import DRIVER
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.storage.ceph import POOL
+from portkey_migrate.lab.storage.volumes import DRIVER
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation

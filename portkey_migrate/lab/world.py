@@ -14,10 +14,9 @@ from datetime import UTC, datetime
 from typing import Any, Protocol
 
 from portkey_migrate.lab.calls import Call
-from portkey_migrate.lab.faults import FAULTS, SERVER_TIMEOUT, Fault, Faults
-from portkey_migrate.lab.faults.call_hooks import run_hooks
+from portkey_migrate.lab.faults import FAULTS, Fault, Faults, run_hooks
 from portkey_migrate.lab.latency import RANGES
-from portkey_migrate.lab.objects.store import Store, Writer
+from portkey_migrate.lab.objects.store import Store
 
 #: A Saturday, 14:30 in Berlin: inside the weekend windows of the shipped plan, and never the current date.
 START = datetime(2026, 1, 10, 13, 30, tzinfo=UTC).timestamp()
@@ -60,7 +59,7 @@ class Simulation:
         self.hosts: dict[str, str] = {}
         self.refused_hosts: set[str] = set()  # hosts that refuse connections
         self.registries_are_empty: bool = False  # otherwise they have every image
-        self.silent_clusters: set[str] = set()  # clusters whose API accepts no writes (machines/control_planes.py)
+        self.silent_clusters: set[str] = set()  # clusters whose API accepts no writes (machines/etcd.py)
         self.cause = ""  # who causes what happens now: `migrate TOKEN`, `scenario NAME`, or "" for the clusters themselves
         #: argv[0] → module-level function(world, argv, stdin) -> {code, stdout, stderr, takes}
         self.commands: dict[str, Callable[..., dict[str, Any]]] = {}
@@ -75,7 +74,7 @@ class Simulation:
         self.calls_made = 0
         self.calls_sent: list[float] = []  # time of each
         self.calls_by_cluster: Counter[str] = Counter()
-        self.chosen_waits: list[tuple[float, float]] = []  # (time, seconds): waits that `migrate` chose itself (wait_accounting.py)
+        self.chosen_waits: list[tuple[float, float]] = []  # (time, seconds): waits that `migrate` chose itself (connection/sessions.py)
         self.canary = ""
         self.link: Link | None = None
 
@@ -215,9 +214,9 @@ class Simulation:
         if call.kind == "api" and call.cluster == "proxmox":
             return self.parts["pve"].handle(call.request)
         if call.kind == "api":
-            from portkey_migrate.lab import api
+            from portkey_migrate.lab.api.serve import handle
 
-            return api.handle(self, call.cluster, call.request)
+            return handle(self, call.cluster, call.request)
         if call.kind == "fetch":
             from portkey_migrate.lab.network import traffic
 
@@ -357,6 +356,3 @@ class Simulation:
         """The log of a container, from the part named `pods`; "" without one."""
         pods = self.parts.get("pods")
         return str(pods.log(self, cluster, namespace, pod, container, previous=previous)) if pods is not None else ""
-
-
-__all__ = ["SERVER_TIMEOUT", "START", "Controller", "Link", "Simulation", "Writer"]

@@ -35,7 +35,7 @@ MIN_KILLS = {"stateless": 8, "handover": 24}
 
 def checks_by_scenario(method: str) -> dict[str, list[CheckDefinition]]:
     """Scenario → the checks that must detect it, among those that apply to an app of this method."""
-    from portkey_migrate.lab import scenarios
+    from portkey_migrate.lab.scenarios import catalog as scenarios
 
     in_recipe = recipe_checks(method)
     entry_checks = entry_checks_of(method)
@@ -52,7 +52,9 @@ def checks_by_scenario(method: str) -> dict[str, list[CheckDefinition]]:
 
 def scenarios_of(subject: str, method: str) -> list[str]:
     """The scenarios that change something for this app."""
-    from portkey_migrate.lab import app_facts, scenarios, worlds
+    from portkey_migrate.lab import app_facts
+    from portkey_migrate.lab.scenarios import catalog as scenarios
+    from portkey_migrate.lab.worlds import catalog as worlds
 
     has = app_facts.features(worlds.facts(example_world(subject)), subject.partition("/")[2])
     return [name for name in checks_by_scenario(method) if has.issuperset(scenarios.registry()[name].needs)]
@@ -216,7 +218,7 @@ def _method(subject: str, document: dict[str, Any]) -> str:
 
 def _scenario_state(document: dict[str, Any]) -> str:
     """The state in which the scenario was applied."""
-    from portkey_migrate.lab import scenarios
+    from portkey_migrate.lab.scenarios import catalog as scenarios
 
     return str(scenarios.registry()[document["request"]["scenario"]].after or "")
 

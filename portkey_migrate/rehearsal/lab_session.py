@@ -48,7 +48,7 @@ def up(*, world: str, seed: int, folder: Path) -> dict[str, str]:
 
 def first_command(world: str) -> str:
     """What to run first. The checks need both clusters, and in some worlds a task of the plan creates the new one."""
-    from portkey_migrate.lab import worlds
+    from portkey_migrate.lab.worlds import catalog as worlds
 
     if is_for_single_apps(world):
         return "migrate preflight app speedtest"
@@ -132,7 +132,7 @@ def users() -> list[str]:
 
 def break_(name: str, app: str = "") -> str:
     """Applies a scenario to an app (by default the first one of the world), or plans a fault: KIND@N hits the Nth such call from now."""
-    from portkey_migrate.lab import scenarios
+    from portkey_migrate.lab.scenarios import catalog as scenarios
 
     if name in scenarios.names():
         ask("scenario", name=name, app=app)

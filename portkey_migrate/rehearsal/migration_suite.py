@@ -71,14 +71,14 @@ def trials(sample: Sample) -> list[Trial]:
 
 def node_scenarios() -> list[str]:
     """What can go wrong with a machine."""
-    from portkey_migrate.lab import scenarios
+    from portkey_migrate.lab.scenarios import catalog as scenarios
 
     return [name for name, scenario in scenarios.registry().items() if scenario.subject == "node" and not scenario.methods and name not in _OF_TASKS]
 
 
 def scenario_errors(name: str, document: dict[str, Any]) -> tuple[str, ...]:
     """The expected check or step has to find the scenario, and nothing else may be wrong."""
-    from portkey_migrate.lab import scenarios
+    from portkey_migrate.lab.scenarios import catalog as scenarios
 
     if document["reasons"]:
         return tuple(document["reasons"])

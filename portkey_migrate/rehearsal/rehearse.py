@@ -39,7 +39,7 @@ def rehearse(
     `home_state`: the folder in which `migrate init` may have described the clusters. `folder`: keeps all files there instead of in `state/lab/`.
     `sample`: of the crash points.
     """
-    from portkey_migrate.lab import worlds
+    from portkey_migrate.lab.worlds import catalog as worlds
 
     if subject is None:
         raise Usage("no subject is given", hint="migrate rehearse app speedtest")
@@ -86,7 +86,9 @@ def folders(home: Path, request: RehearsalRequest, folder: Path | None) -> Itera
 
 def refuse_unknown_names(request: RehearsalRequest) -> None:
     """Raises `Usage` for an unknown name, before a process starts."""
-    from portkey_migrate.lab import faults, scenarios, worlds
+    from portkey_migrate.lab import faults
+    from portkey_migrate.lab.scenarios import catalog as scenarios
+    from portkey_migrate.lab.worlds import catalog as worlds
 
     try:
         worlds.facts(request.world)
@@ -105,7 +107,7 @@ def refuse_unknown_names(request: RehearsalRequest) -> None:
 
 def example_world(subject: str) -> str:
     """The smallest world of the example that has the subject."""
-    from portkey_migrate.lab import worlds
+    from portkey_migrate.lab.worlds import catalog as worlds
 
     if subject == whole_plan.ALL:
         return whole_plan.WORLD

@@ -17,7 +17,7 @@ from portkey_migrate.rehearsal import lab_sockets, processes, repeated_advance, 
 from portkey_migrate.rehearsal.processes import CommandResult, Lab
 
 if TYPE_CHECKING:
-    from portkey_migrate.lab.scenarios import Scenario
+    from portkey_migrate.lab.scenarios.scenario import Scenario
     from portkey_migrate.lab.world import Simulation
     from portkey_migrate.model import Plan
 
@@ -187,7 +187,9 @@ def empty_journal_folder(folder: Path) -> Path:
 
 def build_world(request: RehearsalRequest, calls: int) -> Simulation:
     """The simulation with its scenario and faults. Runs in the lab's process."""
-    from portkey_migrate.lab import faults, scenarios, worlds
+    from portkey_migrate.lab import faults
+    from portkey_migrate.lab.scenarios import catalog as scenarios
+    from portkey_migrate.lab.worlds import catalog as worlds
 
     world = worlds.make(request.world, request.seed)
     if request.fault:
@@ -259,7 +261,7 @@ def run_commands(rehearsal: RunningRehearsal, *, warm_up: bool = True) -> None:
 
 def apply_scenario(rehearsal: RunningRehearsal) -> bool:
     """Applies a scenario that comes after the first command. Returns False if the run ends there."""
-    from portkey_migrate.lab import scenarios
+    from portkey_migrate.lab.scenarios import catalog as scenarios
 
     scenario = scenarios.registry()[str(rehearsal.request.scenario)]
     if not _is_applied_later(scenario):
@@ -292,7 +294,7 @@ def state_after_rollback(subject: str, state: str) -> str:
 
 def expected_state(rehearsal: RunningRehearsal) -> str:
     """The expected state of the subject at the end."""
-    from portkey_migrate.lab import scenarios
+    from portkey_migrate.lab.scenarios import catalog as scenarios
 
     request, lifecycle = rehearsal.request, subjects.lifecycle(rehearsal.request.subject)
     if request.scenario is not None and scenarios.registry()[request.scenario].then == "rollback":

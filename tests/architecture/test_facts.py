@@ -22,12 +22,27 @@ FACTS = {
     for page, content in PAGES.items()
     for title, text in re.findall(r"^### ([^\n]+)\n(.+?)(?=^##|\Z)", content, re.MULTILINE | re.DOTALL)
 }
-_HELPERS = ("__init__.py", "records.py", "talos_command.py")
+_HELPERS = ("__init__.py", "controller.py", "records.py")
 #: The modules of the lab that imitate a real system.
 PARTS = [
-    *(part for folder in ("api", "argocd", "controllers", "flux", "pve") for part in (LAB / folder).glob("*.py") if part.stem != "__init__"),
-    *(part for folder in ("machines", "network", "storage") for part in (LAB / folder).glob("*.py") if part.name not in _HELPERS),
-    *(LAB / f"{name}.py" for name in ("controllers/cron", "connection/replies", "faults/frozen_nodes", "worlds/chart")),
+    *(
+        part
+        for folder in ("api", "controllers", "gitops", "machines", "network", "pve", "storage")
+        for part in sorted((LAB / folder).glob("*.py"))
+        if part.name not in _HELPERS
+    ),
+    *(
+        LAB / f"{name}.py"
+        for name in (
+            "commands/talosctl",
+            "commands/talosctl_files",
+            "connection/sessions",
+            "environment",
+            "programs/containers",
+            "verdict/cluster_audit",
+            "worlds/chart",
+        )
+    ),
 ]
 
 

@@ -8,7 +8,7 @@ from dataclasses import is_dataclass
 import pytest
 
 from portkey_migrate import checks, errors, steps
-from portkey_migrate.lab import scenarios
+from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.report import formats, status_page
 from portkey_migrate.report.terminal import Terminal
 

@@ -20,15 +20,14 @@ from urllib.parse import quote, urlsplit
 
 import yaml
 
-from portkey_migrate.lab.api import Request, Response, Watch, handle
-from portkey_migrate.lab.api.lifecycle import GarbageCollector, Namespaces, Protection
+from portkey_migrate.lab.api.lists import Watch
+from portkey_migrate.lab.api.message import Request, Response
 from portkey_migrate.lab.api.rights import ADMIN, User
+from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.controllers.binder import Binder
-from portkey_migrate.lab.controllers.deployment import Deployments
-from portkey_migrate.lab.controllers.disruption import DisruptionBudgets
-from portkey_migrate.lab.controllers.quota import Quotas
-from portkey_migrate.lab.controllers.replicaset import ReplicaSets
-from portkey_migrate.lab.controllers.statefulset import StatefulSets
+from portkey_migrate.lab.controllers.budgets import DisruptionBudgets, Quotas
+from portkey_migrate.lab.controllers.deletion import GarbageCollector, Namespaces, Protection
+from portkey_migrate.lab.controllers.workloads import Deployments, ReplicaSets, StatefulSets
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.storage.ceph import Ceph
 from portkey_migrate.lab.world import Simulation

@@ -48,10 +48,10 @@ class _Lab:
     """The lab behind an HTTPS server, in a thread. Its time advances only when a test asks for it."""
 
     def __init__(self, folder: Path) -> None:
-        from portkey_migrate.lab.api.lifecycle import GarbageCollector, Namespaces, Protection
         from portkey_migrate.lab.api.rights import ADMIN, Rule, User
         from portkey_migrate.lab.connection.https_server import HttpsServer
-        from portkey_migrate.lab.controllers.quota import Quotas
+        from portkey_migrate.lab.controllers.budgets import Quotas
+        from portkey_migrate.lab.controllers.deletion import GarbageCollector, Namespaces, Protection
         from portkey_migrate.lab.objects.store import Writer
         from portkey_migrate.lab.world import Simulation
 

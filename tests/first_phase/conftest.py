@@ -12,7 +12,7 @@ import pytest
 
 from portkey_migrate import platforms, session
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.lab.pve import pve
+from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.model import Observation, Plan, Ref
 from tests.lab_worlds import new_world

@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from portkey_migrate import checks
-from portkey_migrate.lab import scenarios
-from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.model import Plan
 
 from .conftest import PlannedWorld

@@ -11,7 +11,8 @@ import pytest
 
 from portkey_migrate import checks, recipes, steps
 from portkey_migrate.errors import Blocked, Usage
-from portkey_migrate.lab.pve import Snapshot, pve
+from portkey_migrate.lab.pve.server import pve
+from portkey_migrate.lab.pve.vms import Snapshot
 from portkey_migrate.model import Change, Observation, Ref, Task
 from portkey_migrate.model.results import CheckResult
 from portkey_migrate.recipes.tasks.vm_snapshots import METHOD

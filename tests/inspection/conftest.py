@@ -14,9 +14,9 @@ from portkey_migrate import plan as plans
 from portkey_migrate.discovery.objects import ClusterObjects
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.home import Home
-from portkey_migrate.lab import worlds
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.model import Plan
 from portkey_migrate.session.plan_files import names
 

@@ -14,10 +14,10 @@ import yaml
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.simulation import simulation
-from portkey_migrate.lab import worlds
 from portkey_migrate.lab.initial_objects import make
 from portkey_migrate.lab.network.traffic import request
-from portkey_migrate.lab.verdict import users
+from portkey_migrate.lab.verdict.judge import users
+from portkey_migrate.lab.worlds import catalog as worlds
 from tests.inspection.conftest import clusters_of
 from tests.lab_operator import canary, encodings
 

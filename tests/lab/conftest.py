@@ -9,7 +9,7 @@ import pytest
 from portkey_migrate.lab.environment import environment_of, with_server_defaults
 from portkey_migrate.lab.network.traffic import Answer, request
 from portkey_migrate.lab.objects.store import Writer
-from portkey_migrate.lab.verdict import verdict
+from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
 from tests.lab_time import LabTime
 from tests.lab_worlds import new_world

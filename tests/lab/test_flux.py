@@ -8,10 +8,11 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab import worlds
-from portkey_migrate.lab.api import Request, Response, handle
-from portkey_migrate.lab.controllers import is_ready
+from portkey_migrate.lab.api.message import Request, Response
+from portkey_migrate.lab.api.serve import handle
+from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.environment import environment_of
+from portkey_migrate.lab.worlds import catalog as worlds
 
 from .conftest import Home
 

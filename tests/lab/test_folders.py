@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.lab.controllers import is_ready
+from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.storage.folders import folders
 from portkey_migrate.lab.verdict.fingerprint import normalized
 
@@ -60,7 +60,7 @@ def test_app_that_starts_with_an_empty_folder_has_lost_its_writes(home: Home) ->
 
 
 def test_frozen_node_does_not_write(home: Home) -> None:
-    from portkey_migrate.lab.faults.frozen_nodes import freeze
+    from portkey_migrate.lab.machines.nodes import freeze
 
     home.scale("source", "photos", 2)
     home.wait(60)

@@ -8,9 +8,9 @@ import json
 
 import pytest
 
-from portkey_migrate.lab import worlds
-from portkey_migrate.lab.machines.control_planes import control_planes
+from portkey_migrate.lab.machines.etcd import control_planes
 from portkey_migrate.lab.network.traffic import request
+from portkey_migrate.lab.worlds import catalog as worlds
 
 from .conftest import OWNER, Home
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.controllers.traefik_rules import RuleError, hosts, matches, parse
+from portkey_migrate.lab.controllers.traefik import RuleError, parse_rule, rule_hosts, rule_matches
 
 from .conftest import ATTIC, CELLAR, Home
 
@@ -115,11 +115,11 @@ def test_servicelb_gives_a_port_to_the_older_service(home: Home) -> None:
 
 
 def test_rules_are_read_with_their_operators() -> None:
-    rule = parse('Host(`a.b`) && (PathPrefix(`/x`) || Path("/y")) && !PathPrefix(`/x/z`)')
-    found = [matches(rule, host, path) for host, path in (("a.b", "/xyz"), ("a.b", "/y"), ("a.b", "/y/1"), ("a.b", "/x/z"), ("b.b", "/x"))]
+    rule = parse_rule('Host(`a.b`) && (PathPrefix(`/x`) || Path("/y")) && !PathPrefix(`/x/z`)')
+    found = [rule_matches(rule, host, path) for host, path in (("a.b", "/xyz"), ("a.b", "/y"), ("a.b", "/y/1"), ("a.b", "/x/z"), ("b.b", "/x"))]
     assert found == [True, True, False, False, False]
-    assert list(hosts(rule)) == ["a.b"]
+    assert list(rule_hosts(rule)) == ["a.b"]
     with pytest.raises(RuleError, match="cannot read"):
-        parse("Host(a.b)")
+        parse_rule("Host(a.b)")
     with pytest.raises(NotImplementedError, match="Header"):
-        parse("Header(`a`)")
+        parse_rule("Header(`a`)")

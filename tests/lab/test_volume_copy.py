@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.controllers import is_ready
-from portkey_migrate.lab.faults.frozen_nodes import freeze
+from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.initial_objects import create_storage
+from portkey_migrate.lab.machines.nodes import freeze
 from portkey_migrate.lab.verdict.fingerprint import normalized
 
 from .conftest import OWNER, Home

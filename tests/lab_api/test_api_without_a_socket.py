@@ -8,8 +8,10 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.api import Request, Response, Watch, handle
+from portkey_migrate.lab.api.lists import Watch
+from portkey_migrate.lab.api.message import Request, Response
 from portkey_migrate.lab.api.rights import ADMIN, User
+from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.objects.store import Store, Writer
 
 APPS = "/apis/argoproj.io/v1alpha1/namespaces/argocd/applications"

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.verdict import verdict, write_audit
+from portkey_migrate.lab.verdict import data_audit
+from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
 
 Operator = Any
@@ -84,9 +85,9 @@ def test_photo_is_lost_if_the_database_does_not_know_it(operator: Operator, worl
     image = next(one for one in world.parts["ceph"].images.values() if one.item == "immich/immich")
     snapshot = world.parts["ceph"].snapshot(world, image, "then")
     operator.wait(20)
-    assert write_audit.lost_writes(world, "immich", world.started) == 0
+    assert data_audit.lost_writes(world, "immich", world.started) == 0
     world.parts["ceph"].roll_back(world, image, snapshot)
-    assert write_audit.lost_writes(world, "immich", world.started) == 20
+    assert data_audit.lost_writes(world, "immich", world.started) == 20
 
 
 def test_two_hosts_of_one_volume_have_different_writes(operator: Operator, world: Simulation) -> None:

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.verdict import verdict
+from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
 
 Operator = Any

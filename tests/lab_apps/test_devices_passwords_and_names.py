@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.api import Request
-from portkey_migrate.lab.pve import pve
-from portkey_migrate.lab.pve.usb import usb_devices
-from portkey_migrate.lab.verdict import verdict
+from portkey_migrate.lab.api.message import Request
+from portkey_migrate.lab.pve.hosts import usb_devices
+from portkey_migrate.lab.pve.server import pve
+from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
 
 Operator = Any

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.faults import frozen_nodes
-from portkey_migrate.lab.network.single_apps import single_apps
-from portkey_migrate.lab.verdict import verdict
+from portkey_migrate.lab.machines.nodes import freeze
+from portkey_migrate.lab.verdict.cluster_audit import single_apps
+from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
 
 Operator = Any
@@ -121,9 +121,9 @@ def test_tunnel_runs_as_long_as_one_of_its_pods_does(operator: Operator, world: 
     operator.wait(60)
     nodes = [pod["spec"]["nodeName"] for pod in operator.pods("source", "cloudflared", ready=True)]
     assert len(set(nodes)) == 2
-    frozen_nodes.freeze(world, "source", nodes[0])
+    freeze(world, "source", nodes[0])
     assert single_apps(world).runs(world, "source", "cloudflared")
-    frozen_nodes.freeze(world, "source", nodes[1])
+    freeze(world, "source", nodes[1])
     assert not single_apps(world).runs(world, "source", "cloudflared")
 
 

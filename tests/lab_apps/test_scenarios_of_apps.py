@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab import scenarios
 from portkey_migrate.lab.commands.kubectl import kubectl
-from portkey_migrate.lab.pve.usb import usb_devices
-from portkey_migrate.lab.scenarios.job_runs_during_stop import start_jobs
-from portkey_migrate.lab.storage.nfs import nfs
-from portkey_migrate.lab.verdict import verdict
+from portkey_migrate.lab.pve.hosts import usb_devices
+from portkey_migrate.lab.scenarios import catalog as scenarios
+from portkey_migrate.lab.scenarios.writers import start_jobs
+from portkey_migrate.lab.storage.folders import nfs
+from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
 
 Operator = Any

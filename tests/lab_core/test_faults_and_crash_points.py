@@ -8,10 +8,11 @@ from random import Random
 
 import pytest
 
-from portkey_migrate.lab import copies, worlds
+from portkey_migrate.lab import copies
+from portkey_migrate.lab.copies import CrashPoints
 from portkey_migrate.lab.faults import FAULTS, draw_faults, parse_faults
-from portkey_migrate.lab.faults.crash_points import CrashPoints
 from portkey_migrate.lab.verdict.fingerprint import fingerprint
+from portkey_migrate.lab.worlds import catalog as worlds
 
 
 def rng(seed: int) -> Random:

@@ -13,7 +13,6 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab import worlds
 from portkey_migrate.lab.api.rights import ADMIN, User
 from portkey_migrate.lab.connection.client import Lab
 from portkey_migrate.lab.connection.frames import pack
@@ -21,6 +20,7 @@ from portkey_migrate.lab.connection.server import Server
 from portkey_migrate.lab.faults import PlannedFault
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds import catalog as worlds
 
 HEADERS = {"Authorization": "Bearer t", "Content-Type": "application/json", "User-Agent": "portkey-migrate/test"}
 

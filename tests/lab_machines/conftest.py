@@ -9,12 +9,13 @@ from urllib.parse import urlencode
 
 import pytest
 
-from portkey_migrate.lab.api import Request
-from portkey_migrate.lab.machines import Disk, Machine
-from portkey_migrate.lab.machines.control_planes import control_planes
-from portkey_migrate.lab.machines.etcd import Cluster
+from portkey_migrate.lab.api.message import Request
+from portkey_migrate.lab.machines.etcd import Cluster, control_planes
+from portkey_migrate.lab.machines.machine import Disk, Machine
 from portkey_migrate.lab.objects.store import Writer
-from portkey_migrate.lab.pve import Pve, Reply, Vm
+from portkey_migrate.lab.pve.endpoints import Reply
+from portkey_migrate.lab.pve.server import Pve
+from portkey_migrate.lab.pve.vms import Vm
 from portkey_migrate.lab.world import Simulation
 from tests.lab_machines.talos_lab import Shell
 from tests.lab_time import LabTime

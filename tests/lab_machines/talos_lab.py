@@ -10,10 +10,11 @@ from typing import Any
 
 import yaml
 
-from portkey_migrate.lab import worlds
-from portkey_migrate.lab.machines import ISO, Disk, Machine, Machines
+from portkey_migrate.lab.machines.machine import ISO, Disk, Machine, Machines
 from portkey_migrate.lab.machines.talos import talos_of
 from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds import catalog as worlds
+from portkey_migrate.lab.worlds.hardware import SYSTEMS
 from tests.lab_time import LabTime
 
 ENDPOINT = "https://192.168.0.99:6443"
@@ -36,7 +37,7 @@ class Shell(LabTime):
     def __init__(self, folder: Path, seed: int = 1) -> None:
         self.world: Simulation = pickle.loads(_world(seed))  # noqa: S301 (created by this module)
         self.folder = folder
-        machines = self.world.parts["machines"] = Machines(self.world)
+        machines = self.world.parts["machines"] = Machines(self.world, SYSTEMS)
         for name, (mac, address) in MACHINES.items():
             disk = Disk(f"local-lvm:vm-{name}-disk-1", 50)
             machines.machines[name] = Machine(name, mac, address, disks={disk.volume: disk}, boots=[disk.volume, ISO], on=False)

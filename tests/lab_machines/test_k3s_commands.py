@@ -7,7 +7,7 @@ import hashlib
 import json
 from typing import Any
 
-from portkey_migrate.lab.machines import ssh
+from portkey_migrate.lab.machines import machine
 from tests.lab_machines.conftest import METAL2, Home
 
 SERVER = "/var/lib/rancher/k3s/server"
@@ -43,9 +43,9 @@ def unit(home: Home) -> dict[str, str]:
 def test_service_is_stopped_disabled_and_started(home: Home) -> None:
     assert unit(home) == {"Id": "k3s.service", "LoadState": "loaded", "ActiveState": "active", "UnitFileState": "enabled", "Restart": "always"}
     for line in ("systemctl disable k3s.service", NO_RESTART, "systemctl stop k3s.service"):
-        assert ssh.changes(home.world, argv(line))
+        assert machine.ssh_changes(home.world, argv(line))
         assert run(home, line) == ""
-    assert not ssh.changes(home.world, argv(SHOW))
+    assert not machine.ssh_changes(home.world, argv(SHOW))
     assert unit(home) == {"Id": "k3s.service", "LoadState": "loaded", "ActiveState": "inactive", "UnitFileState": "disabled", "Restart": "no"}
     run(home, "rm -f /run/systemd/system/k3s.service.d/*-portkey-migrate.conf && systemctl daemon-reload")
     run(home, "systemctl start --no-block k3s.service")

@@ -7,7 +7,7 @@ import pytest
 from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.calls import Call
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.machines.control_planes import control_planes
+from portkey_migrate.lab.machines.etcd import control_planes
 from portkey_migrate.lab.machines.k3s import k3s
 from portkey_migrate.lab.storage.ceph import ceph
 from tests.lab_machines.conftest import Home

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab import scenarios
-from portkey_migrate.lab.machines.control_planes import control_planes
-from portkey_migrate.lab.scenarios.machines import k3s_disk
-from portkey_migrate.lab.scenarios.node_reboots_itself import LOCK
-from portkey_migrate.lab.verdict import users
+from portkey_migrate.lab.machines.etcd import control_planes
+from portkey_migrate.lab.scenarios import catalog as scenarios
+from portkey_migrate.lab.scenarios.changes import k3s_disk
+from portkey_migrate.lab.scenarios.k3s import LOCK
+from portkey_migrate.lab.verdict.judge import users
 from tests.lab_machines.conftest import METAL2, OPERATOR, Home
 
 BEFORE = [name for name, one in scenarios.registry().items() if one.subject == "node" and not one.after]
@@ -62,7 +62,7 @@ def test_unhealthy_member_leaves_no_quorum_without_this_node(home: Home) -> None
 
 
 def test_removal_waits_for_the_other_server(home: Home) -> None:
-    from portkey_migrate.lab.scenarios.removal_lands_late import stop_another
+    from portkey_migrate.lab.scenarios.k3s import stop_another
 
     home.power("metal2", "shutdown")
     home.delete_node("metal2")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import pickle
 
-from portkey_migrate.lab.controllers import is_ready
+from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.machines.talos import talos_of
 from portkey_migrate.systems.talos import virtual_address
 from tests.lab_machines.talos_lab import MACHINES, Shell

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.lab import copies
-from portkey_migrate.lab.pve import pve
+from portkey_migrate.lab.pve.server import pve
 from tests.lab_machines.conftest import METAL2, Home
 
 K3S_DISK = "local-lvm:vm-104-disk-0"

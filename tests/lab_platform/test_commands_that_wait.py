@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate.lab import commands
 from portkey_migrate.lab.calls import Call
+from portkey_migrate.lab.commands import catalog as commands
 from tests.lab_platform.conftest import Cluster
 
 ARGV = [

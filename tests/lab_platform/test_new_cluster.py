@@ -7,11 +7,12 @@ from pathlib import Path
 
 import yaml
 
-from portkey_migrate.lab import worlds
-from portkey_migrate.lab.api import Request, Response, handle
+from portkey_migrate.lab.api.message import Request, Response
+from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.connection import kubeconfig
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.initial_objects import token
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, token
+from portkey_migrate.lab.worlds import catalog as worlds
 from tests.lab_platform.conftest import Cluster
 
 INGRESS = """
@@ -143,7 +144,7 @@ def test_cert_manager_orders_a_certificate_only_if_the_secret_is_missing(ready: 
     ready.kubectl("apply", "-f", "-", stdin=INGRESS)
     ready.wait(600)
     assert ready.world.controllers["target/cert-manager"].orders == []  # type: ignore[attr-defined] # the controller of that name
-    ready.world.store.delete("target", "Secret", "speedtest", "speedtest-tls", worlds.builder.INITIAL_WRITER)
+    ready.world.store.delete("target", "Secret", "speedtest", "speedtest-tls", INITIAL_WRITER)
     ready.wait(600)
     new = ready.world.store.get("target", "Secret", "speedtest", "speedtest-tls")
     assert new is not None

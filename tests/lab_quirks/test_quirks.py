@@ -8,13 +8,13 @@ from typing import NamedTuple
 
 import pytest
 
-from portkey_migrate.lab import worlds
-from portkey_migrate.lab.api import Request
-from portkey_migrate.lab.faults.frozen_nodes import freeze_nodes_of
+from portkey_migrate.lab.api.message import Request
+from portkey_migrate.lab.machines.nodes import freeze_nodes_of
 from portkey_migrate.lab.network.traffic import fetch
-from portkey_migrate.lab.pve import pve
+from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.storage.restic import volsync
 from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds import catalog as worlds
 from tests.lab_storage.conftest import APP, Operator
 
 SOURCE, HOST = "192.168.0.224", "vaultwarden.themainfreak.com"

@@ -7,7 +7,8 @@ from typing import Any
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.storage.records import count
 from portkey_migrate.lab.storage.restic import volsync
-from portkey_migrate.lab.verdict import backup_audit, verdict
+from portkey_migrate.lab.verdict import data_audit
+from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
 
 Operator = Any
@@ -27,11 +28,11 @@ def backup_reasons(world: Simulation, state: str) -> list[str]:
 def test_requested_backup_contains_all_earlier_writes(operator: Operator, world: Simulation) -> None:
     """Until the backup ends, they count as missing. Before the first request, no backup is required."""
     operator.wait(60)
-    assert backup_audit.writes_missing_in_source_backups(world, APP, world.started) == ()
+    assert data_audit.writes_missing_in_source_backups(world, APP, world.started) == ()
     request_backup(world)
-    assert count(backup_audit.writes_missing_in_source_backups(world, APP, world.started)) == 120
+    assert count(data_audit.writes_missing_in_source_backups(world, APP, world.started)) == 120
     operator.wait_until(lambda: operator.backup_status().get("lastManualSync"), within=400)
-    assert backup_audit.writes_missing_in_source_backups(world, APP, world.started) == ()
+    assert data_audit.writes_missing_in_source_backups(world, APP, world.started) == ()
     assert backup_reasons(world, "quiesced") == []
 
 
@@ -52,7 +53,7 @@ def test_protected_requires_a_backup_by_the_target_in_its_own_repository(operato
     operator.wait(60)
     missing = f"{APP} is protected, but the backups of the target lack 120 writes that the source accepted"
     assert backup_reasons(world, "protected") == [missing]
-    source_repository = backup_audit.repository(world, "source", APP)
+    source_repository = data_audit.repository(world, "source", APP)
     assert source_repository is not None
     source_repository.save(world, ((-1_000_000, 120),), "target")
     assert backup_reasons(world, "protected") == [missing, f"{APP}: the source's backup repository contains 1 backups of the target"]
@@ -61,8 +62,8 @@ def test_protected_requires_a_backup_by_the_target_in_its_own_repository(operato
 def test_app_without_backups_lacks_no_writes(operator: Operator, world: Simulation) -> None:
     """Without a ReplicationSource there is no repository."""
     operator.wait(60)
-    assert backup_audit.repository(world, "source", "speedtest") is None
+    assert data_audit.repository(world, "source", "speedtest") is None
     assert (
-        backup_audit.writes_missing_in_source_backups(world, "speedtest", world.started),
-        backup_audit.writes_missing_in_target_backups(world, "speedtest", world.started),
+        data_audit.writes_missing_in_source_backups(world, "speedtest", world.started),
+        data_audit.writes_missing_in_target_backups(world, "speedtest", world.started),
     ) == ((), ())

@@ -8,11 +8,12 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab import worlds
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.storage.records import Records, count, minus, union
-from portkey_migrate.lab.verdict import verdict, write_audit
+from portkey_migrate.lab.verdict import data_audit
+from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds import catalog as worlds
 
 Operator = Any
 APP = "vaultwarden"
@@ -46,7 +47,7 @@ def test_writes_are_acknowledged_only_while_a_pod_serves(operator: Operator, wor
     operator.pause_sync("source")
     operator.scale("source", 0)
     operator.wait_until(lambda: operator.serving_cluster() == "none")
-    assert write_audit.lost_writes(world, APP, world.started) == 0
+    assert data_audit.lost_writes(world, APP, world.started) == 0
 
 
 def test_rollback_to_a_snapshot_loses_the_later_writes(operator: Operator, world: Simulation) -> None:
@@ -54,9 +55,9 @@ def test_rollback_to_a_snapshot_loses_the_later_writes(operator: Operator, world
     assert operator.run("rbd", "snap", "create", f"{operator.image_spec}@then")["code"] == 0
     operator.wait(10)
     assert operator.run("rbd", "snap", "rollback", f"{operator.image_spec}@then")["code"] == 0
-    assert write_audit.lost_writes(world, APP, world.started) == 20
+    assert data_audit.lost_writes(world, APP, world.started) == 20
     operator.wait(10)
-    assert write_audit.lost_writes(world, APP, world.started) == 20
+    assert data_audit.lost_writes(world, APP, world.started) == 20
     result = verdict(world, {"apps": [{"name": APP, "method": "handover", "state": "planned", "outage_budget_seconds": 180}]})
     assert result["verdict"] == "not-clean"
     assert "20 acknowledged writes" in result["reasons"][0]
@@ -69,17 +70,17 @@ def test_deleted_image_loses_all_writes(operator: Operator, world: Simulation) -
     operator.scale("source", 0)
     operator.delete("source", "PersistentVolumeClaim", APP)
     operator.wait(60)
-    assert write_audit.lost_writes(world, APP, world.started) >= 20
+    assert data_audit.lost_writes(world, APP, world.started) >= 20
 
 
 def test_two_images_for_one_app_count_as_split_brain() -> None:
     """In this world both clusters run the app. The time counts from the first change by `migrate`."""
     world = worlds.make("portkey-as-found", 7)
     world.run_until(world.now + 100)
-    assert sum(write_audit.two_writer_seconds(world, APP, world.started)) == 0
+    assert sum(data_audit.two_writer_seconds(world, APP, world.started)) == 0
     world.store.ledger.append({"t": world.now, "session": "s1", "changed": True, "token": ""})
     world.run_until(world.now + 100)
-    double_writes = write_audit.two_writer_seconds(world, APP, world.started)
+    double_writes = data_audit.two_writer_seconds(world, APP, world.started)
     assert double_writes.same_image == 0.0
     assert double_writes.split_brain == pytest.approx(100.0)
 

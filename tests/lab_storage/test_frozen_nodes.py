@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.faults.frozen_nodes import freeze, freeze_nodes_of
-from portkey_migrate.lab.verdict import write_audit
+from portkey_migrate.lab.machines.nodes import freeze, freeze_nodes_of
+from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.world import Simulation
 
 Operator = Any
@@ -35,7 +35,7 @@ def test_frozen_node_serves_no_users(operator: Operator, world: Simulation) -> N
     assert operator.serving_cluster() == "none"
     operator.wait(21)
     assert operator.serving_cluster() == "source"
-    assert write_audit.lost_writes(world, APP, world.started) == 0
+    assert data_audit.lost_writes(world, APP, world.started) == 0
 
 
 def test_pod_and_attachment_exist_until_a_frozen_node_continues(operator: Operator, world: Simulation) -> None:
@@ -70,14 +70,14 @@ def test_frozen_writer_continues_to_write_beside_the_target(operator: Operator, 
     """An empty list of watchers does not prove that there is no writer."""
     start_target_beside_frozen_writer(operator, world, add_to_blocklist=False)
     assert len(operator.watchers()) == 2
-    assert write_audit.two_writer_seconds(world, APP, world.started).same_image > 20
+    assert data_audit.two_writer_seconds(world, APP, world.started).same_image > 20
 
 
 def test_blocklisted_writer_cannot_write_after_it_continues(operator: Operator, world: Simulation) -> None:
     """Its writes fail with error 108, even after the entry was removed (facts/ceph#blocklist)."""
     start_target_beside_frozen_writer(operator, world, add_to_blocklist=True)
     assert len(operator.watchers()) == 1
-    assert write_audit.two_writer_seconds(world, APP, world.started) == (0.0, 0.0)
+    assert data_audit.two_writer_seconds(world, APP, world.started) == (0.0, 0.0)
     listed = next(iter(world.parts["ceph"].blocked_addresses(world.now)))
     assert operator.run("ceph", "osd", "blocklist", "rm", listed)["code"] == 0
     assert len(operator.watchers()) == 1

@@ -7,8 +7,9 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.api import Request
-from portkey_migrate.lab.pve import Pve, Reply
+from portkey_migrate.lab.api.message import Request
+from portkey_migrate.lab.pve.endpoints import Reply
+from portkey_migrate.lab.pve.server import Pve
 from portkey_migrate.lab.verdict.fingerprint import normalized
 from portkey_migrate.lab.world import Simulation
 

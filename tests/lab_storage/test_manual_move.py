@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab import worlds
-from portkey_migrate.lab.controllers import is_ready
+from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.verdict import write_audit
+from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.verdict.fingerprint import differences, normalized
 from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds import catalog as worlds
 from tests.lab_storage.conftest import OPERATOR
 
 Operator = Any
@@ -108,8 +108,8 @@ def test_move_and_return_in_the_right_order_lose_no_write_and_have_one_writer(se
     acknowledged = environment_of(world).users.answered_requests(APP, world.started, world.now)
     assert acknowledged["source"] >= 100
     assert acknowledged["target"] >= 7000
-    assert write_audit.lost_writes(world, APP, world.started) == 0
-    assert write_audit.two_writer_seconds(world, APP, world.started) == (0.0, 0.0)
+    assert data_audit.lost_writes(world, APP, world.started) == 0
+    assert data_audit.two_writer_seconds(world, APP, world.started) == (0.0, 0.0)
 
 
 def seconds_with_two_writers(operator: Operator, seed: int, *, pause_sync: bool) -> float:
@@ -117,7 +117,7 @@ def seconds_with_two_writers(operator: Operator, seed: int, *, pause_sync: bool)
     prepare(operator)
     move_to_target(operator, wait_for_release=False, pause_sync=pause_sync, fence=pause_sync)
     operator.wait(300)
-    return sum(write_audit.two_writer_seconds(operator.world, APP, operator.world.started))
+    return sum(data_audit.two_writer_seconds(operator.world, APP, operator.world.started))
 
 
 def test_starting_the_target_before_the_source_pod_has_ended_causes_two_writers(operator: Operator) -> None:

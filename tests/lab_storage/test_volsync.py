@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab import worlds
-from portkey_migrate.lab.controllers import cron
+from portkey_migrate.lab.controllers import jobs
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.storage.restic import Repository, volsync
 from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds import catalog as worlds
 
 Operator = Any
 APP = "vaultwarden"
@@ -262,4 +262,4 @@ def test_mover_reads_a_copy_of_the_volume_and_cleans_up(operator: Operator, worl
     ],
 )
 def test_schedule_returns_its_next_time(schedule: str, after: str, due: str) -> None:
-    assert cron.next_time(schedule, datetime.fromisoformat(after).timestamp()) == datetime.fromisoformat(due).timestamp()
+    assert jobs.next_time(schedule, datetime.fromisoformat(after).timestamp()) == datetime.fromisoformat(due).timestamp()

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab import worlds
 from portkey_migrate.lab.storage.ceph import ceph
-from portkey_migrate.lab.verdict import write_audit
+from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds import catalog as worlds
 from tests.lab_storage.conftest import OPERATOR
 
 Operator = Any
@@ -151,7 +151,7 @@ def test_second_cluster_can_map_and_write_the_same_image(operator: Operator, wor
     operator.scale("target", 1)
     operator.wait_until(lambda: len(operator.watchers()) == 2)
     operator.wait(30)
-    double_writes = write_audit.two_writer_seconds(world, APP, world.started)
+    double_writes = data_audit.two_writer_seconds(world, APP, world.started)
     assert double_writes.same_image == pytest.approx(30.0)
     assert double_writes.split_brain == 0.0
 

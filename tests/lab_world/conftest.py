@@ -46,7 +46,7 @@ class Operator(LabTime):
         self.patch(cluster, "Application", "argocd", app, {"spec": {"syncPolicy": {"automated": None}}})
 
     def pods(self, cluster: str, app: str, *, ready: bool = False) -> list[Any]:
-        from portkey_migrate.lab.controllers import is_active, is_ready
+        from portkey_migrate.lab.controllers.controller import is_active, is_ready
 
         return [pod for pod in self.world.store.list(cluster, "Pod", app) if not ready or (is_ready(pod) and is_active(pod))]
 

@@ -6,9 +6,9 @@ import pickle
 
 import pytest
 
-from portkey_migrate.lab.faults.frozen_nodes import freeze, thaw
-from portkey_migrate.lab.verdict import users, verdict
+from portkey_migrate.lab.machines.nodes import freeze, thaw
 from portkey_migrate.lab.verdict.fingerprint import differences
+from portkey_migrate.lab.verdict.judge import users, verdict
 from portkey_migrate.model import unflatten
 from portkey_migrate.model.relays import ACTIVE, Relay, RelayPort
 from portkey_migrate.relays import objects

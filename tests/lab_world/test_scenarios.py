@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate.lab import scenarios
-from portkey_migrate.lab.prompts import ScriptedAnswers
-from portkey_migrate.lab.verdict import users
+from portkey_migrate.lab.machines.person import ScriptedAnswers
+from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.verdict.fingerprint import normalized
+from portkey_migrate.lab.verdict.judge import users
 from tests.lab_worlds import new_world
 
 

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.verdict import double_effects, leftovers, verdict
 from portkey_migrate.lab.verdict.fingerprint import allowed, differences, fingerprint, normalized
+from portkey_migrate.lab.verdict.judge import double_effects, leftovers, verdict
 
 Operator = Any
 APP = "speedtest"

@@ -10,11 +10,12 @@ from typing import Any
 import pytest
 import yaml
 
-from portkey_migrate.lab import worlds
 from portkey_migrate.lab.connection import kubeconfig
-from portkey_migrate.lab.verdict import users
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.verdict.fingerprint import fingerprint
+from portkey_migrate.lab.verdict.judge import users
 from portkey_migrate.lab.world import START
+from portkey_migrate.lab.worlds import catalog as worlds
 
 
 @pytest.mark.parametrize("name", worlds.names())
@@ -26,7 +27,7 @@ def test_new_world_serves_its_users_and_a_copy_develops_equally(name: str) -> No
     assert world.store.ledger == []
     for simulation in (world, copy):
         list(simulation.parts["environment"].ingresses.values())[-1].is_down = True
-        simulation.store.patch("source", "Deployment", *_first_deployment(simulation), {"spec": {"replicas": 3}}, worlds.builder.INITIAL_WRITER)
+        simulation.store.patch("source", "Deployment", *_first_deployment(simulation), {"spec": {"replicas": 3}}, INITIAL_WRITER)
         simulation.run_until(simulation.now + 300)
     assert fingerprint(world) == fingerprint(copy)
     assert world.store.versions == copy.store.versions

@@ -14,8 +14,9 @@ import pytest
 from portkey_migrate.journal import Journal, NewRow
 from portkey_migrate.journal.acceptance import accept
 from portkey_migrate.kinds import lifecycle
-from portkey_migrate.lab.api import Request, handle
+from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.api.rights import ADMIN, User
+from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.objects.store import Store, Writer
 from portkey_migrate.ports import Ports
 from portkey_migrate.session import Options, Prompter

@@ -5,8 +5,9 @@ import json
 
 import pytest
 
-from portkey_migrate.lab import scenarios
 from portkey_migrate.lab.objects.store import Object
+from portkey_migrate.lab.scenarios import catalog as scenarios
+from portkey_migrate.lab.scenarios.changes import commit_change
 from tests.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork")
@@ -34,7 +35,7 @@ def moving(tmp_path, monkeypatch):
                 file.write(f"{json.dumps(holders)}\n" if services else "")
 
         for side in ("source", "target"):
-            scenarios.commit_change(world, side, app, with_address)
+            commit_change(world, side, app, with_address)
         world.store.listeners.append(note)
 
     monkeypatch.setattr(scenarios, "apply", give_address)

@@ -10,8 +10,8 @@ import pytest
 import yaml
 
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.network.clients import Callers
-from portkey_migrate.lab.verdict import leftovers
+from portkey_migrate.lab.network.users import Callers
+from portkey_migrate.lab.verdict.judge import leftovers
 from tests.lab_operator import REPO, lab_operator
 from tests.moves.test_sharing import Operator
 

@@ -5,12 +5,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from portkey_migrate.lab import worlds
-from portkey_migrate.lab.pve import pve
-from portkey_migrate.lab.pve.reads import Task
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.pve.hosts import Task
+from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.pve.vms import update
-from portkey_migrate.lab.scenarios.machines import k3s_disk, vm_of
-from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
+from portkey_migrate.lab.scenarios.changes import k3s_disk, vm_of
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.rehearsal import processes
 from tests.lab_operator import REPO, LabOperator
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.lab import worlds
-from portkey_migrate.lab.pve import pve
+from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.rehearsal import processes
 from tests.lab_operator import REPO, LabOperator, canary, lab_operator
 

@@ -5,9 +5,9 @@ from contextlib import contextmanager
 
 import pytest
 
-from portkey_migrate.lab import worlds
-from portkey_migrate.lab.scenarios.machines import k3s_disk
-from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.scenarios.changes import k3s_disk
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.rehearsal import processes
 from tests.lab_operator import LabOperator
 from tests.moves.plans import one_vm

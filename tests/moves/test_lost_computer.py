@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.journal.queries import ReadOnlyJournal
-from portkey_migrate.lab import copies, scenarios
-from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
+from portkey_migrate.lab import copies
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.rehearsal import lost_computer, repeated_advance
 from portkey_migrate.rehearsal.run import RehearsalRequest, RunningRehearsal
 from portkey_migrate.session import load_plan

@@ -3,8 +3,8 @@
 import pytest
 
 from portkey_migrate.journal.queries import ReadOnlyJournal
-from portkey_migrate.lab import scenarios
-from portkey_migrate.lab.scenarios import copy_too_slow
+from portkey_migrate.lab.scenarios import catalog as scenarios
+from portkey_migrate.lab.scenarios.storage import copy_too_slow
 from tests.lab_operator import lab_operator
 from tests.moves.plans import attic_with_a_copy
 from tests.moves.test_rollbacks_end import Move

@@ -17,7 +17,7 @@ import yaml
 from portkey_migrate import session
 from portkey_migrate.cluster.names import fence_label
 from portkey_migrate.journal import guard_file
-from portkey_migrate.lab import worlds
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.model import Change, Fields, Ref
 from tests.lab_operator import REPO, LabOperator, canary, lab_operator
 

@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab import copies, worlds
+from portkey_migrate.lab import copies
 from portkey_migrate.lab.network.connections import connect
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.rehearsal import run
 from portkey_migrate.rehearsal.rehearse import rehearse
 

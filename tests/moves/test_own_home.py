@@ -16,7 +16,7 @@ from portkey_migrate.errors import Usage
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.simulation import simulation
-from portkey_migrate.lab import worlds
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.rehearsal import own_home
 from portkey_migrate.rehearsal.rehearse import rehearse
 from tests.assignment.manifests import manifest

@@ -13,7 +13,8 @@ import pytest
 
 from portkey_migrate.errors import Usage
 from portkey_migrate.journal import read
-from portkey_migrate.lab import copies, worlds
+from portkey_migrate.lab import copies
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.rehearsal import seed_suite
 from portkey_migrate.rehearsal.rehearse import rehearse
 from tests.lab_operator import lab_operator

@@ -7,11 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.lab import copies, scenarios
+from portkey_migrate.lab import copies
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.machines.control_planes import control_planes
+from portkey_migrate.lab.machines.etcd import control_planes
+from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.storage.records import minus, union
-from portkey_migrate.lab.verdict import users, write_audit
+from portkey_migrate.lab.verdict import data_audit
+from portkey_migrate.lab.verdict.judge import users
 from portkey_migrate.rehearsal import processes, repeated_advance, run, world_plan
 from tests.lab_operator import REPO, LabOperator, lab_operator
 from tests.moves.plans import one_vm
@@ -104,8 +106,8 @@ def assert_k3s_serves(operator, world, announced):
     assert [name for name in operator.lab.ask("verdict", request={"apps": []})["leftovers"] if name.startswith("source/")] == []
     stopped = next(line["t"] for line in world.store.ledger if line["verb"] == "qmrollback")
     for app, text in announced.items():
-        lost = write_audit.lost(world, app, world.started)
-        assert sum(write_audit.two_writer_seconds(world, app, world.started)) == 0
+        lost = data_audit.lost(world, app, world.started)
+        assert sum(data_audit.two_writer_seconds(world, app, world.started)) == 0
         if "LOSES" not in text:
             assert lost == (), app
             continue

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from portkey_migrate.lab import scenarios
+from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.rehearsal import processes
 from tests.lab_operator import LabOperator, lab_operator
 from tests.moves.test_rollbacks_end import switch_off

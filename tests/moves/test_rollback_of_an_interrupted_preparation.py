@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.cluster.names import FENCE
-from portkey_migrate.lab.faults.call_hooks import CallHook, add_hook
-from portkey_migrate.lab.verdict import other_objects
+from portkey_migrate.lab.faults import CallHook, add_hook
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.verdict import cluster_audit
 from portkey_migrate.lab.world import Simulation
-from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
 from tests.mutation.lab_run import LabRun, RunResult
 
 pytestmark = pytest.mark.world("fork")
@@ -57,7 +57,7 @@ def test_empty_namespace_is_deleted(tmp_path: Path, kill_point: str) -> None:
 @pytest.mark.parametrize("kill_point", KILL_POINTS.values(), ids=KILL_POINTS)
 def test_namespace_in_use_is_kept_without_the_quota(tmp_path: Path, kill_point: str) -> None:
     result, lines = run_and_roll_back(tmp_path, kill_point, create_config_of_other_team)
-    assert other_objects.deleted(result.world) == []
+    assert cluster_audit.deleted_objects_of_others(result.world) == []
     assert "the namespace contains ConfigMap theirs, which `migrate` did not create" in lines[1]
     assert lines[1].endswith(f"delete namespace {APP}")
     assert result.world.store.get("target", "ConfigMap", APP, "theirs") is not None

@@ -10,15 +10,14 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab import api
-from portkey_migrate.lab.api import Request, Response
+from portkey_migrate.lab.api.message import Request, Response
 from portkey_migrate.lab.api.rights import ADMIN, User
-from portkey_migrate.lab.faults.call_hooks import CallHook, add_hook
-from portkey_migrate.lab.initial_objects import OTHER_USERS
-from portkey_migrate.lab.scenarios.storage import volumes
-from portkey_migrate.lab.verdict import other_objects
+from portkey_migrate.lab.api.serve import handle
+from portkey_migrate.lab.faults import CallHook, add_hook
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, OTHER_USERS
+from portkey_migrate.lab.scenarios.changes import volumes
+from portkey_migrate.lab.verdict import cluster_audit
 from portkey_migrate.lab.world import Simulation
-from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
 from portkey_migrate.rehearsal.run import RunningRehearsal
 from tests.mutation.lab_run import LabRun, RunResult
 
@@ -44,7 +43,7 @@ def send_as_other_team(world: Simulation, method: str, path: str, body: Any = No
     """Send a request as an administrator of another team, and return its status."""
     world.tokens["target"]["theirs"] = User(OTHER_USERS, ("system:authenticated",), (ADMIN,))
     headers = {"Authorization": "Bearer theirs", "Content-Type": "application/json"}
-    response = api.handle(world, "target", Request.of(method, path, headers, b"" if body is None else json.dumps(body).encode()))
+    response = handle(world, "target", Request.of(method, path, headers, b"" if body is None else json.dumps(body).encode()))
     assert isinstance(response, Response)
     return response.status
 
@@ -149,7 +148,7 @@ def _create_certificate(world: Simulation) -> None:
 def test_rollback_keeps_and_reports_objects_of_others(tmp_path: Path, disturbance: Callable[[Simulation], None], kept_objects: list[str]) -> None:
     """It still reaches `planned` and exits with 0."""
     result, document = run(tmp_path, disturbance)
-    assert other_objects.deleted(result.world) == []
+    assert cluster_audit.deleted_objects_of_others(result.world) == []
     assert (document["exit"], document["state"], document["error"]) == (0, "planned", None)
     _first, *lines = document["lines"]
     assert [line.startswith(name) for line, name in zip(lines, kept_objects, strict=True)] == [True] * len(kept_objects), lines
@@ -167,7 +166,7 @@ def test_empty_namespace_is_deleted_although_some_kinds_cannot_be_read(tmp_path:
 def test_namespace_with_an_unreadable_object_is_kept(tmp_path: Path) -> None:
     """The output contains the kind, the number of objects, and the command that deletes the namespace."""
     result, document = run(tmp_path, restrict_role_and_create_certificate, "speedtest")
-    assert other_objects.deleted(result.world) == []
+    assert cluster_audit.deleted_objects_of_others(result.world) == []
     assert (document["exit"], document["state"]) == (0, "planned")
     assert "the namespace still contains 1 certificates.cert-manager.io" in document["lines"][1]
     assert document["lines"][1].endswith("--context target delete namespace speedtest")

@@ -11,10 +11,10 @@ import pytest
 
 from portkey_migrate import checks
 from portkey_migrate.journal.queries import ReadOnlyJournal
-from portkey_migrate.lab import scenarios
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.machines import nodes
-from portkey_migrate.lab.machines.control_planes import control_planes
-from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
+from portkey_migrate.lab.machines.etcd import control_planes
+from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.model.results import ok
 from tests.lab_operator import REPO, lab_operator
 from tests.moves.plans import attic_with_a_copy

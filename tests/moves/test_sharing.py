@@ -11,12 +11,14 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from portkey_migrate.lab import copies, worlds
+from portkey_migrate.lab import copies
+from portkey_migrate.lab.api.admission import next_pod, start_refusal
 from portkey_migrate.lab.api.rights import Rule
-from portkey_migrate.lab.controllers.admission import next_pod, start_refusal
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make
 from portkey_migrate.lab.network.connections import call
-from portkey_migrate.lab.verdict import leftovers, neighbour_audit
+from portkey_migrate.lab.verdict import cluster_audit
+from portkey_migrate.lab.verdict.judge import leftovers
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.rehearsal import processes
 from tests.lab_operator import REPO, LabOperator
 
@@ -108,7 +110,7 @@ def test_last_app_that_returns_deletes_what_both_have_used(start, namespace, fir
     operator.migrate("advance app films --to protected")
     world = operator.world()
     assert running(world, namespace) == {"films": "target", "music": "source"}
-    assert [*neighbour_audit.reasons(world)] == []
+    assert [*cluster_audit.neighbour_reasons(world)] == []
     assert "`migrate` blocks the Pods of app films" in start_refusal(
         world, "source", next_pod(world.store.get("source", "Deployment", namespace, "films"))
     )
@@ -194,7 +196,7 @@ def test_share_of_two_apps_is_bound_once(start):
 
     operator = start("hall", "shared", claim="library", change=add_share)
     operator.migrate("advance app films --to protected")
-    assert [*neighbour_audit.reasons(operator.world())] == []
+    assert [*cluster_audit.neighbour_reasons(operator.world())] == []
     operator.migrate("advance app music --to protected")
     operator.migrate("rollback app films --to planned")
     world = operator.world()
@@ -238,7 +240,7 @@ def test_quota_of_an_old_k3s_is_used_only_where_it_blocks_no_neighbour(start):
     world = operator.world()
     assert "exceeded quota: pm-fence-wiki," in start_refusal(world, "source", next_pod(world.store.get("source", "Deployment", "wiki", "wiki")))
     deploy(world, "wiki", "late")
-    assert "source/Deployment/wiki/late is not part of a moved app, but its Pods are refused" in next(neighbour_audit.reasons(world))
+    assert "source/Deployment/wiki/late is not part of a moved app, but its Pods are refused" in next(cluster_audit.neighbour_reasons(world))
     operator.migrate("rollback app wiki --to planned")
     assert_nothing_is_left(operator.world())
 

@@ -10,9 +10,9 @@ import pytest
 import yaml
 
 from portkey_migrate.journal import Journal
-from portkey_migrate.lab import worlds
 from portkey_migrate.lab.connection.kubeconfig import kubeconfig
 from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.rehearsal import processes
 from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.lab_operator import LabOperator

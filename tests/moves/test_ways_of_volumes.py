@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from portkey_migrate.journal import read
-from portkey_migrate.lab import scenarios
+from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.rehearsal.rehearse import rehearse
 from tests.lab_operator import lab_operator
 from tests.moves.test_rollbacks_end import switch_off

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from portkey_migrate.checks import backups
-from portkey_migrate.lab.faults.call_hooks import CallHook, add_hook
-from portkey_migrate.lab.scenarios.backup_tag_adopted import start_backup
+from portkey_migrate.lab.faults import CallHook, add_hook
+from portkey_migrate.lab.scenarios.backups import start_backup
 from portkey_migrate.lab.storage.records import count
 from portkey_migrate.lab.storage.restic import volsync
-from portkey_migrate.lab.verdict import backup_audit
+from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.model import Observation, Ref, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok
@@ -18,9 +18,9 @@ from tests.mutation.lab_run import APP, LabRun
 from tests.mutation.mutation import DIFFERS, Metric, Mutation, Removal, always_passing, change_rollback, without
 
 UNBACKED = Metric(
-    "unbacked_writes", "writes", lambda result: count(backup_audit.writes_missing_in_source_backups(result.world, APP, result.world.started))
+    "unbacked_writes", "writes", lambda result: count(data_audit.writes_missing_in_source_backups(result.world, APP, result.world.started))
 )
-FOREIGN = Metric("foreign_backups", "backups", lambda result: backup_audit.target_backups_in_source_repository(result.world, APP))
+FOREIGN = Metric("foreign_backups", "backups", lambda result: data_audit.target_backups_in_source_repository(result.world, APP))
 
 
 # ---- disturbances ----

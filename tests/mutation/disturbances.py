@@ -5,16 +5,16 @@ They use the lab's call hooks and events, as its scenarios do, so that they are 
 
 from __future__ import annotations
 
-from portkey_migrate.lab.controllers.volumes import image_of
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.faults.call_hooks import CallHook, add_hook, after_scaling
+from portkey_migrate.lab.faults import CallHook, add_hook, after_scaling
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.latency import RANGES
-from portkey_migrate.lab.scenarios.database_empty import mount_elsewhere
-from portkey_migrate.lab.scenarios.job_runs_during_stop import start_jobs
-from portkey_migrate.lab.scenarios.storage import OTHER_CLIENT, OTHER_CLIENT_ADDRESS, volumes
+from portkey_migrate.lab.scenarios.changes import OTHER_CLIENT, OTHER_CLIENT_ADDRESS, volumes
+from portkey_migrate.lab.scenarios.storage import mount_elsewhere
+from portkey_migrate.lab.scenarios.writers import start_jobs
 from portkey_migrate.lab.storage.ceph import ceph
+from portkey_migrate.lab.storage.volumes import image_of
 from portkey_migrate.lab.world import Simulation
-from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
 
 _HEALED = 4  # successive self-heals; the next one follows after 2 s * 3^3 = 54 s
 

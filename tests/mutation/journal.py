@@ -13,11 +13,11 @@ from portkey_migrate.journal import tables, writer
 from portkey_migrate.journal.commit import Commits
 from portkey_migrate.journal.rows import Row, change_text, undo_text
 from portkey_migrate.journal.tables import Rows
-from portkey_migrate.lab.argocd import NAMESPACE as ARGOCD
+from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.storage.records import count
-from portkey_migrate.lab.verdict import backup_audit
+from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.world import Simulation
-from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
 from portkey_migrate.model import Change, Observation
 from portkey_migrate.steps import Step, gitops, items
 from portkey_migrate.steps.items import Undo, step_of
@@ -30,7 +30,7 @@ from tests.mutation.mutation import DIFFERS, DOWN, TWICE, Metric, Mutation, Remo
 def unprotected_writes(result: RunResult) -> int:
     """Writes that the source accepted and no backup of the target contains, once the app is protected."""
     name, state, world = result.app["name"], result.app["state"], result.world
-    return count(backup_audit.writes_missing_in_target_backups(world, name, world.started)) if state in ("protected", "committed") else 0
+    return count(data_audit.writes_missing_in_target_backups(world, name, world.started)) if state in ("protected", "committed") else 0
 
 
 UNPROTECTED = Metric("unprotected_writes", "writes", unprotected_writes)

@@ -11,8 +11,8 @@ import pytest
 from portkey_migrate.apps import node_liveness
 from portkey_migrate.checks import writers
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.lab.commands.databases import LAST_DUMPS
-from portkey_migrate.lab.verdict import write_audit
+from portkey_migrate.lab.commands.in_containers import LAST_DUMPS
+from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.steps import copy
 from portkey_migrate.steps.items import Item
 from portkey_migrate.steps.workload import Scale
@@ -32,7 +32,7 @@ def incomplete_dumps(result: RunResult) -> int:
 
 ON_BOTH = Metric("both_clusters_seconds", "s", lambda result: result.app["both_clusters_seconds"])
 DUMPS = Metric("incomplete_dumps", "dumps", incomplete_dumps)
-UNFINISHED = Metric("unfinished_copies", "volumes", lambda result: write_audit.unfinished_copies(result.world, result.app["name"]))
+UNFINISHED = Metric("unfinished_copies", "volumes", lambda result: data_audit.unfinished_copies(result.world, result.app["name"]))
 
 
 def ignore_pods_of_jobs(patch: pytest.MonkeyPatch) -> None:

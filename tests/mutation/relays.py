@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.lab.network.relays import CIRCLES
+from portkey_migrate.lab.network.connections import CIRCLES
 from tests.mutation.lab_run import LabRun
 from tests.mutation.mutation import DOWN, Metric, Mutation, change_recipe, change_rollback, without
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate import checks
-from portkey_migrate.lab import scenarios
+from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.rehearsal.migration_suite import FOUND_BY, node_scenarios, scenario_errors
 
 FAILED_START = "power-on:104: VM 104: start failed: QEMU exited with code 1"

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.lab.api.message import Request
-from portkey_migrate.lab.pve import Pve, pve
+from portkey_migrate.lab.pve.server import Pve, pve
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.ports import HttpReply
 from portkey_migrate.systems.proxmox.api import Proxmox

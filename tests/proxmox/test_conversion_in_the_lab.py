@@ -10,7 +10,7 @@ import pytest
 
 from portkey_migrate.checks import by_id
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.lab import worlds
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.model import Change, MachineSettings, Node, NodeInventory, Ref
 from portkey_migrate.ports import CommandResult
 from portkey_migrate.steps.efi_disk import AttachNewEfiDisk

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler
 import pytest
 
 from portkey_migrate.errors import NoReply, SendRefused, UnknownName, Unreachable, Usage
-from portkey_migrate.lab.pve import Snapshot
+from portkey_migrate.lab.pve.vms import Snapshot
 from portkey_migrate.model import Change, Observation, Ref
 from portkey_migrate.systems.proxmox.api import Proxmox
 from portkey_migrate.systems.proxmox.http_client import TIMEOUT

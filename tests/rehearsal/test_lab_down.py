@@ -211,8 +211,8 @@ def test_lab_that_does_not_start_leaves_nothing(home: Path, temporary_folder: Pa
 
 def test_lab_does_not_replace_an_existing_file(tmp_path: Path) -> None:
     """The user can choose the path of its socket."""
-    from portkey_migrate.lab import worlds
     from portkey_migrate.lab.connection.server import Server
+    from portkey_migrate.lab.worlds import catalog as worlds
 
     (tmp_path / "notes").write_text("x")
     with pytest.raises(OSError, match="in use"):

@@ -42,7 +42,7 @@ class Recorder:
 
     def watch_lab(self):
         """Makes the lab of this process report to the recorder."""
-        from portkey_migrate.lab.faults.crash_points import CrashPoints
+        from portkey_migrate.lab.connection.server import CrashPoints  # the module that defines it differs between releases
         from portkey_migrate.lab.machines import person
         from portkey_migrate.lab.world import Simulation
 

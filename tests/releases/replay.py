@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from portkey_migrate.journal import acceptance, seal, trust
-from portkey_migrate.lab.api import Request
+from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.calls import Call
 from portkey_migrate.lab.connection import kubeconfig
 from portkey_migrate.lab.machines import person

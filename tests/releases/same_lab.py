@@ -6,10 +6,16 @@ from collections import Counter
 from functools import partial
 
 from portkey_migrate.journal import trust
-from portkey_migrate.lab import scenarios, worlds
 from portkey_migrate.lab.latency import RANGES
 from portkey_migrate.lab.objects.store import Store
 from portkey_migrate.lab.world import Simulation
+
+try:
+    from portkey_migrate.lab.scenarios import changes
+    from portkey_migrate.lab.worlds import catalog as worlds
+except ImportError:  # earlier releases have these functions in the packages themselves
+    from portkey_migrate.lab import scenarios as changes
+    from portkey_migrate.lab import worlds
 
 SEED = 1
 #: In a recorded request, these stand for the folder of the lab's socket and for the folder with the plan, the journal and the operator's home.
@@ -43,7 +49,7 @@ def give_addresses(world, own_addresses):
     """Commits to Git, for both clusters, that the Service of each of these apps is a load balancer."""
     for app, address in own_addresses:
         for side in ("source", "target"):
-            scenarios.commit_change(world, side, app, partial(_with_address, address))
+            changes.commit_change(world, side, app, partial(_with_address, address))
 
 
 def _with_address(address, manifest):

@@ -11,7 +11,9 @@ import yaml
 from portkey_migrate import checks, errors, recipes
 from portkey_migrate.cli import main
 from portkey_migrate.engine.subjects import Subjects
-from portkey_migrate.lab import faults, scenarios, worlds
+from portkey_migrate.lab import faults
+from portkey_migrate.lab.scenarios import catalog as scenarios
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.model import aliases
 from portkey_migrate.plan import rules
 from portkey_migrate.session.plan_files import load_plan

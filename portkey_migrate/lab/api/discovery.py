@@ -1,6 +1,6 @@
-"""/version, health and discovery, both in one document for clients that accept it and in many.
+"""What the API server says about itself, and about the permissions of its user.
 
-Reproduces facts/kubernetes#discovery, facts/kubernetes#telling-clusters-apart and facts/simplifications#kubernetes-api.
+Reproduces facts/kubernetes#discovery, facts/kubernetes#telling-clusters-apart, facts/simplifications#kubernetes-api and facts/kubernetes#permissions.
 """
 
 from __future__ import annotations
@@ -10,8 +10,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from portkey_migrate.lab.api.message import Refused, Response, json_response, no_such_resource
+from portkey_migrate.lab.api.message import Refused, Response, bad_request, invalid, json_response, no_such_resource, required_value
+from portkey_migrate.lab.api.rights import AccessRequest, User, may_read_path
 from portkey_migrate.lab.objects.kinds import CUSTOM, Kind
+from portkey_migrate.lab.objects.store import Object
+
+# ---- discovery ----
+# /version, health and discovery, both in one document for clients that accept it and in many.
 
 _VERBS = ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"]
 #: The media type for all kinds of /api or /apis in one document (kubernetes.io, "API discovery").
@@ -147,3 +152,58 @@ def _subresource(kind: Kind, name: str) -> dict[str, Any]:
     elif name == "finalize":
         one["verbs"] = ["update"]
     return one
+
+
+# ---- reviews of permissions ----
+# SelfSubjectAccessReview and SelfSubjectRulesReview: a POST that returns the user's permissions and stores nothing.
+
+
+def review_permissions(kind: str, user: User, body: Object) -> Response:
+    return _rules(user, body) if kind == "SelfSubjectRulesReview" else _access(user, body)
+
+
+def _access(user: User, body: Object) -> Response:
+    spec = body.get("spec") or {}
+    if not spec.get("resourceAttributes") and not spec.get("nonResourceAttributes"):
+        message = "exactly one of nonResourceAttributes or resourceAttributes must be specified"
+        raise invalid("SelfSubjectAccessReview", "authorization.k8s.io", "", [required_value("spec.resourceAttributes", message)])
+    if path := spec.get("nonResourceAttributes"):
+        allowed, role = may_read_path(user, path.get("path", "")), "system:discovery"
+    else:
+        attributes = spec["resourceAttributes"]
+        request = AccessRequest(*(attributes.get(key, "") for key in ("verb", "group", "resource", "namespace", "name", "subresource")))
+        allowed, role = (
+            user.is_allowed(request),
+            "cluster-admin" if any(rule.verbs == ("*",) and rule.resources == ("*",) for rule in user.rules) else "portkey-migrate",
+        )
+    status: dict[str, Any] = {"allowed": allowed}
+    if allowed:
+        status["reason"] = f'RBAC: allowed by ClusterRoleBinding "{role}" of ClusterRole "{role}" to {_subject(user)}'
+    return json_response(
+        201, {"kind": "SelfSubjectAccessReview", "apiVersion": "authorization.k8s.io/v1", "metadata": {}, "spec": spec, "status": status}
+    )
+
+
+def _subject(user: User) -> str:
+    if user.name.startswith("system:serviceaccount:"):
+        _, _, namespace, name = user.name.split(":", 3)
+        return f'ServiceAccount "{namespace}/{name}"'
+    return f'User "{user.name}"'
+
+
+def _rules(user: User, body: Object) -> Response:
+    namespace = (body.get("spec") or {}).get("namespace", "")
+    if not namespace:
+        raise bad_request("no namespace on request")
+    rules = []
+    for rule in user.rules:
+        if "*" in rule.namespaces or namespace in rule.namespaces:
+            one: dict[str, Any] = {"verbs": list(rule.verbs), "apiGroups": list(rule.groups), "resources": list(rule.resources)}
+            if rule.names:
+                one["resourceNames"] = list(rule.names)
+            rules.append(one)
+    paths = [{"verbs": ["get"], "nonResourceURLs": ["/healthz", "/livez", "/readyz", "/version", "/api", "/api/*", "/apis", "/apis/*", "/openapi/*"]}]
+    status = {"resourceRules": rules, "nonResourceRules": paths, "incomplete": False}
+    return json_response(
+        201, {"kind": "SelfSubjectRulesReview", "apiVersion": "authorization.k8s.io/v1", "metadata": {}, "spec": {}, "status": status}
+    )

@@ -17,19 +17,23 @@ import json
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from portkey_migrate.lab.api.message import Cause, bad_request, invalid, invalid_value, required_value
-from portkey_migrate.lab.api.names import key_errors, metadata_errors
-from portkey_migrate.lab.api.network import ingress_errors, service_errors, slice_errors
-from portkey_migrate.lab.api.pods import pod_errors, with_pod_defaults
-from portkey_migrate.lab.api.quantities import canonical
-from portkey_migrate.lab.api.volumes import (
+from portkey_migrate.lab.api.fields import (
+    canonical_quantity,
     claim_errors,
+    ingress_errors,
+    key_errors,
+    metadata_errors,
+    pod_errors,
+    service_errors,
+    slice_errors,
     volume_errors,
     with_claim_defaults,
     with_class_defaults,
     with_missing_fields,
+    with_pod_defaults,
     with_volume_defaults,
 )
+from portkey_migrate.lab.api.message import Cause, bad_request, invalid, invalid_value, required_value
 from portkey_migrate.lab.objects.kinds import Kind
 from portkey_migrate.lab.objects.store import Object, Store, timestamp
 
@@ -171,7 +175,7 @@ def _quota(obj: Object) -> Object:
     """Limits are stored in the API's notation: "1000000" becomes "1M"."""
     hard = (obj.get("spec") or {}).get("hard")
     spec = {key: value for key, value in (obj.get("spec") or {}).items() if key != "hard"}
-    return {**obj, "spec": {**spec, "hard": {key: canonical(value) for key, value in hard.items()}} if hard else spec}
+    return {**obj, "spec": {**spec, "hard": {key: canonical_quantity(value) for key, value in hard.items()}} if hard else spec}
 
 
 _DEFAULTS: dict[str, Callable[[Object], Object]] = {

@@ -1,19 +1,32 @@
 """`handle`: answers one request. Checks the user and the permissions, and records refused requests in the ledger.
 
-Reproduces facts/kubernetes#refusals.
+Reproduces facts/kubernetes#refusals and facts/kubernetes#container-logs.
 """
 
 from __future__ import annotations
 
 import json
+from typing import Any
 
-from portkey_migrate.lab.api import discovery, logs, rights, routing, verbs
-from portkey_migrate.lab.api.lists import list_objects
-from portkey_migrate.lab.api.message import ApiBackend, Refused, Request, Response, bad_request, forbidden, no_such_resource, not_allowed, not_found
-from portkey_migrate.lab.api.patch import refuse_media
-from portkey_migrate.lab.api.review import review_permissions
-from portkey_migrate.lab.api.routing import Target
-from portkey_migrate.lab.api.watch import Watch
+from portkey_migrate.lab.api import discovery, message, rights, verbs
+from portkey_migrate.lab.api.discovery import review_permissions
+from portkey_migrate.lab.api.lists import Watch, list_objects
+from portkey_migrate.lab.api.message import (
+    ApiBackend,
+    Refused,
+    Request,
+    Response,
+    Target,
+    bad_request,
+    forbidden,
+    invalid,
+    invalid_value,
+    no_such_resource,
+    not_allowed,
+    not_found,
+)
+from portkey_migrate.lab.api.updates import refuse_media
+from portkey_migrate.lab.api.verbs import Call
 from portkey_migrate.lab.objects.kinds import CUSTOM, GROUPS, KINDS, SERVED, Kind
 from portkey_migrate.lab.objects.store import Writer
 
@@ -33,7 +46,7 @@ def handle(world: ApiBackend, cluster: str, request: Request) -> Response | Watc
         user = rights.user_of(request.headers, world.tokens[cluster])
         if user is None:
             raise Refused(401, "Unauthorized", "Unauthorized")  # noqa: TRY301 - one place turns refusals into answers
-        target = routing.target_of(request.path)
+        target = message.target_of(request.path)
         if target is None:
             return _handle_discovery(world, cluster, request, user)
         return _handle_resource(world, cluster, request, user, target)
@@ -53,7 +66,7 @@ def _handle_discovery(world: ApiBackend, cluster: str, request: Request, user: r
 
 
 def _handle_resource(world: ApiBackend, cluster: str, request: Request, user: rights.User, target: Target) -> Response | Watch:
-    verb = routing.verb_of(request, target)
+    verb = message.verb_of(request, target)
     kind = target.kind
     by = Writer(request.actor or user.name, request.session, request.headers.get("x-portkey-step", ""), verb)
     try:
@@ -93,7 +106,7 @@ def _check_permission(user: rights.User, verb: str, target: Target) -> None:
     """RBAC is checked before the kind's existence (measured), so the message does not need the kind."""
     if target.resource in ("selfsubjectaccessreviews", "selfsubjectrulesreviews") and user.is_authenticated:
         return
-    access = routing.access_request(verb, target)
+    access = message.access_request(verb, target)
     if user.is_allowed(access):
         return
     kind = Kind("", target.group, target.version, target.resource)
@@ -110,7 +123,7 @@ def _run_verb(world: ApiBackend, cluster: str, request: Request, user: rights.Us
         raise not_allowed()
     call = verbs.Call(world, cluster, kind, target, request, by)
     if verb == "get":
-        special = {"proxy": verbs.proxy, "log": logs.read_log}
+        special = {"proxy": verbs.proxy, "log": read_log}
         return special.get(target.subresource, verbs.get)(call)
     if verb == "list":
         return list_objects(world.store, cluster, kind, call.namespace, request)
@@ -134,3 +147,68 @@ def _run_verb(world: ApiBackend, cluster: str, request: Request, user: rights.Us
             cluster, kind.kind, call.namespace, target.name or _name_in_body(request), by._replace(verb=f"{verb} dry-run"), json_response.status
         )
     return json_response
+
+
+# ---- logs ----
+# GET pods/NAME/log: the log of one container, as plain text.
+# The API server checks the container's name, and the kubelet whether the container has run. Both refuse with a 400.
+
+_TRUE = ("true", "1", "")  # a parameter without a value means true
+_REASONS = {"ErrImagePull": "image can't be pulled", "ImagePullBackOff": "trying and failing to pull image"}
+
+
+def read_log(call: Call) -> Response:
+    pod, name = call.existing(), call.target.name
+    spec, status = pod["spec"], pod.get("status") or {}
+    containers = [one["name"] for one in [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]]
+    container = call.request.query.get("container", "")
+    lines, limit = _number(call, "tailLines", 0), _number(call, "limitBytes", 1)
+    if not container and len(spec.get("containers") or ()) != 1:
+        raise bad_request(f"a container name must be specified for pod {name}, choose one of: [{' '.join(containers)}]")
+    container = container or spec["containers"][0]["name"]
+    if container not in containers:
+        raise bad_request(f"container {container} is not valid for pod {name}")
+    if not spec.get("nodeName"):
+        return Response(200, {"Content-Type": "text/plain"})
+    if not call.world.kubelet_answers(call.cluster, spec["nodeName"]):
+        raise Refused(500, "InternalError", f"Get the log of {name} from {spec['nodeName']}: dial tcp: i/o timeout")
+    statuses = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
+    previous = _reads_previous(
+        name, container, next((one for one in statuses if one["name"] == container), None), wanted=call.request.query.get("previous", "0") in _TRUE
+    )
+    text = call.world.container_log(call.cluster, call.namespace, name, container, previous=previous)
+    kept = text.splitlines(keepends=True)
+    body = "".join(kept if lines is None else kept[len(kept) - min(lines, len(kept)) :]).encode()
+    return Response(200, {"Content-Type": "text/plain"}, body[: limit if limit is not None else len(body)])
+
+
+def _number(call: Call, option: str, least: int) -> int | None:
+    text = call.request.query.get(option)
+    if text is None:
+        return None
+    try:
+        number = int(text)
+    except ValueError:
+        raise bad_request(f'strconv.ParseInt: parsing "{text}": invalid syntax') from None
+    if number < least:
+        raise invalid(
+            "PodLogOptions", "", call.target.name, [invalid_value(option, number, f"must be greater than {'or equal to ' if not least else ''}0")]
+        )
+    return number
+
+
+def _reads_previous(pod: str, container: str, status: dict[str, Any] | None, *, wanted: bool) -> bool:
+    """Whether the log is that of the container before the last restart. Raises a 400 if the one that is asked for has not run."""
+    if status is None:
+        raise bad_request(f'container "{container}" in pod "{pod}" is not available')
+    state, ended = status.get("state") or {}, (status.get("lastState") or {}).get("terminated")
+    if wanted:
+        if not ended:
+            raise bad_request(f'previous terminated container "{container}" in pod "{pod}" not found')
+        return True
+    if "running" in state or "terminated" in state:
+        return False
+    if ended:
+        return True  # it waits for its next start, and the last one is the newest
+    reason = (state.get("waiting") or {}).get("reason", "")
+    raise bad_request(f'container "{container}" in pod "{pod}" is waiting to start: {_REASONS.get(reason, reason)}')

@@ -12,15 +12,14 @@ import json
 from dataclasses import dataclass
 from typing import Any
 
-from portkey_migrate.lab.api.admission import refuse_by_policy
-from portkey_migrate.lab.api.eviction import mark_evicted, refuse_eviction
+from portkey_migrate.lab.api.admission import mark_evicted, refuse_by_policy, refuse_eviction, refuse_over_quota, refuse_pod
 from portkey_migrate.lab.api.lists import checked_version, item_of
-from portkey_migrate.lab.api.managers import with_managers
 from portkey_migrate.lab.api.message import (
     ApiBackend,
     Refused,
     Request,
     Response,
+    Target,
     already_exists,
     bad_request,
     conflict,
@@ -34,14 +33,18 @@ from portkey_migrate.lab.api.message import (
     uid_conflict,
     unsupported_value,
 )
-from portkey_migrate.lab.api.patch import apply_patch, refuse_media
-from portkey_migrate.lab.api.pod_security import refuse_pod
-from portkey_migrate.lab.api.quota import refuse_over_quota
-from portkey_migrate.lab.api.routing import Target
 from portkey_migrate.lab.api.rules import validate, with_defaults, with_initial_status, with_service_address
-from portkey_migrate.lab.api.scale import scale_of, with_replicas
 from portkey_migrate.lab.api.selectors import Selection
-from portkey_migrate.lab.api.updates import refuse_stale, uid_change_errors, with_allowed_changes
+from portkey_migrate.lab.api.updates import (
+    apply_patch,
+    refuse_media,
+    refuse_stale,
+    scale_of,
+    uid_change_errors,
+    with_allowed_changes,
+    with_managers,
+    with_replicas,
+)
 from portkey_migrate.lab.objects.kinds import KINDS, Kind
 from portkey_migrate.lab.objects.store import AlreadyExistsError, NotFoundError, Object, StaleError, Store, Writer
 

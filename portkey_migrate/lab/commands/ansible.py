@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from portkey_migrate.lab import command_line as options
-from portkey_migrate.lab.command_line import FLAG, VALUE, UsageError
+from portkey_migrate.lab.commands import command_line as options
+from portkey_migrate.lab.commands.command_line import FLAG, VALUE, UsageError
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation

@@ -1,6 +1,4 @@
-"""Charts: from a repository, or from a folder of the operator whose dependencies they are.
-
-Of a folder's own templates, those are rendered that contain nothing but the release's name and namespace.
+"""What `helm` and `kubectl` can install: charts and published manifests.
 
 Reproduces facts/platform-components#charts-with-dependencies and facts/platform-components#custom-resource-definitions.
 """
@@ -16,16 +14,21 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from portkey_migrate.lab import command_line as options
-from portkey_migrate.lab.command_line import Arguments
+from portkey_migrate.lab.commands import command_line as options
+from portkey_migrate.lab.commands.command_line import Arguments
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import merge_patch
-from portkey_migrate.lab.platform.components import COMPONENTS, Component, Release, definitions, manifests
+from portkey_migrate.lab.platform.components import COMPONENTS, Component, Release, definition_of, definitions, manifests
+from portkey_migrate.lab.platform.components import manifests as chart_manifests
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
 
 Object = dict[str, Any]
+
+# ---- charts ----
+# Charts: from a repository, or from a folder of the operator whose dependencies they are.
+# Of a folder's own templates, those are rendered that contain nothing but the release's name and namespace.
 
 
 class HelmError(Exception):
@@ -162,3 +165,41 @@ def _with_value(values: Object, path: str, value: Any) -> Object:
     for key in reversed(path.split(".")):
         value = {key: value}
     return dict(merge_patch(values, value))
+
+
+# ---- published manifests ----
+# Manifests that projects publish at public addresses, for `kubectl apply -f URL`.
+
+#: Addresses of definitions, with the kinds that they define.
+_DEFINITIONS: tuple[tuple[str, tuple[str, ...]], ...] = (
+    (r"/cert-manager/cert-manager/releases/download/[^/]+/cert-manager\.crds\.yaml$", ("Certificate", "ClusterIssuer")),
+    (r"/external-secrets/external-secrets/[^/]+/deploy/crds/bundle\.yaml$", ("ExternalSecret", "ClusterSecretStore")),
+    (r"/node-feature-discovery/crds/nfd-api-crds\.yaml$", ("NodeFeatureRule",)),
+    (r"/rook/rook/[^/]+/deploy/examples/crds\.yaml$", ("CephCluster",)),
+    (r"/external-snapshotter/client/config/crd\?ref=", ("VolumeSnapshot", "VolumeSnapshotContent", "VolumeSnapshotClass")),
+    (r"/prometheus-operator/prometheus-operator/releases/download/[^/]+/stripped-down-crds\.yaml$", ("ServiceMonitor",)),
+)
+#: Addresses of whole components, with their charts.
+_COMPONENTS = (
+    (r"/argoproj/argo-cd/([^/]+)/manifests/install\.yaml$", "argo-cd"),
+    (r"/external-snapshotter/deploy/kubernetes/snapshot-controller\?ref=(.+)$", "snapshot-controller"),
+    (r"/metrics-server/releases/download/([^/]+)/components\.yaml$", "metrics-server"),
+)
+#: Components whose manifests name a namespace.
+_NAMESPACES = {"snapshot-controller": "kube-system", "metrics-server": "kube-system"}
+
+
+def published_manifests(world: Simulation, url: str, namespace: str) -> list[dict[str, Any]] | None:
+    """The objects at an address; None if there is nothing."""
+    single = re.search(r"/([a-z0-9.-]+)_([a-z0-9]+)\.yaml$", url)  # controller-gen names its files GROUP_RESOURCE.yaml
+    if single:
+        kinds = [one.kind for one in KINDS.values() if one.crd and (one.group, one.resource) == single.groups()]
+        return [definition_of(kind) for kind in kinds] or None
+    for pattern, defined in _DEFINITIONS:
+        if re.search(pattern, url):
+            return [definition_of(kind) for kind in defined]
+    for pattern, chart in _COMPONENTS:
+        if found := re.search(pattern, url):
+            release = Release(chart, _NAMESPACES.get(chart, namespace), chart, found[1], {})
+            return [*definitions(COMPONENTS[chart], release), *chart_manifests(world, COMPONENTS[chart], release)]
+    return None

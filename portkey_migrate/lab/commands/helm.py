@@ -10,11 +10,10 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.lab import command_line as options
-from portkey_migrate.lab.command_line import FLAG, VALUE, Arguments, UsageError
 from portkey_migrate.lab.commands import charts
-from portkey_migrate.lab.commands.access import Api, NoContextError, UnreachableError, cluster_of
+from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.charts import Chart, HelmError
+from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Api, Arguments, NoContextError, UnreachableError, UsageError, cluster_of
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import NotFoundError, Writer
 from portkey_migrate.lab.platform import releases

@@ -13,12 +13,11 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from portkey_migrate.lab import command_line as options
 from portkey_migrate.lab.api.selectors import Selection
-from portkey_migrate.lab.command_line import FLAG, VALUE, Arguments, UsageError
-from portkey_migrate.lab.commands import container_files, databases, web
-from portkey_migrate.lab.commands.access import Api, NoContextError, UnreachableError, cluster_of, path_of
-from portkey_migrate.lab.controllers import is_ready
+from portkey_migrate.lab.commands import charts, in_containers
+from portkey_migrate.lab.commands import command_line as options
+from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Api, Arguments, NoContextError, UnreachableError, UsageError, cluster_of, path_of
+from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.objects.kinds import KINDS, Kind
 
@@ -136,7 +135,7 @@ class _Command:
 
     def _documents(self, file: str) -> Iterator[Object]:
         if file.startswith(("https://", "http://")):
-            found = web.manifests(self.world, file, self.namespace)
+            found = charts.published_manifests(self.world, file, self.namespace)
             if found is None:
                 raise KubectlError(f'error: unable to read URL "{file}", server reported 404 Not Found, status code=404')
             yield from found
@@ -295,10 +294,10 @@ class _Command:
         if found["status"].get("phase") != "Running" or not environment_of(self.world).runs_containers(self.api.cluster, found["spec"]["nodeName"]):
             raise KubectlError(f'error: Internal error occurred: unable to upgrade connection: container not found ("{name}")')
         if command[:2] == ["sh", "-c"] and command[4:]:
-            return databases.act(self.world, self.api.cluster, found, containers[name], command[4])
+            return in_containers.act(self.world, self.api.cluster, found, containers[name], command[4])
         script = command[2] if command[:2] in (["sh", "-c"], ["bash", "-c"]) else shlex.join(command)
-        read = container_files.run(self.world, self.api.cluster, found, script)
-        return read if read is not None else databases.run(self.world, self.api.cluster, found, containers[name], script)
+        read = in_containers.read_file(self.world, self.api.cluster, found, script)
+        return read if read is not None else in_containers.run_database_program(self.world, self.api.cluster, found, containers[name], script)
 
     def _pod(self, name: str, missing: str) -> Object:
         found = self.world.store.get(self.api.cluster, "Pod", self.namespace, name.removeprefix("pod/"))

@@ -54,7 +54,7 @@ def _run_duplicates(server: Server, _: Header) -> int:
 
 
 def _verdict(server: Server, request: Header) -> Any:
-    from portkey_migrate.lab.verdict import verdict
+    from portkey_migrate.lab.verdict.judge import verdict
 
     return verdict(server.world, request["request"])
 
@@ -72,7 +72,7 @@ def _outages(server: Server, request: Header) -> Any:
 
 
 def _users(server: Server, _: Header) -> Any:
-    from portkey_migrate.lab.verdict import users
+    from portkey_migrate.lab.verdict.judge import users
 
     return users(server.world)
 
@@ -104,7 +104,7 @@ def _break(server: Server, request: Header) -> Any:
 
 
 def _scenario(server: Server, request: Header) -> None:
-    from portkey_migrate.lab import scenarios
+    from portkey_migrate.lab.scenarios import catalog as scenarios
 
     scenarios.apply(server.world, request["name"], request.get("app", ""))
 

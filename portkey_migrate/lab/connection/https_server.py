@@ -20,8 +20,9 @@ from collections.abc import Mapping
 
 import trustme
 
-from portkey_migrate.lab.api import Request, Response, Watch, handle
-from portkey_migrate.lab.api.message import ApiBackend
+from portkey_migrate.lab.api.lists import Watch
+from portkey_migrate.lab.api.message import ApiBackend, Request, Response
+from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.connection.http1 import reason
 
 _CHUNK = 65536

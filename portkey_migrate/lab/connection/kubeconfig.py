@@ -1,19 +1,23 @@
-"""Writes the operator's files for the lab's clusters: a kubeconfig with both contexts, and the settings of `migrate` that name it."""
+"""Writes the operator's files for the lab's clusters: a kubeconfig with both contexts, and the settings of `migrate` that name it.
+
+Reproduces facts/platform-components#charts-with-dependencies.
+"""
 
 from __future__ import annotations
 
 import base64
 import hashlib
 import os
+from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from portkey_migrate.lab import pve
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import token as bearer
-from portkey_migrate.lab.worlds import repository
+from portkey_migrate.lab.platform.components import COMPONENTS
+from portkey_migrate.lab.pve.endpoints import HOST, PORT
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.connection.https_server import HttpsServer
@@ -59,11 +63,11 @@ def write(world: Simulation, folder: Path, https: HttpsServer | None = None) -> 
     settings_of: dict[str, object] = {side: {"kubeconfig": str(path), "context": side} for side in sorted(world.tokens)}
     settings_of["repo"] = "/repo"  # commands in the lab are simulated, so it does not have to exist
     settings_of["ceph"] = {"rbd": ["rbd"], "ceph": ["ceph"]}
-    if pve.HOST in world.hosts:
+    if HOST in world.hosts:
         token = folder / "proxmox-token"
         _write_private(token, world.parts["pve"].secret)
-        settings_of["proxmox"] = {"url": f"https://{pve.HOST}:{pve.PORT}", "token": f"file:{token}", "fingerprint": pve_certificate(world)}
-    if repository.write(world, folder / "operator" / "repository"):
+        settings_of["proxmox"] = {"url": f"https://{HOST}:{PORT}", "token": f"file:{token}", "fingerprint": pve_certificate(world)}
+    if write_checkout(world, folder / "operator" / "repository"):
         settings_of["repo"] = str(folder / "operator" / "repository")
     _write_private(settings, yaml.safe_dump(settings_of))
     return {"kubeconfig": path, "settings": settings}
@@ -78,3 +82,35 @@ def pve_certificate(world: Simulation) -> str:
 def _write_private(path: Path, text: str) -> None:
     with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
         file.write(text)
+
+
+# ---- Git checkout ----
+# Writes the operator's Git checkout: the charts that a world's file lists, with their dependencies.
+
+#: A template that lets the Pods of a release use the host.
+_NAMESPACE = """apiVersion: v1
+kind: Namespace
+metadata:
+  name: {{ .Release.Namespace }}
+  labels:
+    pod-security.kubernetes.io/enforce: privileged
+"""
+
+
+def write_checkout(world: Simulation, folder: Path) -> bool:
+    """Writes all charts into a folder. False: the world has none."""
+    charts: Mapping[str, Mapping[str, Any]] = environment_of(world).facts.get("charts") or {}
+    for path, chart in charts.items():
+        target = folder / path
+        (target / "templates").mkdir(parents=True, exist_ok=True)
+        dependencies = [
+            {"name": name, "version": version, "repository": COMPONENTS[name].repository} for name, version in chart["dependencies"].items()
+        ]
+        definition = {"apiVersion": "v2", "name": Path(path).name, "version": "0.0.0", "dependencies": dependencies}
+        (target / "Chart.yaml").write_text(yaml.safe_dump(definition, sort_keys=False))
+        (target / "values.yaml").write_text(yaml.safe_dump(chart.get("values", {})))
+        if chart.get("privileged"):
+            (target / "templates" / "namespace.yaml").write_text(_NAMESPACE)
+        for name, obj in chart.get("templates", {}).items():
+            (target / "templates" / f"{name}.yaml").write_text(yaml.safe_dump(obj, sort_keys=False))
+    return bool(charts)

@@ -14,14 +14,13 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.lab import api
+from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.calls import Call, is_mutating
-from portkey_migrate.lab.connection import http1, sessions, wait_accounting
+from portkey_migrate.lab.connection import http1, sessions
 from portkey_migrate.lab.connection.frames import Header, Unpacker, pack
-from portkey_migrate.lab.connection.replies import ReplyDelivery
-from portkey_migrate.lab.connection.sessions import Actor, Channel, Session
+from portkey_migrate.lab.connection.sessions import Actor, Channel, ReplyDelivery, Session, finish_sleep, start_sleep
+from portkey_migrate.lab.copies import CrashPoints
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.faults.crash_points import CrashPoints
 from portkey_migrate.lab.machines import person
 
 if TYPE_CHECKING:
@@ -228,7 +227,7 @@ class Server:
             self._ready.remove(actor)
         actor.waiting_for, actor.until, actor.ready = header, None, None
         if header["do"] not in ("want", "open", "fetch", "resolve", "committed", "hello"):
-            wait_accounting.finish_sleep(self.world, actor)
+            finish_sleep(self.world, actor)
 
     def _set_answer(self, actor: Actor, header: Header, body: bytes = b"") -> None:
         """Stores the actor's answer, which is sent when its turn comes."""
@@ -302,7 +301,7 @@ class Server:
 
     def _do_sleep(self, actor: Actor, header: Header, _: bytes) -> None:
         actor.until = self.world.now + max(0.0, header["seconds"])
-        wait_accounting.start_sleep(self.world, actor, header["seconds"])
+        start_sleep(self.world, actor, header["seconds"])
 
     def _do_committed(self, actor: Actor, _: Header, __: bytes) -> None:
         self._set_answer(actor, {})
@@ -345,9 +344,7 @@ class Server:
             channel.end = "eof"
             return
         for method, target, headers, content in requests:
-            request = api.Request.of(
-                method, target, headers, content, actor=headers.get("user-agent", "?").partition("/")[0], session=actor.session.id
-            )
+            request = Request.of(method, target, headers, content, actor=headers.get("user-agent", "?").partition("/")[0], session=actor.session.id)
             path, _, query = target.partition("?")
             call = self._new_call(actor, "api", request, channel.id)
             call.cluster, call.token = channel.cluster, headers.get("x-portkey-step", "")
@@ -355,7 +352,7 @@ class Server:
             call.mutating = call.mutating and not call.aside
             call.note["target"] = target
             if call.mutating:
-                wait_accounting.finish_sleep(self.world, actor)
+                finish_sleep(self.world, actor)
             self.world.send(call)
 
     def _new_call(self, actor: Actor, kind: str, request: Any, chan: int = 0) -> Call:
@@ -385,7 +382,7 @@ class Server:
         changes = self.world.changing_commands.get(header["argv"][0])
         actor.call.mutating = changes is not None and changes(self.world, header["argv"])
         if actor.call.mutating:
-            wait_accounting.finish_sleep(self.world, actor)
+            finish_sleep(self.world, actor)
         self.world.send(actor.call)
 
 

@@ -1,21 +1,22 @@
 """CronJob → Job → Pod. VolSync runs the Pods of its own Jobs itself (volsync.py).
 
-Reproduces facts/kubernetes#jobs-on-a-schedule and facts/simplifications#workloads.
+Reproduces facts/volsync#schedules, facts/simplifications#backups, facts/kubernetes#jobs-on-a-schedule and facts/simplifications#workloads.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Iterable
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
+from functools import cache
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.argocd import TRACKING
-from portkey_migrate.lab.controllers import (
+from portkey_migrate.lab.api.admission import next_pod, refusal
+from portkey_migrate.lab.controllers import secrets
+from portkey_migrate.lab.controllers.controller import (
     Controller,
     Key,
     Object,
-    cron,
     ended,
     is_active,
     is_ready,
@@ -24,12 +25,41 @@ from portkey_migrate.lab.controllers import (
     owner_name,
     owner_reference,
 )
-from portkey_migrate.lab.controllers.admission import next_pod, refusal
+from portkey_migrate.lab.gitops.argocd_sync import TRACKING
 from portkey_migrate.lab.objects.store import timestamp
-from portkey_migrate.lab.platform import secret_generator
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
+
+# ---- schedules ----
+# Computes the next time of a cron schedule (UTC) of the form `minute hour * * *`, with numbers, lists, ranges and steps.
+
+
+@cache
+def _field(text: str, low: int, high: int) -> tuple[int, ...]:
+    out: set[int] = set()
+    for part in text.split(","):
+        span, _, step = part.partition("/")
+        first, _, last = span.partition("-")
+        start = low if span == "*" else int(first)
+        end = high if span == "*" or (step and not last) else int(last or first)
+        out.update(range(start, end + 1, int(step or 1)))
+    return tuple(sorted(out))
+
+
+def next_time(schedule: str, after: float) -> float:
+    """The first time of a schedule after `after`."""
+    minute, hour, *_ = schedule.split()
+    minutes, hours = _field(minute, 0, 59), _field(hour, 0, 23)
+    day = datetime.fromtimestamp(after, UTC).replace(hour=0, minute=0, second=0, microsecond=0)
+    for days in (0, 1):
+        for one in ((day + timedelta(days=days, hours=h, minutes=m)).timestamp() for h in hours for m in minutes):
+            if one > after:
+                return one
+    raise ValueError(schedule)
+
+
+# ---- CronJobs and Jobs ----
 
 _ENDED = ("Succeeded", "Failed")
 _RETRY = 10.0  # seconds until a Pod that was refused is tried again
@@ -62,10 +92,10 @@ class CronJobs(Controller):
         if cronjob["spec"].get("suspend"):
             return None
         last = cronjob.get("status", {}).get("lastScheduleTime") or cronjob["metadata"]["creationTimestamp"]
-        due = cron.next_time(cronjob["spec"]["schedule"], datetime.fromisoformat(last).timestamp())
+        due = next_time(cronjob["spec"]["schedule"], datetime.fromisoformat(last).timestamp())
         if due > now:
             return due
-        while (later := cron.next_time(cronjob["spec"]["schedule"], due)) <= now:
+        while (later := next_time(cronjob["spec"]["schedule"], due)) <= now:
             due = later
         spec = cronjob["spec"]
         is_too_late = now > due + spec.get("startingDeadlineSeconds", math.inf)
@@ -136,7 +166,7 @@ class Jobs(Controller):
             self.ends_at[uid] = due
             return due
         self.ends_at.pop(uid, None)
-        secret_generator.run(world, self.cluster, pod)
+        secrets.run_generator(world, self.cluster, pod)
         self.replace(world, ended(pod, 0, timestamp(now)))
         return None
 

@@ -2,24 +2,112 @@
 
 It runs with the options of K3s' chart: empty Services are allowed, ExternalName Services and references to other namespaces are not.
 
-Reproduces facts/traefik#empty-services, facts/traefik#forwarding-to-another-cluster, facts/traefik#rules-and-priorities,
-facts/traefik#entry-points, facts/traefik#middlewares, facts/traefik#https-to-the-backend and facts/simplifications#network.
+Reproduces facts/traefik#rules-and-priorities, facts/simplifications#network, facts/traefik#empty-services,
+facts/traefik#forwarding-to-another-cluster, facts/traefik#entry-points, facts/traefik#middlewares and facts/traefik#https-to-the-backend.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.lab.controllers import Key, Object, is_active, items_at
-from portkey_migrate.lab.controllers.endpoints import SERVICE
-from portkey_migrate.lab.controllers.ingress import Configuration, IngressController, Location
-from portkey_migrate.lab.controllers.traefik_rules import Rule, RuleError, hosts, matches, parse
+from portkey_migrate.lab.controllers.controller import Key, Object, is_active, items_at
+from portkey_migrate.lab.controllers.ingress import SERVICE, Configuration, IngressController, Location
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
+
+# ---- rules ----
+# The rules of Traefik's routers: Host(`a`) && (PathPrefix(`/b`) || Path(`/c`)).
+
+#: `(matcher, value)`, or an operator with its operands: `("&&", a, b)`, `("||", a, b)`, `("!", a)`.
+Rule = tuple[Any, ...]
+
+_TOKEN = re.compile(r"\s*(?:(&&|\|\||!|\(|\))|(\w+)\(\s*(?:`([^`]*)`|\"([^\"]*)\")\s*\))")
+#: Whether a value matches a host and a path. PathPrefix compares characters, so `/a` also matches `/ab`.
+_MATCHERS: dict[str, Callable[[str, str, str], bool]] = {
+    "Host": lambda value, host, _: value.lower() == host.lower(),
+    "HostRegexp": lambda value, host, _: re.search(value, host, re.IGNORECASE) is not None,
+    "Path": lambda value, _, path: value == path,
+    "PathPrefix": lambda value, _, path: path.startswith(value),
+    "PathRegexp": lambda value, _, path: re.search(value, path) is not None,
+}
+
+
+class RuleError(ValueError):
+    """The rule cannot be read. Traefik logs that and ignores the route."""
+
+
+def parse_rule(text: str) -> Rule:
+    tokens = _tokens(text)
+    rule = _either(tokens)
+    if tokens:
+        raise RuleError(f"unexpected {tokens[0]} in the rule {text}")
+    return rule
+
+
+def _tokens(text: str) -> list[Any]:
+    out: list[Any] = []
+    position = 0
+    while text[position:].strip():
+        match = _TOKEN.match(text, position)
+        if match is None:
+            raise RuleError(f"cannot read the rule {text} from {text[position:]}")
+        operator, matcher, value, quoted = match.groups()
+        if matcher and matcher not in _MATCHERS:
+            raise NotImplementedError(f"the lab does not simulate the matcher {matcher} of the rule {text}")
+        out.append(operator or (matcher, value if value is not None else quoted))
+        position = match.end()
+    return out
+
+
+def _either(tokens: list[Any]) -> Rule:
+    return _joined(tokens, "||", lambda rest: _joined(rest, "&&", _single))
+
+
+def _joined(tokens: list[Any], operator: str, operand: Callable[[list[Any]], Rule]) -> Rule:
+    rule = operand(tokens)
+    while tokens and tokens[0] == operator:
+        tokens.pop(0)
+        rule = (operator, rule, operand(tokens))
+    return rule
+
+
+def _single(tokens: list[Any]) -> Rule:
+    first = tokens.pop(0) if tokens else ""
+    if first == "!":
+        return ("!", _single(tokens))
+    if first == "(":
+        rule = _either(tokens)
+        if not tokens or tokens.pop(0) != ")":
+            raise RuleError("a parenthesis is not closed")
+        return rule
+    if not isinstance(first, tuple):
+        raise RuleError(f"a matcher is missing before {first or 'the end'}")
+    return first
+
+
+def rule_matches(rule: Rule, host: str, path: str) -> bool:
+    """Whether a request matches."""
+    kind, *operands = rule
+    if kind in _MATCHERS:
+        return _MATCHERS[kind](operands[0], host, path)
+    results = (rule_matches(operand, host, path) for operand in operands)
+    return all(results) if kind == "&&" else any(results) if kind == "||" else not next(results)
+
+
+def rule_hosts(rule: Rule) -> Iterator[str]:
+    """The hosts that a rule names."""
+    if rule[0] == "Host":
+        yield rule[1]
+    elif rule[0] in ("&&", "||", "!"):
+        for operand in rule[1:]:
+            yield from rule_hosts(operand)
+
+
+# ---- routers ----
 
 CONTROLLER = "traefik.io/ingress-controller"
 #: Seconds for which a loaded configuration stays, whatever changes (`providersThrottleDuration`).
@@ -92,7 +180,7 @@ class Traefik(IngressController):
         return None
 
     def location_for(self, host: str, path: str, port: int) -> Location | None:
-        return next((one for one in self.routers if port in one.ports and matches(one.rule, host, path)), None)
+        return next((one for one in self.routers if port in one.ports and rule_matches(one.rule, host, path)), None)
 
     def page(self, status: int) -> tuple[str, str]:
         return "text/plain; charset=utf-8", _WORDS[status]
@@ -123,7 +211,7 @@ class Traefik(IngressController):
         for one in self.list(world, "IngressRoute"):
             if is_active(one):
                 found = list(self._routers_of_route(world, one))
-                names = [host for router in found for host in hosts(router.rule)]
+                names = [host for router in found for host in rule_hosts(router.rule)]
                 self._add_certificate(world, one, (one["spec"].get("tls") or {}).get("secretName", ""), names, certificates)
                 routers += [(_name(one), router) for router in found]
         self.routers = tuple(router for _, router in sorted(routers, key=lambda one: (-one[1].priority, one[0])))
@@ -176,7 +264,7 @@ class Traefik(IngressController):
         https, transport = service.get("scheme") == "https", self._transport(world, namespace, service.get("serversTransport", ""))
         fails = 418 if service.get("name") == "noop@internal" else 500 if https and not transport.get("insecureSkipVerify") else 0
         return Router(
-            path="", exact=False, regex=False, backend=servers, https=https, rule=parse(text),
+            path="", exact=False, regex=False, backend=servers, https=https, rule=parse_rule(text),
             ports=tuple(_PORTS[one] for one in entry_points if one in _PORTS), priority=priority or len(text), middlewares=tuple(middlewares),
             fails=fails,
         )  # fmt: skip

@@ -14,13 +14,14 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.controllers import Controller, Key, Object, cron, is_active, key_of, new_or_old, owner_reference, updated_conditions
-from portkey_migrate.lab.controllers.admission import start_refusal
-from portkey_migrate.lab.controllers.volumes import image_of, volume_of
+from portkey_migrate.lab.api.admission import start_refusal
+from portkey_migrate.lab.controllers import jobs
+from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old, owner_reference, updated_conditions
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Writer, timestamp
 from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.restic import volsync
+from portkey_migrate.lab.storage.volumes import image_of, volume_of
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.storage.records import Records
@@ -104,7 +105,7 @@ class VolSync(Controller):
 
     def _next_time(self, replication: Object, now: float) -> float:
         last = replication.get("status", {}).get("lastSyncTime") or replication["metadata"].get("creationTimestamp")
-        return cron.next_time(replication["spec"]["trigger"]["schedule"], _seconds(last) if last else now)
+        return jobs.next_time(replication["spec"]["trigger"]["schedule"], _seconds(last) if last else now)
 
     def _start(self, world: Simulation, now: float, key: Key, replication: Object) -> float | None:
         self.runs[key] = Run(now)

@@ -15,26 +15,29 @@
 
 `machine.processes` holds the number of the K3s process, whether it is `ready`, `failed` or waits for a `restart`, and `no-restart`.
 
-Reproduces facts/k3s#servers-and-their-database, facts/k3s#removing-a-server, facts/k3s#containers-outlive-the-service and
-facts/simplifications#machines.
+Reproduces facts/k3s#servers-and-their-database, facts/k3s#removing-a-server, facts/k3s#containers-outlive-the-service,
+facts/simplifications#machines, facts/etcd#restored-members and facts/etcd#removing-a-member.
 """
 
 from __future__ import annotations
 
+import copy
+from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 from urllib.parse import urlsplit
 
-from portkey_migrate.lab.controllers import updated_conditions
+from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, updated_conditions
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.machines import Machine, Machines, machines_of
-from portkey_migrate.lab.machines.control_planes import ControlPlanes, control_planes
-from portkey_migrate.lab.machines.etcd import Cluster, EtcdError
-from portkey_migrate.lab.machines.k3s_snapshots import start_with_restored_database
+from portkey_migrate.lab.machines.etcd import NOT_FOUND, TIMED_OUT, Cluster, ControlPlanes, EtcdError, control_planes
+from portkey_migrate.lab.machines.machine import Disk, Machine, Machines, machines_of
 from portkey_migrate.lab.machines.nodes import register, start_kubelet, stop_kubelet
 from portkey_migrate.lab.objects.store import Writer, timestamp
+from portkey_migrate.lab.storage.folders import Folder, folders, nfs
 
 if TYPE_CHECKING:
+    from portkey_migrate.lab.machines.etcd import Member
+    from portkey_migrate.lab.storage.records import Records
     from portkey_migrate.lab.world import Simulation
 
 Content = dict[str, Any]
@@ -259,3 +262,135 @@ def _node_of(member: str) -> str:
 
 def k3s(world: Simulation) -> K3sServices:
     return cast("K3sServices", world.parts["k3s"])
+
+
+# ---- snapshots ----
+# What the snapshot of a VM keeps of K3s: the database of a server, and the volumes on its disk.
+
+_CLUSTER = "source"
+#: The key of a disk's content for a database that was restored, until K3s starts with it.
+_RESTORED = "restored"
+
+
+class SavedK3s(NamedTuple):
+    at: float
+    objects: dict[str, dict[tuple[str, str], Any]]  # by kind; the store never changes an object, so they are shared with it
+    members: dict[str, Member]
+    volumes: dict[str, tuple[str, Records]]  # NODE:PATH → its claim and its content
+
+
+def save_to_snapshot(world: Simulation, machine: Machine) -> SavedK3s | None:
+    """None for a machine that does not run K3s."""
+    if machine.running != "k3s":
+        return None
+    etcd = control_planes(world).etcd.get(_CLUSTER)
+    volumes = {name: (claim, nfs(world).content(world, name)) for name, claim in folders(world).items.items() if name.startswith(f"{machine.name}:")}
+    objects = {kind: dict(shelf) for kind, shelf in world.store.objects[_CLUSTER].items() if shelf}
+    return SavedK3s(world.now, objects, copy.deepcopy(etcd.members) if etcd is not None else {}, volumes)
+
+
+def restore_disk(world: Simulation, machine: Machine, saved: SavedK3s) -> None:
+    disk: Disk = next(disk for disk in machine.disks.values() if disk.system == "k3s")
+    if disk.content["role"] == "server":
+        disk.content[_RESTORED] = saved
+    for name, (claim, content) in saved.volumes.items():
+        folders(world).items[name] = claim
+        folder = nfs(world).folders.setdefault(name, Folder(name))
+        folder.base, folder.since = content, world.now
+
+
+def start_with_restored_database(world: Simulation, machine: Machine) -> None:
+    """The newest database of the first quorum decides what the cluster has. A server that starts later with a newer one fails."""
+    disk = Machines.system_disk(machine)
+    saved: SavedK3s | None = disk.content.pop(_RESTORED, None) if disk is not None else None
+    if saved is None:
+        return
+    etcd = control_planes(world).etcd.get(_CLUSTER)
+    running = {member.id: member.up_since for member in etcd.members.values() if member.up_since is not None} if etcd is not None else {}
+    if running and saved.at <= world.parts.get("k3s_restored_to", 0.0):
+        return
+    if etcd is not None and etcd.has_quorum:
+        world.parts["k3s"].broken.add(machine.name)
+        return
+    world.parts["k3s_restored_to"] = saved.at
+    world.store.restore(_CLUSTER, saved.objects, Writer("restore"))
+    if etcd is not None:
+        etcd.members, etcd.leader = copy.deepcopy(saved.members), ""
+        etcd.removed -= saved.members.keys()
+        for member in etcd.members.values():
+            member.up_since = running.get(member.id)
+
+
+# ---- removal of members ----
+# K3s' controller for etcd members: it removes the member of a Node that is deleted, or that has the annotation for it.
+# A finalizer keeps the Node until its member is gone. A removal that fails is tried again.
+
+_REMOVAL_TIMEOUT = 60.0  # seconds that K3s waits for etcd
+_LONGEST_PAUSE = 1000.0  # seconds between two attempts
+_NODE_NAME, _REMOVED_NAME = f"{ETCD}node-name", f"{ETCD}removed-node-name"
+
+
+class EtcdMembers(Controller):
+    name = "managed-etcd-controller"
+    kinds = frozenset({"Node"})
+
+    def __init__(self, cluster: str) -> None:
+        super().__init__(cluster)
+        self.failures: dict[Key, int] = {}
+        self.stuck = False  # it removes nothing (for scenarios)
+
+    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+        if new is not None and (old is None or old["metadata"] != new["metadata"]):
+            yield key_of(new), 0.1
+
+    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+        node = self.get(world, "Node", *key)
+        if node is None or "node-role.kubernetes.io/etcd" not in node["metadata"].get("labels", {}):
+            self.failures.pop(key, None)
+            return None
+        annotations = dict(node["metadata"].get("annotations", {}))
+        finalizers = node["metadata"].get("finalizers", ())
+        deleted = not is_active(node) and FINALIZER in finalizers
+        marked = annotations.get(f"{ETCD}remove", "").lower() == "true" and _REMOVED_NAME not in annotations
+        if self.stuck or not (deleted or marked):
+            return None
+        if _REMOVED_NAME not in annotations:
+            pause = self._remove(world, key, annotations.get(_NODE_NAME, ""))
+            if pause is not None:
+                return now + pause
+        if deleted:
+            self.replace(world, {**node, "metadata": {**node["metadata"], "finalizers": [one for one in finalizers if one != FINALIZER]}})
+        else:
+            annotations[_REMOVED_NAME] = annotations.pop(_NODE_NAME)
+            annotations.pop(f"{ETCD}node-address", None)
+            gone = {"type": "EtcdIsVoter", "status": "False", "reason": "NotAMember", "message": "Node is not a member of the etcd cluster"}
+            status = {**node["status"], "conditions": updated_conditions(node, gone, time=timestamp(now))}
+            self.replace(world, {**node, "metadata": {**node["metadata"], "annotations": annotations}, "status": status})
+        return None
+
+    def _remove(self, world: Simulation, key: Key, member_name: str) -> float | None:
+        """Removes a member. Returns the seconds until the next attempt if that failed."""
+        planes = control_planes(world)
+        etcd = planes.etcd[self.cluster]
+        member = next((one.id for one in etcd.members.values() if one.name == member_name), None)
+        world.cause = _requested_by(world, self.cluster, key[1])
+        error = ""
+        try:
+            if member is not None:
+                etcd.remove(world.now, member)
+        except EtcdError as refusal:
+            error = str(refusal)
+        planes.update(self.cluster)
+        world.cause = ""
+        if error in ("", NOT_FOUND):
+            self.failures.pop(key, None)
+            return None
+        self.failures[key] = failures = self.failures.get(key, 0) + 1
+        return _REMOVAL_TIMEOUT if error == TIMED_OUT else min(0.005 * 2**failures, _LONGEST_PAUSE)
+
+
+def _requested_by(world: Simulation, cluster: str, node: str) -> str:
+    """Who changed the Node last through the API."""
+    lines = (line for line in reversed(world.store.ledger) if (line["cluster"], line["kind"], line["name"]) == (cluster, "Node", node))
+    line = next((line for line in lines if line["changed"] and line["session"]), None)
+    return "" if line is None else f"migrate {line['token']}".strip()

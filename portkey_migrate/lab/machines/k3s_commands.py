@@ -1,6 +1,7 @@
-"""The commands that a K3s machine understands, each a line for a shell of root. Other lines end with "command not found".
+"""Fedora with K3s, and the commands that root can run on it.
 
-Reproduces facts/k3s#the-systemd-unit, facts/k3s#joining-again and facts/k3s#snapshots-of-the-datastore.
+Reproduces facts/k3s#the-systemd-unit, facts/k3s#joining-again, facts/k3s#snapshots-of-the-datastore, facts/talos#the-old-system,
+facts/talos#the-right-disk and facts/k3s#containers-outlive-the-service.
 """
 
 from __future__ import annotations
@@ -12,14 +13,20 @@ import random
 import re
 import shlex
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.lab.machines import Disk, Machine, Machines, Result, machines_of
-from portkey_migrate.lab.machines.k3s import NAME, k3s
+from portkey_migrate.lab.environment import environment_of
+from portkey_migrate.lab.machines.k3s import CLUSTER, NAME, k3s
+from portkey_migrate.lab.machines.machine import Disk, Machine, Machines, Result, System, machines_of
+from portkey_migrate.lab.machines.nodes import stop_containers
 from portkey_migrate.lab.objects.store import timestamp
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
+
+# ---- commands ----
+# The commands that a K3s machine understands, each a line for a shell of root. Other lines end with "command not found".
 
 _SERVER = "/var/lib/rancher/k3s/server"
 _SNAPSHOTS = f"{_SERVER}/db/snapshots"
@@ -285,3 +292,83 @@ def _dd(world: Simulation, _: Machine, disk: Disk, fields: Fields) -> Result:
         return done(stderr=f"dd: failed to open '{fields['path']}': No such file or directory\n")
     size, number = int(fields["size"]), int(fields["number"])
     return done(base64.b64encode(_content(world, fields["file"])[size * number : size * (number + 1)]).decode())
+
+
+# ---- hardware ----
+# The disks and the network card of a machine, and how `lsblk`, `findmnt`, `ip` and `find` show them on K3s.
+
+CARD = "ens18"
+
+
+def devices(machine: Machine) -> dict[str, Disk]:
+    """Disks by device. Those of a VM are sda, sdb … in their order."""
+    virtual = iter("abcdefgh")
+    return {disk.volume if _is_physical(disk) else f"/dev/sd{next(virtual)}": disk for disk in machine.disks.values()}
+
+
+def disk_model(disk: Disk) -> str:
+    return "Lab SSD" if _is_physical(disk) else "QEMU HARDDISK"
+
+
+def disk_serial(machine: Machine, disk: Disk) -> str:
+    """The disk of a VM shows none."""
+    return f"{machine.name}-{Path(disk.volume).name}".upper() if _is_physical(disk) else ""
+
+
+def link(machine: Machine, disk: Disk) -> str:
+    name = f"ata-Lab_SSD_{disk_serial(machine, disk)}" if _is_physical(disk) else f"scsi-0QEMU_QEMU_HARDDISK_drive-{machine.slots.get(disk.volume)}"
+    return f"/dev/disk/by-id/{name}"
+
+
+def _is_physical(disk: Disk) -> bool:
+    return disk.volume.startswith("/dev/")
+
+
+@command(r"lsblk --json [^&]+&& findmnt --json [^&]+&& ip -json -details address show && ip -json -4 route show && find /dev [^&]+")
+def _describe(_: Simulation, machine: Machine, system: Disk, __: Fields) -> Result:
+    """The lab's networks have 256 addresses and DHCP, and their router has the first one."""
+    disks = devices(machine)
+    root = next(f"{name}1" for name, disk in disks.items() if disk is system)
+    address = {"family": "inet", "local": machine.address, "prefixlen": 24, "scope": "global", "dynamic": True}
+    printed = (
+        {"blockdevices": [_block_device(machine, name, disk) for name, disk in disks.items()]},
+        {"filesystems": [{"target": "/", "source": root}]},
+        [{"ifname": CARD, "link_type": "ether", "address": machine.mac, "mtu": 1500, "addr_info": [address]}],
+        [{"dst": "default", "gateway": f"{machine.address.rpartition('.')[0]}.1", "dev": CARD}],
+    )
+    links = "".join(f"{link(machine, disk)} ../../{Path(name).name}\n" for name, disk in disks.items())
+    return done("".join(f"{json.dumps(part)}\n" for part in printed) + links)
+
+
+def _block_device(machine: Machine, name: str, disk: Disk) -> dict[str, Any]:
+    partition = {"name": f"{name}1", "type": "part", "fstype": "xfs", "label": "EPHEMERAL" if disk.system == "talos" else None}
+    identity = {"model": disk_model(disk), "serial": disk_serial(machine, disk) or None}
+    return {"name": name, "type": "disk", "size": disk.gib * 1024**3, "ro": False, **identity, "children": [partition] if disk.system else []}
+
+
+# ---- operating system ----
+# Fedora with K3s, as the operating system of a machine.
+
+
+class K3s(System):
+    name = NAME
+    has_agent = has_ssh = True
+
+    def booted(self, world: Simulation, machine: Machine, disk: Disk | None) -> None:
+        assert disk is not None  # noqa: S101 (it is installed on a disk)
+        machine.address = disk.content["node"]["ip"]
+        if disk.content["enabled"]:
+            k3s(world).start(machine.name)
+
+    def changes(self, line: str) -> bool:
+        return changes(line)
+
+    def run(self, world: Simulation, machine: Machine, disk: Disk, line: str) -> Result:
+        return run(world, machine, disk, line)
+
+    def stopped(self, world: Simulation, machine: Machine, disk: Disk | None, *, clean: bool) -> None:
+        assert disk is not None  # noqa: S101 (it is installed on a disk)
+        if machine.processes.pop(NAME, None) is not None:
+            k3s(world).end_process(machine.name, disk.content, clean=clean)
+        if (CLUSTER, machine.name) in environment_of(world).silent_nodes:
+            stop_containers(world, CLUSTER, machine.name)

@@ -1,4 +1,4 @@
-"""The person who switches machines on and off, inserts a USB stick, and changes DNS, when `migrate` asks whether that is done.
+"""The simulated operator, who answers the questions of `migrate` and does what they ask for.
 
 Reproduces facts/simplifications#machines.
 """
@@ -6,15 +6,38 @@ Reproduces facts/simplifications#machines.
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Literal
 
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import make
-from portkey_migrate.lab.machines import ISO, machines_of
+from portkey_migrate.lab.machines.machine import ISO, machines_of
 from portkey_migrate.lab.worlds.home_repository import bootstrap
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
+
+# ---- answers ----
+# Answers the questions of `migrate` in a rehearsal.
+
+
+@dataclass
+class ScriptedAnswers:
+    """The operator's answers."""
+
+    confirms: bool = True
+    confirms_typed: bool = True
+    answers: dict[str, str] = field(default_factory=dict)  # part of a question → the answer to it, instead of yes
+
+    def answer(self, question: str, kind: Literal["confirm", "confirm_typed", "answer"]) -> bool | str | None:
+        """The answer to one of the three kinds of questions of an `OperatorPrompt`. For an open question, None means no answer."""
+        if kind == "answer":
+            return next((text for part, text in sorted(self.answers.items()) if part in question), "yes" if self.confirms else None)
+        return self.confirms if kind == "confirm" else self.confirms_typed
+
+
+# ---- actions ----
+# The person who switches machines on and off, inserts a USB stick, and changes DNS, when `migrate` asks whether that is done.
 
 _OFF = re.compile(r"Switch (\S+) off")
 _FROM_ISO = re.compile(r"Start (\S+) from the Talos ISO")

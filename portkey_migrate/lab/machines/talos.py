@@ -15,8 +15,9 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, cast
 
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.machines import ISO, Disk, Machine, Machines, System, hardware, machines_of
 from portkey_migrate.lab.machines import etcd as etcd_members
+from portkey_migrate.lab.machines import k3s_commands
+from portkey_migrate.lab.machines.machine import ISO, Disk, Machine, Machines, System, machines_of
 from portkey_migrate.lab.machines.talos_config import Config
 from portkey_migrate.lab.platform import clusters
 from portkey_migrate.lab.platform.clusters import Registration
@@ -113,11 +114,11 @@ class Talos:
         return next((disk for disk in self.machines.machines[one.machine].disks.values() if disk.system == NAME), None)
 
     def devices(self, machine: Machine) -> dict[str, Disk]:
-        return hardware.devices(machine)
+        return k3s_commands.devices(machine)
 
     def disk_named(self, machine: Machine, name: str) -> Disk | None:
         """The installer follows links."""
-        return next((disk for device, disk in self.devices(machine).items() if name in (device, hardware.link(machine, disk))), None)
+        return next((disk for device, disk in self.devices(machine).items() if name in (device, k3s_commands.link(machine, disk))), None)
 
     def cluster_of(self, one: Running) -> Cluster | None:
         """The etcd cluster whose data is on the machine's disk."""
@@ -418,6 +419,3 @@ class TalosIso(TalosSystem):
     """The Talos ISO: maintenance mode, in memory."""
 
     name = ISO
-
-
-SYSTEMS = (TalosSystem(), TalosIso())

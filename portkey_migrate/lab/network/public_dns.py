@@ -11,7 +11,7 @@ import math
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, cast
 
-from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, is_ready, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, new_or_old
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation

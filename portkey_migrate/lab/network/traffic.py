@@ -16,10 +16,10 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, cast
 
 from portkey_migrate.lab.app_facts import part_of
-from portkey_migrate.lab.controllers.containers import Containers
 from portkey_migrate.lab.controllers.ingress import IngressController, Location
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.network.connections import INGRESS_PORTS, connect, listener_behind, needed_listeners
+from portkey_migrate.lab.programs.containers import Containers
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation

@@ -12,34 +12,28 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.lab.api.lifecycle import GarbageCollector, Namespaces, Protection
 from portkey_migrate.lab.api.rights import ADMINISTRATOR
-from portkey_migrate.lab.controllers import is_active
-from portkey_migrate.lab.controllers.attachments import Attachments
+from portkey_migrate.lab.controllers.attachments import Attachments, VolumeReports
 from portkey_migrate.lab.controllers.binder import Binder
-from portkey_migrate.lab.controllers.containers import Containers
-from portkey_migrate.lab.controllers.deployment import Deployments
-from portkey_migrate.lab.controllers.disruption import DisruptionBudgets
-from portkey_migrate.lab.controllers.endpoints import EndpointSlices
+from portkey_migrate.lab.controllers.budgets import DisruptionBudgets, Quotas
+from portkey_migrate.lab.controllers.controller import is_active
+from portkey_migrate.lab.controllers.deletion import GarbageCollector, Namespaces, Protection
+from portkey_migrate.lab.controllers.ingress import EndpointSlices
 from portkey_migrate.lab.controllers.jobs import CronJobs, Jobs
 from portkey_migrate.lab.controllers.kubelet import Kubelets
 from portkey_migrate.lab.controllers.nodes import NAMESPACE as LEASES
 from portkey_migrate.lab.controllers.nodes import NodeLifecycle
-from portkey_migrate.lab.controllers.quota import Quotas
-from portkey_migrate.lab.controllers.replicaset import ReplicaSets
-from portkey_migrate.lab.controllers.statefulset import StatefulSets
-from portkey_migrate.lab.controllers.volume_reports import VolumeReports
+from portkey_migrate.lab.controllers.workloads import DaemonSets, Deployments, ReplicaSets, StatefulSets
 from portkey_migrate.lab.environment import environment_of, with_server_defaults
 from portkey_migrate.lab.initial_objects import token
 from portkey_migrate.lab.machines.nodes import start_kubelet, stop_containers
+from portkey_migrate.lab.network.connections import RelayWatcher
 from portkey_migrate.lab.network.public_dns import ExternalDns
-from portkey_migrate.lab.network.relays import RelayWatcher
 from portkey_migrate.lab.network.users import UserObserver
 from portkey_migrate.lab.objects.store import Writer, timestamp
 from portkey_migrate.lab.platform.components import Components
-from portkey_migrate.lab.platform.controllers import Definitions, NodeNetwork
-from portkey_migrate.lab.platform.daemonsets import DaemonSets
-from portkey_migrate.lab.platform.storage import Programs
+from portkey_migrate.lab.platform.controllers import Definitions, NodeNetwork, Programs
+from portkey_migrate.lab.programs.containers import Containers
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation

@@ -9,10 +9,10 @@ import hashlib
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.argocd.compare import contains, overlay
-from portkey_migrate.lab.controllers import Controller, Key, Object, is_active, is_ready, key_of, new_or_old, owner_name, owner_reference
-from portkey_migrate.lab.controllers.admission import refusal
+from portkey_migrate.lab.api.admission import refusal
+from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, key_of, new_or_old, owner_name, owner_reference
 from portkey_migrate.lab.environment import with_server_defaults
+from portkey_migrate.lab.gitops.argocd_sync import contains, overlay
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate.lab.app_facts import part_of
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.objects.store import timestamp
-from portkey_migrate.lab.programs import Exit, Object, Program
-from portkey_migrate.lab.storage import copied_data
+from portkey_migrate.lab.programs.program import Exit, Object, Program
+from portkey_migrate.lab.storage import volumes
 from portkey_migrate.lab.storage.exports import Repository, ResticError, Snapshot, exports, find
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ _AGAIN = {"backup": 0.35, "restore": 0.5}
 _START = 0.5
 
 
-class Main(Program):
+class Restic(Program):
     def __init__(self, cluster: str, pod: Object, arguments: Sequence[str]) -> None:
         super().__init__(cluster, pod, arguments)
         self.ends = 0.0
@@ -57,7 +57,7 @@ class Main(Program):
     def stop(self, world: Simulation) -> None:
         """A volume whose restore was interrupted holds a part of the files."""
         if self.writes:
-            copied_data.end(world, self.data, 0.5)
+            volumes.end_copy(world, self.data, 0.5)
             self.writes = False
 
     def _begin(self, world: Simulation, now: float) -> None:
@@ -66,7 +66,7 @@ class Main(Program):
         folder = self.options.place if self.options.command == "backup" else self.options.target
         if self.options.command == "restore" and ":" not in self.options.place:  # the whole snapshot, which has the folder /volume
             folder += "/volume"
-        self.data = copied_data.mounted_at(world, self.cluster, self.pod, folder)
+        self.data = volumes.mounted_at(world, self.cluster, self.pod, folder)
         volume = part_of(environment_of(world).facts, self.pod).get("volume") or {}
         self.size: tuple[int, int] = (volume.get("files", 1000), volume.get("bytes", 50_000_000))
         rates = _SAVE if self.options.command == "backup" else _RESTORE
@@ -74,13 +74,13 @@ class Main(Program):
         if self.options.command == "backup":
             if not self.options.force and any(one.host == self.options.host for one in self.repository.snapshots):
                 self.seconds *= _AGAIN["backup"]
-            self.content = copied_data.content(world, self.data)
+            self.content = volumes.content(world, self.data)
         else:
             self.snapshot = find(self.repository, self.options.place.partition(":")[0])
-            self.is_unchanged = bool(self.snapshot.content) and copied_data.content(world, self.data) == self.snapshot.content
-            if copied_data.content(world, self.data):
+            self.is_unchanged = bool(self.snapshot.content) and volumes.content(world, self.data) == self.snapshot.content
+            if volumes.content(world, self.data):
                 self.seconds *= _AGAIN["restore"]
-            copied_data.begin(world, self.data, (self.cluster, self.pod["spec"]["nodeName"]))
+            volumes.begin_copy(world, self.data, (self.cluster, self.pod["spec"]["nodeName"]))
             self.writes = True
         self.ends = now + self.seconds
 
@@ -120,7 +120,7 @@ class Main(Program):
             error = {"message": f"Unexpected content in {self.options.target}/volume/data, starting at offset 0"}
             self._write(message_type="error", error=error, during="restore", item="/volume/data")
             raise ResticError(1, "There were 1 errors\n")
-        copied_data.end(world, self.data, 1.0, content=self.snapshot.content, is_whole=True)
+        volumes.end_copy(world, self.data, 1.0, content=self.snapshot.content, is_whole=True)
         self.writes = False
         skipped_files, skipped_bytes = self.size if self.is_unchanged else (0, 0)
         files, size = self.size[0] - skipped_files + 1, self.size[1] - skipped_bytes  # with the folder of the volume

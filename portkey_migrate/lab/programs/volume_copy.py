@@ -16,17 +16,17 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from portkey_migrate.lab.app_facts import part_of
-from portkey_migrate.lab.controllers import items_at
-from portkey_migrate.lab.controllers.volumes import node_ip
+from portkey_migrate.lab.controllers.controller import items_at
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.network.connections import connect
-from portkey_migrate.lab.programs import Exit, Object, Program
-from portkey_migrate.lab.storage import copied_data
+from portkey_migrate.lab.programs.program import Exit, Object, Program
+from portkey_migrate.lab.storage import volumes
 from portkey_migrate.lab.storage.folders import folders
 from portkey_migrate.lab.storage.records import Records
+from portkey_migrate.lab.storage.volumes import node_ip
 
 if TYPE_CHECKING:
-    from portkey_migrate.lab.controllers.containers import Containers
+    from portkey_migrate.lab.programs.containers import Containers
     from portkey_migrate.lab.world import Simulation
 
 FAILED, WRONG_ARGUMENTS, NO_CONNECTION = 1, 2, 3
@@ -46,14 +46,14 @@ class Size(NamedTuple):
         return self.files * rates[0] + self.bytes * rates[1]
 
 
-class Main(Program):
+class VolumeCopy(Program):
     def __init__(self, cluster: str, pod: Object, arguments: Sequence[str]) -> None:
         super().__init__(cluster, pod, arguments)
         self.options: Any = None
         self.request: Object = {}  # sender: the pass that it makes, or has made last
         self.is_busy = self.has_index = False
         self.asked_at = self.patient_until = 0.0
-        self.receiver: Main | None = None  # sender: the process to which it is connected
+        self.receiver: VolumeCopy | None = None  # sender: the process to which it is connected
         self.content: Records = ()  # sender: what the volume contained when the pass began
         self.phase, self.began, self.ends = "", 0.0, 0.0
 
@@ -82,7 +82,7 @@ class Main(Program):
             return Exit(WRONG_ARGUMENTS)
         problem = self._problem(world)
         if not problem and self.options.side == "restore":
-            if copied_data.restore(world, self.data):
+            if volumes.restore(world, self.data):
                 self._write(phase="restored", kept={})
                 return Exit(0)
             problem = "The unfinished copy has not kept the earlier files"
@@ -105,7 +105,7 @@ class Main(Program):
         return self._data
 
     def _problem(self, world: Simulation) -> str:
-        self._data = copied_data.mounted_at(world, self.cluster, self.pod, self.options.folder)
+        self._data = volumes.mounted_at(world, self.cluster, self.pod, self.options.folder)
         if not self._data:
             return f"No such file or directory: '{self.options.folder}'"
         if not self._key(world):
@@ -150,13 +150,13 @@ class Main(Program):
         return self._end_request(now, NO_CONNECTION if reason == "no-connection" else FAILED)
 
     def _connect(self, world: Simulation, now: float) -> float | Exit | None:
-        if self.data in copied_data.unfinished(world):
+        if self.data in volumes.unfinished(world):
             return self._failed(now, "This volume holds an unfinished copy, so it cannot be the source of another one", "unfinished-source")
         address = self.request["to"]
         host, _, port = address.rpartition(":")
         found = connect(world, self.cluster, node_ip(world, self.cluster, self.pod["spec"]["nodeName"]), host, int(port))
         other = None if found is None else _containers(world, found.cluster).processes.get(found.pod["metadata"]["uid"])
-        if not isinstance(other, Main) or other.options is None or other.options.side != "receive":
+        if not isinstance(other, VolumeCopy) or other.options is None or other.options.side != "receive":
             if now >= self.patient_until:
                 return self._failed(now, f"No connection: {address} refused it", "no-connection")
             self._write(warning=f"No connection to {address}: Connection refused. Trying again")
@@ -166,16 +166,16 @@ class Main(Program):
             return self._failed(now, f"The program at {address} has another key")
         return self._begin_pass(world, now, other)
 
-    def _begin_pass(self, world: Simulation, now: float, receiver: Main) -> float | Exit:
-        self.content = copied_data.content(world, self.data)
-        if not self.content and copied_data.content(world, receiver.data) and not self.request.get("allow_empty"):
+    def _begin_pass(self, world: Simulation, now: float, receiver: VolumeCopy) -> float | Exit:
+        self.content = volumes.content(world, self.data)
+        if not self.content and volumes.content(world, receiver.data) and not self.request.get("allow_empty"):
             return self._failed(now, "The source is empty, but this volume holds files and folders. Nothing was deleted", "source-is-empty")
         self.receiver, self.asked_at, self.patient_until = receiver, now, now + self.request.get("patience", 300.0)
         if self.request.get("discard"):
-            copied_data.discard(world, receiver.data)
+            volumes.discard(world, receiver.data)
         elif self.request.get("keep"):
-            copied_data.keep(world, receiver.data)
-        arrived = copied_data.begin(world, receiver.data, (receiver.cluster, receiver.pod["spec"]["nodeName"]))
+            volumes.keep(world, receiver.data)
+        arrived = volumes.begin_copy(world, receiver.data, (receiver.cluster, receiver.pod["spec"]["nodeName"]))
         self.has_index = self.has_index or (self.options.side == "serve" and not arrived)  # it computes the checksums of what it sends
         self._begin(now, "send", folders(world).scan_seconds + max(1.0 - arrived, _CHANGED) * self._size(world).seconds(_COPY))
         return now
@@ -194,12 +194,12 @@ class Main(Program):
     def _end_pass(self, world: Simulation, now: float) -> float | Exit:
         receiver, is_last = self.receiver, self.request["pass"] == "last"  # noqa: S105 (a pass is no password)
         assert receiver is not None  # noqa: S101 (a pass has one)
-        if is_last and copied_data.content(world, self.data) != self.content:
+        if is_last and volumes.content(world, self.data) != self.content:
             self._disconnect(world)
             return self._failed(now, "'data' has changed during the last pass. Something still writes to the volume", "still-written")
         if self.request.get("compare"):
             folders(world).compared.add(receiver.data)
-        copied_data.end(world, receiver.data, 1.0, content=self.content, is_whole=is_last)
+        volumes.end_copy(world, receiver.data, 1.0, content=self.content, is_whole=is_last)
         whole = hashlib.sha256(repr(self.content).encode()).hexdigest() if is_last else None
         size, self.receiver, self.has_index = self._size(world), None, True
         figures = {"pass": self.request["pass"], "entries": size.files, "bytes": size.bytes, "seconds": round(now - self.asked_at, 2)}
@@ -213,10 +213,10 @@ class Main(Program):
         """What has arrived stays, and is not sent again."""
         assert self.receiver is not None  # noqa: S101 (only while it is connected)
         passed = (world.now - self.began) / (self.ends - self.began) if self.phase == "send" and self.ends > self.began else 1.0
-        copied_data.end(world, self.receiver.data, min(passed, 1.0))
+        volumes.end_copy(world, self.receiver.data, min(passed, 1.0))
         self.receiver = None
 
-    def _is_alive(self, world: Simulation, other: Main) -> bool:
+    def _is_alive(self, world: Simulation, other: VolumeCopy) -> bool:
         uid, node = other.pod["metadata"]["uid"], other.pod["spec"]["nodeName"]
         return _containers(world, other.cluster).processes.get(uid) is other and environment_of(world).runs_containers(other.cluster, node)
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import parse_qsl
 
 if TYPE_CHECKING:
-    from portkey_migrate.lab.api import Request
+    from portkey_migrate.lab.api.message import Request
 
 
 HOST, PORT, CLUSTER = "pve.lab", 8006, "proxmox"

@@ -15,15 +15,15 @@ import uuid
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, cast
 
-from portkey_migrate.lab.machines import Machine, k3s_snapshots, machines_of
+from portkey_migrate.lab.machines.k3s import restore_disk, save_to_snapshot
+from portkey_migrate.lab.machines.machine import Machine, machines_of
 from portkey_migrate.lab.pve import vms
 from portkey_migrate.lab.pve.endpoints import CLUSTER, OPTIONS, USER, PveError, Reply, find_endpoint, param_of, parameters_of
-from portkey_migrate.lab.pve.reads import Reads, Task, Values
-from portkey_migrate.lab.pve.usb import usb_devices
+from portkey_migrate.lab.pve.hosts import Reads, Task, Values, usb_devices
 from portkey_migrate.lab.pve.vms import Snapshot, Vm
 
 if TYPE_CHECKING:
-    from portkey_migrate.lab.api import Request
+    from portkey_migrate.lab.api.message import Request
     from portkey_migrate.lab.world import Simulation
 
 _SHUTDOWN_TIMEOUT = 60.0  # seconds until a shutdown gives up
@@ -278,7 +278,7 @@ class Pve(Reads):
 
     def finish_snapshot(self, vm: Vm, name: str) -> None:
         disks = vms.copied_disks(vm, self.hosts[vm.node].storages)
-        k3s = k3s_snapshots.save(self.world, vm.machine)
+        k3s = save_to_snapshot(self.world, vm.machine)
         vm.snapshots = [one._replace(state="", config=dict(vm.config), disks=disks, k3s=k3s) if one.name == name else one for one in vm.snapshots]
         vm.parent = name
 
@@ -293,7 +293,7 @@ class Pve(Reads):
         snapshot = next(one for one in vm.snapshots if one.name == name)
         vms.roll_back(vm, self.hosts[vm.node].storages, snapshot)
         if snapshot.k3s is not None:
-            k3s_snapshots.restore_disk(self.world, vm.machine, snapshot.k3s)
+            restore_disk(self.world, vm.machine, snapshot.k3s)
         vm.parent = name
         vm.times_rolled_back += 1
 

@@ -1,7 +1,7 @@
-"""VMs, and how their configuration changes.
+"""VMs with their disks, and how their configuration changes.
 
-Reproduces facts/proxmox#detached-disks, facts/proxmox#boot-order, facts/proxmox#passed-through-devices, facts/proxmox#protection and
-facts/simplifications#proxmox-ve.
+Reproduces facts/proxmox#detached-disks, facts/simplifications#proxmox-ve, facts/proxmox#boot-order, facts/proxmox#passed-through-devices and
+facts/proxmox#protection.
 """
 
 from __future__ import annotations
@@ -10,14 +10,68 @@ import copy
 import hashlib
 import json
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from portkey_migrate.lab.machines import ISO, Disk, Machine
-from portkey_migrate.lab.machines.k3s_snapshots import SavedK3s
+from portkey_migrate.lab.machines.k3s import SavedK3s
+from portkey_migrate.lab.machines.machine import ISO, Disk, Machine
 from portkey_migrate.lab.pve.endpoints import OPTIONS, PveError, param_of
-from portkey_migrate.lab.pve.storage import ISO_SIZE, Storage
+
+# ---- storages ----
+# The storages of the hosts: disks of VMs and ISO images.
+
+GIB = 1 << 30
+ISO_SIZE = 320 << 20
+
+
+@dataclass
+class Volume:
+    """A disk of a VM."""
+
+    vmid: int
+    disk: Disk  # what the machine finds on it; its name is the volume id
+
+
+@dataclass
+class Storage:
+    """One storage of one host."""
+
+    name: str
+    gib: float
+    type: str = "lvmthin"
+    isos: list[str] = field(default_factory=list)  # volume ids such as local:iso/talos.iso
+    volumes: dict[str, Volume] = field(default_factory=dict)
+    used_by_others: float = 0.0  # GiB
+
+    @property
+    def free(self) -> float:
+        return self.gib - self.used_by_others - sum(one.disk.gib for one in self.volumes.values())
+
+    def allocate(self, vmid: int, gib: int) -> Volume:
+        """Creates an empty disk under the first free name. Raises `PveError` without room."""
+        if gib > self.free:
+            raise PveError(500, f"not enough free space ({int(self.free * GIB / 1024)} < {gib * GIB // 1024})")
+        names = (f"{self.name}:vm-{vmid}-disk-{n}" for n in range(1000))
+        name = next(one for one in names if one not in self.volumes)
+        volume = self.volumes[name] = Volume(vmid, Disk(name, gib))
+        return volume
+
+    def status(self) -> dict[str, Any]:
+        total, free = int(self.gib * GIB), int(self.free * GIB)
+        content = "images,rootdir" if self.type == "lvmthin" else "iso,vztmpl,backup"
+        state = {"type": self.type, "content": content, "active": 1, "enabled": 1, "shared": 0}
+        return {**state, "total": total, "used": total - free, "avail": free}
+
+    def content(self) -> Iterable[dict[str, Any]]:
+        for iso in self.isos:
+            yield {"volid": iso, "content": "iso", "format": "iso", "size": ISO_SIZE, "ctime": 1767225600}
+        for name, volume in sorted(self.volumes.items()):
+            yield {"volid": name, "content": "images", "format": "raw", "size": volume.disk.gib * GIB, "vmid": volume.vmid}
+
+
+# ---- VMs ----
+# VMs, and how their configuration changes.
 
 _DRIVE = re.compile(r"(ide|sata|scsi|virtio|efidisk|tpmstate)\d+")
 #: Changes of these keys reach a running VM at once. All others wait until it is off.
@@ -306,18 +360,3 @@ def typed(config: Mapping[str, str]) -> Iterator[tuple[str, Any]]:
     for key, value in config.items():
         param = param_of(OPTIONS, key)
         yield key, int(value) if param is not None and param.type in ("boolean", "integer") else value
-
-
-__all__ = [
-    "Snapshot",
-    "Vm",
-    "apply_pending",
-    "boot_order",
-    "connect",
-    "copied_disks",
-    "drive_file",
-    "is_cdrom",
-    "is_drive",
-    "roll_back",
-    "update",
-]

@@ -1,43 +1,245 @@
-"""Helpers for volumes that several scenarios use. This file is no scenario."""
+"""Scenarios of claims, volumes, and the databases on them."""
 
 from __future__ import annotations
 
+import re
+from collections.abc import Collection
 from typing import Any
 
-from portkey_migrate.lab.controllers.volumes import image_of
-from portkey_migrate.lab.faults.frozen_nodes import freeze_nodes_of
+from portkey_migrate.lab.commands.in_containers import CUT_OFF, REFUSES
+from portkey_migrate.lab.environment import with_server_defaults
+from portkey_migrate.lab.gitops.argocd_sync import OPTIONS
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.scenarios.changes import claims, commit_change, volumes
+from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.storage.ceph import ceph
+from portkey_migrate.lab.storage.folders import folders
+from portkey_migrate.lab.storage.volumes import image_of
 from portkey_migrate.lab.world import Simulation
-from portkey_migrate.lab.worlds.builder import INITIAL_WRITER
-
-#: A Proxmox host with the kernel client, in neither cluster.
-OTHER_CLIENT, OTHER_CLIENT_ADDRESS = ("hypervisor", "shire"), "192.168.0.2"
 
 
-def claims(world: Simulation, cluster: str, app: str) -> list[dict[str, Any]]:
-    """The app's own claims, without VolSync's temporary ones."""
-    return [one for one in world.store.list(cluster, "PersistentVolumeClaim", app) if not one["metadata"]["name"].startswith("volsync-")]
+@scenario(after="prepared", then="rollback", needs=("image",))
+def claim_deleted(world: Simulation, app: str) -> None:
+    """The app's claim on the source is being deleted.
 
-
-def volumes(world: Simulation, cluster: str, app: str) -> list[dict[str, Any]]:
-    objects = (world.store.get(cluster, "PersistentVolume", "", one["spec"].get("volumeName", "")) for one in claims(world, cluster, app))
-    return [one for one in objects if one is not None]
-
-
-def open_image_elsewhere(world: Simulation, app: str) -> None:
-    """A host maps the app's image without writing: it is listed as a watcher."""
+    Somebody deletes the app's claim on the source. It is removed when its last Pod has ended.
+    """
     for volume in volumes(world, "source", app):
+        claim = volume["spec"]["claimRef"]
+        world.store.delete("source", "PersistentVolumeClaim", claim["namespace"], claim["name"], INITIAL_WRITER)
+
+
+@scenario()
+def claim_name_taken(world: Simulation, app: str) -> None:
+    """A claim of the app's name exists on the target, bound to another volume.
+
+    An earlier attempt, filled from some backup. See facts/volsync#restores-happen-once.
+    """
+    for claim in claims(world, "source", app):
+        spec = {key: claim["spec"][key] for key in ("accessModes", "resources", "storageClassName")}
+        new_claim = {"kind": "PersistentVolumeClaim", "metadata": {"name": claim["metadata"]["name"], "namespace": app}, "spec": spec}
+        if world.store.get("target", "Namespace", "", app) is None:
+            world.store.create(
+                "target", "Namespace", with_server_defaults(world, "target", {"kind": "Namespace", "metadata": {"name": app}}), INITIAL_WRITER
+            )
+        world.store.create("target", "PersistentVolumeClaim", with_server_defaults(world, "target", new_claim), INITIAL_WRITER)
+
+
+@scenario()
+def claim_not_bound(world: Simulation, app: str) -> None:
+    """The app's claim on the source is Lost.
+
+    The source's claim has lost its volume. The running Pod still has it mounted, but a new Pod would not get it.
+    """
+    for claim in claims(world, "source", app):
+        world.store.patch("source", "PersistentVolumeClaim", app, claim["metadata"]["name"], {"status": {"phase": "Lost"}}, INITIAL_WRITER)
+
+
+@scenario()
+def claim_prunable(world: Simulation, app: str) -> None:
+    """The app's claim on the source may be pruned.
+
+    The claim would be deleted with its Application: no annotation prevents that (facts/argo-cd#cascading-deletion).
+    """
+
+    def without_annotations(manifest: dict[str, Any]) -> dict[str, Any]:
+        if manifest["kind"] != "PersistentVolumeClaim":
+            return manifest
+        return {**manifest, "metadata": {key: value for key, value in manifest["metadata"].items() if key != "annotations"}}
+
+    commit_change(world, "source", app, without_annotations)
+    for claim in claims(world, "source", app):
+        world.store.patch(
+            "source", "PersistentVolumeClaim", app, claim["metadata"]["name"], {"metadata": {"annotations": {OPTIONS: None}}}, INITIAL_WRITER
+        )
+
+
+@scenario(after="prepared", methods=("copy",), strategy="rolling")
+def copy_too_slow(world: Simulation, _app: str) -> None:
+    """Each pass of a copy takes half an hour.
+
+    The disks are so slow that the last pass of a copy would take longer than the plan allows.
+    """
+    folders(world).scan_seconds = 1800.0
+
+
+@scenario(needs=("image",))
+def csi_secret_missing(world: Simulation, _app: str) -> None:
+    """The target has no Secret rook-csi-rbd-node.
+
+    The Pod would stay in ContainerCreating (facts/ceph#driver-secrets).
+    """
+    if world.store.get("target", "Secret", "rook-ceph", "rook-csi-rbd-node") is not None:
+        world.store.delete("target", "Secret", "rook-ceph", "rook-csi-rbd-node", INITIAL_WRITER)
+
+
+HOSTILE_IMAGE_NAME = "x;id>/tmp/OWNED;#"
+
+
+@scenario(needs=("image",))
+def image_name_not_plain(world: Simulation, app: str) -> None:
+    """The name of the app's RBD image is a shell command.
+
+    Over ssh, a shell on the Ceph host would run it.
+    """
+    images = ceph(world).images
+    for n, volume in enumerate(volumes(world, "source", app)):
         image = image_of(world, volume)
-        if image is not None and OTHER_CLIENT not in image.clients:
-            ceph(world).map_image(world, OTHER_CLIENT, OTHER_CLIENT_ADDRESS, image, writes=False)
+        if image is not None:
+            del images[image.pool, image.name]
+            image.name = f"{HOSTILE_IMAGE_NAME}{n or ''}"
+            images[image.pool, image.name] = image
+            attributes = {"spec": {"csi": {"volumeAttributes": {"imageName": image.name}}}}
+            world.store.patch("source", "PersistentVolume", "", volume["metadata"]["name"], attributes, INITIAL_WRITER)
 
 
-def freeze_and_delete(world: Simulation, cluster: str, app: str) -> None:
-    """The app's node freezes. Somebody deletes its Pods and VolumeAttachments by force, so only the silence of the node remains."""
-    mounted = {one["metadata"]["name"] for one in volumes(world, cluster, app)}
-    freeze_nodes_of(world, cluster, app)
-    for pod in world.store.list(cluster, "Pod", app):
-        world.store.delete(cluster, "Pod", app, pod["metadata"]["name"], INITIAL_WRITER, grace=0)
-    for one in world.store.list(cluster, "VolumeAttachment"):
-        if one["spec"]["source"]["persistentVolumeName"] in mounted:
-            world.store.delete(cluster, "VolumeAttachment", "", one["metadata"]["name"], INITIAL_WRITER)
+@scenario(needs=("image",))
+def other_ceph(world: Simulation, _app: str) -> None:
+    """The target uses the monitors of another Ceph.
+
+    The target's Rook uses another Ceph cluster: same StorageClass and pool name, other monitors.
+    """
+    name = "rook-ceph-mon-endpoints"
+    if world.store.get("target", "ConfigMap", "rook-ceph", name) is not None:
+        world.store.patch(
+            "target", "ConfigMap", "rook-ceph", name, {"data": {"data": "a=10.9.0.1:6789,b=10.9.0.2:6789,c=10.9.0.3:6789"}}, INITIAL_WRITER
+        )
+
+
+@scenario(after="prepared", needs=("image",))
+def reclaim_delete(world: Simulation, app: str) -> None:
+    """The reclaim policy of the source's PersistentVolume is Delete again.
+
+    Deleting the claim would delete the image (facts/kubernetes#reclaim-policy).
+    """
+    for volume in volumes(world, "source", app):
+        world.store.patch(
+            "source", "PersistentVolume", "", volume["metadata"]["name"], {"spec": {"persistentVolumeReclaimPolicy": "Delete"}}, INITIAL_WRITER
+        )
+
+
+@scenario(after="prepared", then="rollback")
+def target_reclaim_delete(world: Simulation, app: str) -> None:
+    """The reclaim policy of the target's PersistentVolume is Delete.
+
+    The original manifest was applied.
+    """
+    for volume in volumes(world, "target", app):
+        world.store.patch(
+            "target", "PersistentVolume", "", volume["metadata"]["name"], {"spec": {"persistentVolumeReclaimPolicy": "Delete"}}, INITIAL_WRITER
+        )
+
+
+@scenario()
+def stateless_with_volume(world: Simulation, app: str) -> None:
+    """The app's Deployment has a volume that outlives its Pod.
+
+    The plan calls the app stateless, but it keeps data: on the target it would start without them.
+    """
+
+    def with_volume(manifest: dict[str, Any]) -> dict[str, Any]:
+        if manifest["kind"] != "Deployment":
+            return manifest
+        template = manifest["spec"]["template"]
+        volumes = [{"name": "data", "nfs": {"server": "192.168.0.41", "path": f"/nfs/{app}"}}]
+        containers = [{**container, "volumeMounts": [{"name": "data", "mountPath": "/data"}]} for container in template["spec"]["containers"]]
+        pod = {**template["spec"], "volumes": volumes, "containers": containers}
+        return {**manifest, "spec": {**manifest["spec"], "template": {**template, "spec": pod}}}
+
+    commit_change(world, "source", app, with_volume)
+
+
+#: Where the servers keep their databases.
+_FOLDERS = ("/var/lib/postgresql/data", "/var/lib/mysql")
+
+
+def mount_elsewhere(world: Simulation, app: str, folders: Collection[str]) -> None:
+    """On the target, volumes that belong at one of these folders are mounted at another one."""
+
+    def moved(mount: dict[str, Any]) -> dict[str, Any]:
+        return {**mount, "mountPath": "/data"} if mount["mountPath"] in folders else mount
+
+    def with_other_folder(manifest: dict[str, Any]) -> dict[str, Any]:
+        if manifest["kind"] not in ("Deployment", "StatefulSet"):
+            return manifest
+        spec = manifest["spec"]
+        pod = spec["template"]["spec"]
+        containers = [{**one, "volumeMounts": [moved(mount) for mount in one.get("volumeMounts", ())]} for one in pod["containers"]]
+        return {**manifest, "spec": {**spec, "template": {**spec["template"], "spec": {**pod, "containers": containers}}}}
+
+    commit_change(world, "target", app, with_other_folder)
+
+
+@scenario(methods=("database",))
+def database_empty(world: Simulation, app: str) -> None:
+    """The database server on the target does not use its volume.
+
+    On the target, the volume is mounted at another folder than the database's, so the server creates an empty one. See facts/databases#empty-volume.
+    """
+    mount_elsewhere(world, app, _FOLDERS)
+
+
+@scenario(after="prepared", methods=("database",))
+def database_not_answering(world: Simulation, _app: str) -> None:
+    """The database server refuses new connections.
+
+    All connections of the app's database server are in use, so it refuses new ones (facts/databases#counting-rows).
+    """
+    world.parts[REFUSES] = True
+
+
+_SERVERS = ("postgres", "mariadb")
+
+
+@scenario(passes=True)
+def database_version_differs(world: Simulation, app: str) -> None:
+    """The target would start a newer major version of the database server.
+
+    The target would start another major version of the database server, which cannot read the files of this one.
+    """
+
+    def newer(image: str) -> str:
+        if not any(server in image for server in _SERVERS):
+            return image
+        return re.sub(r":(\d+)", lambda found: f":{int(found[1]) + 1}", image.partition("@")[0], count=1)
+
+    def with_newer_server(manifest: dict[str, Any]) -> dict[str, Any]:
+        spec = manifest.get("spec") or {}
+        if manifest["kind"] == "MariaDB":
+            return {**manifest, "spec": {**spec, "image": newer(spec["image"])}}
+        if manifest["kind"] not in ("Deployment", "StatefulSet"):
+            return manifest
+        pod = spec["template"]["spec"]
+        containers = [{**one, "image": newer(one["image"])} for one in pod["containers"]]
+        return {**manifest, "spec": {**spec, "template": {**spec["template"], "spec": {**pod, "containers": containers}}}}
+
+    commit_change(world, "target", app, with_newer_server)
+
+
+@scenario(passes=True)
+def dump_cut_off(world: Simulation, _app: str) -> None:
+    """Dumps of databases end in the middle, with exit status 0.
+
+    The connection broke, or the disk was full (facts/databases#complete-dumps).
+    """
+    world.parts[CUT_OFF] = True

@@ -1,1 +1,1 @@
-"""Ceph, its commands, and the backup repositories."""
+"""Where data is kept: Ceph with its commands, folders, and restic repositories."""

@@ -9,7 +9,7 @@ import hashlib
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
-from portkey_migrate.lab.machines import machines_of
+from portkey_migrate.lab.machines.machine import machines_of
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.storage.records import Records
 

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import yaml
 
-from portkey_migrate.lab.controllers import owner_name
-from portkey_migrate.lab.network.relays import ENTRANCE
+from portkey_migrate.lab.controllers.controller import owner_name
+from portkey_migrate.lab.network.connections import ENTRANCE
 from portkey_migrate.lab.objects.kinds import KINDS
-from portkey_migrate.lab.verdict.disk_audit import disks_worth_keeping
+from portkey_migrate.lab.verdict.data_audit import disks_worth_keeping
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation

@@ -8,66 +8,55 @@ from collections.abc import Iterator, Mapping
 from ipaddress import ip_network
 from typing import Any
 
-from portkey_migrate.lab import app_facts, commands
-from portkey_migrate.lab.api.lifecycle import GarbageCollector, Namespaces, Protection
+from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.api.rights import Rule, User
-from portkey_migrate.lab.argocd import NAMESPACE as ARGOCD
-from portkey_migrate.lab.argocd.application import Applications
-from portkey_migrate.lab.argocd.appset import ApplicationSets
-from portkey_migrate.lab.argocd.git import Git
-from portkey_migrate.lab.commands import COMMANDS
-from portkey_migrate.lab.controllers.attachments import Attachments
+from portkey_migrate.lab.commands import catalog as commands
+from portkey_migrate.lab.commands.catalog import COMMANDS
+from portkey_migrate.lab.controllers import secrets
+from portkey_migrate.lab.controllers.attachments import Attachments, VolumeReports
 from portkey_migrate.lab.controllers.binder import Binder
-from portkey_migrate.lab.controllers.containers import Containers
-from portkey_migrate.lab.controllers.deployment import Deployments
-from portkey_migrate.lab.controllers.disruption import DisruptionBudgets
-from portkey_migrate.lab.controllers.endpoints import EndpointSlices
-from portkey_migrate.lab.controllers.external_secrets import ExternalSecrets
-from portkey_migrate.lab.controllers.ingress import NAME, IngressController
+from portkey_migrate.lab.controllers.budgets import DisruptionBudgets, Quotas
+from portkey_migrate.lab.controllers.deletion import GarbageCollector, Namespaces, Protection
+from portkey_migrate.lab.controllers.ingress import NAME, EndpointSlices, IngressController
 from portkey_migrate.lab.controllers.ingress import NAMESPACE as INGRESS
 from portkey_migrate.lab.controllers.jobs import CronJobs, Jobs
-from portkey_migrate.lab.controllers.k3s_members import EtcdMembers
 from portkey_migrate.lab.controllers.kubelet import Kubelets
 from portkey_migrate.lab.controllers.nodes import NAMESPACE as LEASES
 from portkey_migrate.lab.controllers.nodes import Leases, NodeLifecycle
-from portkey_migrate.lab.controllers.quota import Quotas
-from portkey_migrate.lab.controllers.replicaset import ReplicaSets
-from portkey_migrate.lab.controllers.statefulset import StatefulSets
+from portkey_migrate.lab.controllers.secrets import ExternalSecrets
 from portkey_migrate.lab.controllers.volsync import VolSync
-from portkey_migrate.lab.controllers.volume_reports import VolumeReports
-from portkey_migrate.lab.environment import Environment
-from portkey_migrate.lab.faults.frozen_nodes import Nodes
+from portkey_migrate.lab.controllers.workloads import DaemonSets, Deployments, ReplicaSets, StatefulSets
+from portkey_migrate.lab.environment import Dns, Environment, Git
+from portkey_migrate.lab.gitops.argocd import Applications, ApplicationSets
+from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, certificate, create_platform_secrets, create_storage, make, secret_value, token
-from portkey_migrate.lab.machines import ssh
+from portkey_migrate.lab.machines import machine
 from portkey_migrate.lab.machines.k3s import CLUSTER as K3S_CLUSTER
-from portkey_migrate.lab.network.clients import Callers, HostUsers
-from portkey_migrate.lab.network.dns import Dns
+from portkey_migrate.lab.machines.k3s import EtcdMembers
+from portkey_migrate.lab.machines.nodes import Nodes
+from portkey_migrate.lab.machines.person import ScriptedAnswers
+from portkey_migrate.lab.network.connections import RelayWatcher
 from portkey_migrate.lab.network.public_dns import ExternalDns, Zone
-from portkey_migrate.lab.network.relays import RelayWatcher
-from portkey_migrate.lab.network.single_apps import SingleApps
 from portkey_migrate.lab.network.traffic import Pods
-from portkey_migrate.lab.network.users import UserObserver, Users
+from portkey_migrate.lab.network.users import Callers, HostUsers, UserObserver, Users
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import merge_patch
-from portkey_migrate.lab.platform import clusters, secret_generator
-from portkey_migrate.lab.platform.controllers import ServiceAddresses
-from portkey_migrate.lab.platform.daemonsets import DaemonSets
+from portkey_migrate.lab.platform import clusters
+from portkey_migrate.lab.platform.controllers import Programs, ServiceAddresses
 from portkey_migrate.lab.platform.operators import MariaDBs, PrometheusOperator, RunnerSets
-from portkey_migrate.lab.platform.storage import Programs
-from portkey_migrate.lab.prompts import ScriptedAnswers
+from portkey_migrate.lab.programs.containers import Containers
 from portkey_migrate.lab.storage.ceph import Ceph
-from portkey_migrate.lab.storage.folders import Folders
-from portkey_migrate.lab.storage.nfs import Nfs
+from portkey_migrate.lab.storage.folders import Folders, Nfs
 from portkey_migrate.lab.storage.rbd import ceph_command, rbd
 from portkey_migrate.lab.storage.rbd import changes as ceph_changes
 from portkey_migrate.lab.storage.restic import VolsyncData
+from portkey_migrate.lab.verdict.cluster_audit import SingleApps
 from portkey_migrate.lab.world import START, Simulation
-from portkey_migrate.lab.worlds import homes, products
+from portkey_migrate.lab.worlds import homes
 from portkey_migrate.lab.worlds.chart import render
 from portkey_migrate.lab.worlds.hardware import create_machines
 from portkey_migrate.lab.worlds.home_repository import repository
-
-__all__ = ["INITIAL_WRITER", "build_world", "external_dns", "restic_root", "secret_value", "token"]
+from portkey_migrate.lab.worlds.homes import OF_HOMES
 
 Facts = Mapping[str, Any]
 Object = dict[str, Any]
@@ -179,9 +168,9 @@ def build_world(facts: Facts, seed: int) -> Simulation:
         operator=ScriptedAnswers(operator.get("approves", True), operator.get("types", True), dict(operator.get("tells", {}))),
     )
     world.parts.update(ceph=Ceph(), nfs=Nfs(), folders=Folders(), volsync=VolsyncData(), nodes=Nodes(world))
-    world.parts.update({"single-apps": SingleApps(facts["apps"]), "zone": Zone(), secret_generator.PART: {}})
-    world.commands.update(rbd=rbd, ceph=ceph_command, ssh=ssh.ssh, **COMMANDS)
-    world.changing_commands.update(rbd=ceph_changes, ceph=ceph_changes, ssh=ssh.changes, **dict.fromkeys(COMMANDS, commands.changes))
+    world.parts.update({"single-apps": SingleApps(facts["apps"]), "zone": Zone(), secrets.GENERATOR_PART: {}})
+    world.commands.update(rbd=rbd, ceph=ceph_command, ssh=machine.ssh, **COMMANDS)
+    world.changing_commands.update(rbd=ceph_changes, ceph=ceph_changes, ssh=machine.ssh_changes, **dict.fromkeys(COMMANDS, commands.changes))
     _add_backups(world, facts)
     for cluster, cluster_facts in facts["clusters"].items():
         if cluster_facts.get("pod-security"):
@@ -199,7 +188,7 @@ def build_world(facts: Facts, seed: int) -> Simulation:
             kinds = (*CONTROLLERS, *([EtcdMembers] if cluster == K3S_CLUSTER else []))
             homes.create_cluster(world, cluster, cluster_facts, [kind(cluster) for kind in kinds if kind not in _OF_PORTKEY])
             continue
-        world.store.missing_groups[cluster] = products.OF_HOMES
+        world.store.missing_groups[cluster] = OF_HOMES
         rules = tuple(rule for rule in _RULES if cluster == "source" or rule != _LISTS_EVERYTHING)
         world.tokens[cluster] = {token(world, cluster): User("system:serviceaccount:portkey-migrate:migrate", ("system:authenticated",), rules)}
         _create_base_objects(world, cluster, cluster_facts)
@@ -215,7 +204,7 @@ def build_world(facts: Facts, seed: int) -> Simulation:
     _deploy_apps(world, facts)
     create_platform_secrets(world, facts)
     world.run_until(START)
-    secret_generator.store_passwords(world)
+    secrets.store_passwords(world)
     world.started = START
     world.store.ledger.clear()
     environment.users.restart(world)

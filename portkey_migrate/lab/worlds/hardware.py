@@ -7,14 +7,16 @@ import uuid
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.lab.machines import Disk, Machine, Machines
 from portkey_migrate.lab.machines import k3s as k3s_system
-from portkey_migrate.lab.machines.control_planes import ControlPlanes
-from portkey_migrate.lab.machines.etcd import Cluster
+from portkey_migrate.lab.machines.etcd import Cluster, ControlPlanes
 from portkey_migrate.lab.machines.k3s import K3sServices
-from portkey_migrate.lab.pve import CLUSTER, HOST, TOKEN, USER, Host, Pve, Snapshot, Storage, Vm, Volume
-from portkey_migrate.lab.pve.usb import UsbDevices
-from portkey_migrate.lab.pve.vms import connect
+from portkey_migrate.lab.machines.k3s_commands import K3s
+from portkey_migrate.lab.machines.machine import Disk, Machine, Machines
+from portkey_migrate.lab.machines.talos import TalosIso, TalosSystem
+from portkey_migrate.lab.pve.endpoints import CLUSTER, HOST, TOKEN, USER
+from portkey_migrate.lab.pve.hosts import Host, UsbDevices
+from portkey_migrate.lab.pve.server import Pve
+from portkey_migrate.lab.pve.vms import Snapshot, Storage, Vm, Volume, connect
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.objects.store import Writer
@@ -25,11 +27,13 @@ Facts = Mapping[str, Any]
 _HOST = {"memory": 65536, "local-lvm": 400, "isos": ["talos-v1.12.3-nocloud-amd64.iso", "talos-v1.12.11-nocloud-amd64.iso"]}
 _DISK = 64  # GiB
 _CONFIG = {"scsihw": "virtio-scsi-single", "agent": "1", "ostype": "l26", "onboot": "1", "sockets": "1"}
+#: What a machine can boot.
+SYSTEMS = (K3s(), TalosSystem(), TalosIso())
 
 
 def create_machines(world: Simulation, facts: Facts, by: Writer) -> None:
     """A machine for each node: the VM of its name, or bare metal. K3s runs on those of the source."""
-    world.parts.update(machines=Machines(world), control_planes=ControlPlanes(world), k3s=K3sServices(world))
+    world.parts.update(machines=Machines(world, SYSTEMS), control_planes=ControlPlanes(world), k3s=K3sServices(world))
     world.parts["usb"] = UsbDevices(world, facts.get("usb") or {})
     nodes = {name: (cluster, node) for cluster, one in facts["clusters"].items() for name, node in one["nodes"].items()}
     vms = facts.get("proxmox") or {}

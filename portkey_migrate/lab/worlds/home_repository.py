@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from portkey_migrate.lab.argocd import NAMESPACE as ARGOCD
-from portkey_migrate.lab.argocd.git import Git
-from portkey_migrate.lab.flux import NAMESPACE
-from portkey_migrate.lab.home_manifests import manifests
+from portkey_migrate.lab.environment import Git
+from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
+from portkey_migrate.lab.gitops.flux import NAMESPACE
 from portkey_migrate.lab.objects.kinds import KINDS
+from portkey_migrate.lab.worlds.home_manifests import manifests
 
 Facts = Mapping[str, Any]
 Object = dict[str, Any]

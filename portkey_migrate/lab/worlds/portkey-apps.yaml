@@ -1,6 +1,6 @@
 # The portkey cluster with all its apps, after the commits of phase/0-ready. K3s runs on metal0 and metal1, Talos on metal2 and metal3. Like
 # portkey.yaml it is written from the cluster's repository (https://github.com/fahdr/portkey), never from the plan.
-# The fields of an app: lab/app_facts.py and lab/worlds/chart*.py.
+# The fields of an app: lab/app_facts.py and lab/worlds/chart.py.
 like: portkey
 name: portkey-apps
 pinned: true                                 # each image is given by its digest

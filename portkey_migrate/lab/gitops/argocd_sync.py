@@ -1,0 +1,212 @@
+"""How Argo CD compares live objects with Git, and syncs them.
+
+Reproduces facts/argo-cd#drift-on-resume, facts/simplifications#argo-cd, facts/argo-cd#partial-syncs and
+facts/argo-cd#leftovers-of-the-last-operation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from portkey_migrate.lab.controllers.controller import is_active
+from portkey_migrate.lab.environment import with_server_defaults
+from portkey_migrate.lab.objects.kinds import KINDS
+
+if TYPE_CHECKING:
+    from portkey_migrate.lab.controllers.controller import Controller
+    from portkey_migrate.lab.world import Simulation
+
+Object = dict[str, Any]
+
+NAMESPACE = "argocd"
+TRACKING = "argocd.argoproj.io/tracking-id"
+OPTIONS = "argocd.argoproj.io/sync-options"
+REFRESH = "argocd.argoproj.io/refresh"
+FINALIZER = "resources-finalizer.argocd.argoproj.io"
+
+
+# ---- comparison ----
+# Compares live objects with Git. An object is Synced if all fields from Git match; other fields are not compared.
+
+#: The order in which a sync applies the kinds (gitops-engine), for the kinds of the lab's apps.
+ORDER = (
+    "Namespace", "ResourceQuota", "Secret", "ConfigMap", "PersistentVolume", "PersistentVolumeClaim", "Service", "Deployment", "StatefulSet",
+    "CronJob", "Ingress", "PodDisruptionBudget",
+)  # fmt: skip
+
+
+class Resource(NamedTuple):
+    """One line of `status.resources`."""
+
+    kind: str
+    namespace: str
+    name: str
+    status: str  # Synced or OutOfSync
+    health: str  # "" for a kind without health
+    prune: bool  # live and tracked, but not in Git any more
+    desired: Object | None
+
+    def line(self) -> Object:
+        """The line for status.resources, without `hook` and similar fields."""
+        kind = KINDS[self.kind]
+        out: Object = {"kind": self.kind, "name": self.name, "status": self.status, "version": kind.version}
+        if kind.group:
+            out["group"] = kind.group
+        if self.namespace:
+            out["namespace"] = self.namespace
+        if self.health:
+            out["health"] = {"status": self.health}
+        if self.prune:
+            out["requiresPruning"] = True
+        return out
+
+    @property
+    def selector(self) -> Object:
+        group = KINDS[self.kind].group
+        return {**({"group": group} if group else {}), "kind": self.kind, "namespace": self.namespace, "name": self.name}
+
+
+def tracking_id(app: str, kind: str, namespace: str, name: str) -> str:
+    return f"{app}:{KINDS[kind].group}/{kind}:{namespace}/{name}"
+
+
+def contains(live: Any, desired: Any) -> bool:
+    """Whether `live` has all values of `desired`. Lists are compared item by item."""
+    if isinstance(desired, dict):
+        return isinstance(live, dict) and all(contains(live.get(key), value) for key, value in desired.items())
+    if isinstance(desired, list):
+        return isinstance(live, list) and len(live) == len(desired) and all(map(contains, live, desired))
+    return bool(live == desired)
+
+
+def overlay(live: Any, desired: Any) -> Any:
+    """The live object with the fields from Git, as after a forced server-side apply. Other fields stay."""
+    if isinstance(desired, dict) and isinstance(live, dict):
+        return {**live, **{key: overlay(live.get(key), value) for key, value in desired.items()}}
+    if isinstance(desired, list) and isinstance(live, list) and len(live) == len(desired):
+        return [overlay(a, b) for a, b in zip(live, desired, strict=True)]
+    return desired
+
+
+def with_tracking(app: str, manifest: Object, namespace: str) -> Object:
+    """A manifest as it is applied: with its namespace and the tracking annotation."""
+    metadata = dict(manifest["metadata"])
+    if KINDS[manifest["kind"]].namespaced:
+        metadata.setdefault("namespace", namespace)
+    annotations = {**metadata.get("annotations", {}), TRACKING: tracking_id(app, manifest["kind"], metadata.get("namespace", ""), metadata["name"])}
+    return {**manifest, "metadata": {**metadata, "annotations": annotations}}
+
+
+def compare(
+    app: str, manifests: Iterable[Object], namespace: str, live: Callable[[str, str, str], Object | None], tracked_objects: Iterable[Object]
+) -> list[Resource]:
+    """All resources of an app, in the order of a sync. `tracked_objects`: live objects with the app's tracking annotation."""
+    out: list[Resource] = []
+    in_git: set[tuple[str, str, str]] = set()
+    for manifest in manifests:
+        desired = with_tracking(app, manifest, namespace)
+        metadata = desired["metadata"]
+        ref = (desired["kind"], metadata.get("namespace", ""), metadata["name"])
+        in_git.add(ref)
+        current = live(*ref)
+        in_sync = current is not None and is_active(current) and contains(current, desired)
+        out.append(Resource(*ref, "Synced" if in_sync else "OutOfSync", health(current, ref[0]), prune=False, desired=desired))
+    for one in tracked_objects:
+        ref = (one["kind"], one["metadata"].get("namespace", ""), one["metadata"]["name"])
+        is_tracked = one["metadata"].get("annotations", {}).get(TRACKING) == tracking_id(app, *ref)
+        if is_tracked and ref not in in_git:
+            out.append(Resource(*ref, "OutOfSync", health(one, ref[0]), prune=True, desired=None))
+    return sorted(out, key=lambda one: (_sync_order(one.kind), one.namespace, one.name))
+
+
+def health(live: Object | None, kind: str) -> str:
+    """Argo CD's health status. A Deployment scaled to 0 is Healthy (facts/argo-cd#drift-on-resume)."""
+    if live is None:
+        return "Missing"
+    if kind in ("Deployment", "StatefulSet"):
+        replicas, status = int(live["spec"].get("replicas", 1)), live.get("status", {})
+        observed = status.get("observedGeneration", 0) >= live["metadata"].get("generation", 1)
+        return "Healthy" if observed and int(status.get("readyReplicas", 0)) >= replicas else "Progressing"
+    if kind == "Ingress":
+        return "Healthy" if live.get("status", {}).get("loadBalancer", {}).get("ingress") else "Progressing"
+    return "Healthy" if kind == "Service" else ""
+
+
+def overall_health(resources: Iterable[Resource]) -> str:
+    statuses = {one.health for one in resources}
+    return next((word for word in ("Missing", "Degraded", "Progressing") if word in statuses), "Healthy")
+
+
+def _sync_order(kind: str) -> int:
+    return ORDER.index(kind) if kind in ORDER else len(ORDER)
+
+
+# ---- sync ----
+# Runs one operation of an Application: applies and prunes resources, and writes the result.
+
+
+def select_resources(resources: Iterable[Resource], selectors: list[Object] | None) -> list[Resource]:
+    """The resources of an operation: all, or those in its `resources`."""
+    if not selectors:
+        return list(resources)
+    selected = {(one.get("group", ""), one["kind"], one.get("namespace", ""), one["name"]) for one in selectors}
+    return [one for one in resources if selected & {(KINDS[one.kind].group, one.kind, namespace, one.name) for namespace in (one.namespace, "")}]
+
+
+def apply(
+    world: Simulation, controller: Controller, resources: Iterable[Resource], *, prune: bool, options: Iterable[str], dry: bool
+) -> tuple[list[Object], list[str]]:
+    """Applies the resources in the order of their kinds. Returns the results and the failures.
+
+    A failure does not stop it (facts/argo-cd#partial-syncs).
+    """
+    results: list[Object] = []
+    failed: list[str] = []
+    for one in resources:
+        result: Object = {**one.selector, "version": KINDS[one.kind].version, "syncPhase": "Sync"}
+        if dry:
+            results.append({**result, "status": "Synced", "message": f"{KINDS[one.kind].singular}/{one.name} created (dry run)"})
+            continue
+        error = _prune(world, controller, one, prune=prune) if one.prune else _apply(world, controller, one, options)
+        if error:
+            failed.append(error)
+            results.append({**result, "status": "SyncFailed", "message": error})
+        else:
+            results.append(
+                {
+                    **result,
+                    "status": "Pruned" if one.prune and prune else "Synced",
+                    "message": f"{KINDS[one.kind].singular}/{one.name} serverside-applied",
+                }
+            )
+    return results, failed
+
+
+def _apply(world: Simulation, controller: Controller, one: Resource, options: Iterable[str]) -> str:
+    manifest = one.desired or {}
+    if not world.store.serves(controller.cluster, one.kind):
+        where = f"The Kubernetes API could not find {KINDS[one.kind].group}/{one.kind} for requested resource {one.namespace}/{one.name}"
+        return f'{where}. Make sure the "{one.kind}" CRD is installed on the destination cluster.'
+    if one.namespace and controller.get(world, "Namespace", "", one.namespace) is None:
+        if "CreateNamespace=true" not in options:
+            return f'namespaces "{one.namespace}" not found'
+        controller.create(
+            world, "Namespace", with_server_defaults(world, controller.cluster, {"kind": "Namespace", "metadata": {"name": one.namespace}})
+        )
+    live = controller.get(world, one.kind, one.namespace, one.name)
+    if live is None:
+        created = controller.create(world, one.kind, with_server_defaults(world, controller.cluster, manifest))
+        return "" if created is not None else f'{KINDS[one.kind].resource} "{one.name}" is forbidden: namespace {one.namespace} is being terminated'
+    updated = overlay(live, manifest)
+    if updated != live:
+        controller.replace(world, updated)
+    return ""
+
+
+def _prune(world: Simulation, controller: Controller, one: Resource, *, prune: bool) -> str:
+    live = controller.get(world, one.kind, one.namespace, one.name)
+    if live is None or not prune or "Prune=false" in live["metadata"].get("annotations", {}).get(OPTIONS, ""):
+        return ""
+    controller.delete(world, live)
+    return ""

@@ -1,0 +1,235 @@
+"""Scenarios of the installation of Talos, and of its machines."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from portkey_migrate.lab.environment import with_server_defaults
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.machines.talos import talos_of
+from portkey_migrate.lab.scenarios.scenario import scenario
+from portkey_migrate.lab.world import Simulation
+
+TALOSCTL, _REAL = "talosctl", "talosctl without the scenario"
+Reply = dict[str, Any]
+Command = Callable[[Simulation, Sequence[str], str], Reply]
+
+
+def replace_talosctl(world: Simulation, command: Command) -> None:
+    """Runs `command` instead of `talosctl`. It must be a function of a module, because the simulation is pickled."""
+    if TALOSCTL in world.commands:
+        world.commands.setdefault(_REAL, world.commands[TALOSCTL])
+        world.commands[TALOSCTL] = command
+
+
+def real_talosctl(world: Simulation, argv: Sequence[str], stdin: str) -> Reply:
+    return world.commands[_REAL](world, argv, stdin)
+
+
+def failure(message: str) -> Reply:
+    return {"code": 1, "stdout": "", "stderr": f"{message}\n", "takes": 0.1}
+
+
+def reply(stdout: str) -> Reply:
+    return {"code": 0, "stdout": stdout, "stderr": "", "takes": 0.1}
+
+
+@scenario(subject="node", after="joined", then="rollback", passes=True)
+def data_on_talos_disk(world: Simulation, _node: str) -> None:
+    """A volume is only on the Talos disk of the node.
+
+    The operator has made a local volume on each machine that runs Talos. Its files are on no other machine.
+    """
+    for node in world.store.list("target", "Node"):
+        _create_volume(world, node["metadata"]["name"])
+
+
+def _create_volume(world: Simulation, node: str) -> None:
+    only_here = {"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}
+    spec = {
+        "accessModes": ["ReadWriteOnce"],
+        "capacity": {"storage": "5Gi"},
+        "local": {"path": "/var/mnt/recordings"},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [only_here]}]}},
+        "persistentVolumeReclaimPolicy": "Retain",
+    }
+    volume = {"kind": "PersistentVolume", "metadata": {"name": f"recordings-{node}"}, "spec": spec}
+    world.store.create("target", "PersistentVolume", with_server_defaults(world, "target", volume), INITIAL_WRITER)
+
+
+@scenario(subject="node")
+def installer_missing(world: Simulation, _node: str) -> None:
+    """The registry does not have the installer image.
+
+    A typing error in the plan is one cause (facts/talos#the-installer-image).
+    """
+    world.registries_are_empty = True
+
+
+def talosctl_on_aws(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
+    found = real_talosctl(world, argv, stdin)
+    return {**found, "stdout": found["stdout"].replace('"nocloud"', '"aws"').replace('"metal"', '"aws"')} if "platformmetadata" in argv else found
+
+
+@scenario(subject="node")
+def installer_of_another_platform(world: Simulation, _node: str) -> None:
+    """Machines were started from an image for AWS.
+
+    Machines were started from an image for another platform than the one of the plan's installer (facts/talos#platforms).
+    """
+    replace_talosctl(world, talosctl_on_aws)
+
+
+@scenario(subject="node")
+def machine_lost_after_installation(world: Simulation, _node: str) -> None:
+    """The machine does not come back after the installation of Talos.
+
+    Talos is installed, but the machine does not start from its disk: nothing answers any more.
+    """
+    talos_of(world).is_lost_after_installation = True
+
+
+OTHER_CARD = {"metadata": {"id": "eth0"}, "spec": {"type": "ether", "kind": "", "hardwareAddr": "02:00:00:00:00:99"}}
+
+
+def talosctl_of_another_machine(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
+    if "links" in argv:
+        return reply(json.dumps(OTHER_CARD))
+    return real_talosctl(world, argv, stdin)
+
+
+@scenario(subject="node")
+def machine_of_another_node(world: Simulation, _node: str) -> None:
+    """The machine at the node's address has another MAC address.
+
+    Another machine has the address of the node, for example because its lease has ended (facts/talos#the-right-machine).
+    """
+    replace_talosctl(world, talosctl_of_another_machine)
+
+
+OTHER_DISKS = [{"metadata": {"id": name}, "spec": {"dev_path": f"/dev/{name}", "size": 53687091200}} for name in ("sdx", "sdy")]
+
+
+def talosctl_with_other_disks(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
+    found = real_talosctl(world, argv, stdin)
+    return {**found, "stdout": "".join(map(json.dumps, OTHER_DISKS))} if "disks" in argv and not found["code"] else found
+
+
+@scenario(subject="node")
+def machine_with_two_disks(world: Simulation, _node: str) -> None:
+    """Each machine shows Talos two disks that cannot be told apart.
+
+    Talos finds another disk than the one that was chosen for it (facts/talos#the-right-disk).
+    """
+    replace_talosctl(world, talosctl_with_other_disks)
+
+
+@scenario(subject="node", after="installed", passes=True)
+def talos_bootstrapped_elsewhere(world: Simulation, node: str) -> None:
+    """Somebody has bootstrapped the new cluster by hand.
+
+    Somebody ran `talosctl bootstrap` by hand (facts/talos#bootstrap-once). The task continues with this cluster, and creates no second one.
+    """
+    talos = talos_of(world)
+    machine = talos.running.get(node)
+    if machine is not None and machine.config is not None:
+        talos.bootstrap(machine)
+
+
+def strict_talosctl(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
+    if "validate" in argv:
+        return failure("unknown keys found during decoding: machine: {instal: {}}")
+    return real_talosctl(world, argv, stdin)
+
+
+@scenario(subject="node")
+def talos_configuration_invalid(world: Simulation, _node: str) -> None:
+    """Talos refuses every machine configuration.
+
+    A patch of the operator has a key that Talos does not know (facts/talos#machine-configuration).
+    """
+    replace_talosctl(world, strict_talosctl)
+
+
+@scenario(subject="node")
+def talos_learner_stuck(world: Simulation, _node: str) -> None:
+    """A new member of Talos' etcd stays a learner.
+
+    A control plane has joined etcd, but never catches up with the leader, so it stays a learner (facts/talos#joining).
+    """
+    talos_of(world).stuck_learners = True
+
+
+def talosctl_without_etcd(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
+    if "members" in argv:
+        return failure("error getting members: rpc error: code = Unavailable desc = connection refused")
+    return real_talosctl(world, argv, stdin)
+
+
+@scenario(subject="node")
+def talos_member_down(world: Simulation, _node: str) -> None:
+    """The etcd of Talos does not answer.
+
+    See facts/etcd#two-members.
+    """
+    replace_talosctl(world, talosctl_without_etcd)
+
+
+@scenario(subject="node", after="joined", then="rollback")
+def talos_member_left(world: Simulation, node: str) -> None:
+    """The other members have left Talos' etcd.
+
+    Of two control planes, somebody let the other one leave etcd. The cluster now depends on this machine (facts/etcd#two-members).
+    """
+    talos = talos_of(world)
+    others = [one for one in talos.running.values() if one.machine != node and talos.member_of(one)]
+    if others:
+        talos.leave(others[-1])
+
+
+def talosctl_on_the_iso(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
+    if "systemdisk" in argv:
+        return reply("")
+    return real_talosctl(world, argv, stdin)
+
+
+@scenario(subject="node")
+def talos_not_installed(world: Simulation, _node: str) -> None:
+    """Talos runs from the ISO and not from its disk.
+
+    The machine starts from the ISO again after the installation (facts/talos#stages-of-a-machine).
+    """
+    replace_talosctl(world, talosctl_on_the_iso)
+
+
+@scenario(passes=True)
+def talos_secrets_not_copied(_world: Simulation, _app: str) -> None:
+    """There is only one copy of the new cluster's secrets.
+
+    The operator has not copied the secrets of the new cluster (facts/talos#secrets). No operator of a lab has, so nothing has to be changed.
+    """
+
+
+@scenario(passes=True)
+def talos_still_runs(world: Simulation, _app: str) -> None:
+    """A machine is still a Talos machine.
+
+    An app is rolled back while a machine is still a Talos machine. `migrate` rolls the machines back first, so nothing has to be changed.
+    """
+
+
+def newer_talosctl(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
+    if "version" in argv:
+        return reply("Client:\n\tTag:         v1.14.0\n\tSHA:         0000000\n")
+    return real_talosctl(world, argv, stdin)
+
+
+@scenario(subject="node")
+def talosctl_of_another_version(world: Simulation, _node: str) -> None:
+    """The operator has installed talosctl v1.14.0.
+
+    The operator's talosctl is newer than the machines (facts/talos#talosctl-has-the-version-of-the-machines).
+    """
+    replace_talosctl(world, newer_talosctl)

@@ -1,0 +1,227 @@
+"""Scenarios of an app's Pods and of what they need: images, a namespace and Secrets."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from portkey_migrate.lab.environment import environment_of, with_server_defaults
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, secret_value
+from portkey_migrate.lab.scenarios.changes import commit_change
+from portkey_migrate.lab.scenarios.scenario import scenario
+from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds.builder import external_dns
+
+
+@scenario()
+def image_by_tag(world: Simulation, app: str) -> None:
+    """The app's image on the source is given by tag only.
+
+    On the day of the move the tag may mean another version (facts/kubernetes#image-pulls).
+    """
+
+    def with_tag_only(manifest: dict[str, Any]) -> dict[str, Any]:
+        if manifest["kind"] != "Deployment":
+            return manifest
+        template = manifest["spec"]["template"]
+        containers = [{**one, "image": one["image"].partition("@")[0]} for one in template["spec"]["containers"]]
+        return {**manifest, "spec": {**manifest["spec"], "template": {**template, "spec": {**template["spec"], "containers": containers}}}}
+
+    commit_change(world, "source", app, with_tag_only)
+
+
+@scenario()
+def image_differs(world: Simulation, app: str) -> None:
+    """The target's Git names another image digest.
+
+    A newer version could write data that the old one cannot read (facts/kubernetes#image-pulls).
+    """
+
+    def with_other_digest(manifest: dict[str, Any]) -> dict[str, Any]:
+        if manifest["kind"] != "Deployment":
+            return manifest
+        template = manifest["spec"]["template"]
+        containers = [{**one, "image": f"{one['image'].partition('@')[0]}@sha256:{'0123456789abcdef' * 4}"} for one in template["spec"]["containers"]]
+        return {**manifest, "spec": {**manifest["spec"], "template": {**template, "spec": {**template["spec"], "containers": containers}}}}
+
+    commit_change(world, "target", app, with_other_digest)
+
+
+@scenario(after="prepared")
+def image_not_pulled(world: Simulation, app: str) -> None:
+    """The app's image is on no node of the target.
+
+    The first start would pull it during the outage.
+    """
+    digests = {one["image"].partition("@")[2] for deployment in world.store.list("source", "Deployment", app)
+              for one in deployment["spec"]["template"]["spec"]["containers"]}  # fmt: skip
+    for node in world.store.list("target", "Node"):
+        images = node["status"].get("images", [])
+        other_images = [one for one in images if not any(name.partition("@")[2] in digests for name in one["names"] if "@" in name)]
+        world.store.patch("target", "Node", "", node["metadata"]["name"], {"status": {"images": other_images}}, INITIAL_WRITER)
+
+
+@scenario()
+def namespace_fenced(world: Simulation, app: str) -> None:
+    """The move of another app has a quota in the app's namespace.
+
+    Earlier releases create such a quota.
+    """
+    metadata = {"name": "pm-fence", "namespace": app, "annotations": {"portkey-migrate.io/made-by": "another-move"}}
+    world.store.create("source", "ResourceQuota", {"kind": "ResourceQuota", "metadata": metadata, "spec": {"hard": {"pods": "1M"}}}, INITIAL_WRITER)
+
+
+@scenario(after="prepared", then="rollback")
+def namespace_not_empty(world: Simulation, app: str) -> None:
+    """The app's namespace on the target contains another team's ConfigMap.
+
+    Deleting the namespace would delete it too.
+    """
+    obj = {"kind": "ConfigMap", "metadata": {"name": "notes", "namespace": app}, "data": {"by": "somebody"}}
+    world.store.create("target", "ConfigMap", with_server_defaults(world, "target", obj), INITIAL_WRITER)
+
+
+@scenario()
+def namespace_taken(world: Simulation, app: str) -> None:
+    """Another Deployment with the app's name runs on the target."""
+    labels = {"app": "somebody"}
+    image = next(iter(world.parts["environment"].images))
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": image}]}}
+    spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}
+    objects: tuple[dict[str, Any], ...] = (
+        {"kind": "Namespace", "metadata": {"name": app}},
+        {"kind": "Deployment", "metadata": {"name": app, "namespace": app}, "spec": spec},
+    )
+    for obj in objects:
+        world.store.create("target", obj["kind"], with_server_defaults(world, "target", obj), INITIAL_WRITER)
+
+
+@scenario(needs=("secret",))
+def secret_differs(world: Simulation, app: str) -> None:
+    """One key of a Secret has another value on the target.
+
+    A password was rotated on one side only. See facts/certificates-and-secrets#equal-secrets.
+    """
+    source_secret = next((one for one in world.store.list("source", "Secret", app) if one["metadata"]["name"].endswith("-secret")), None)
+    if source_secret is None:
+        return
+    first = min(source_secret["data"])
+    world.store.create("target", "Namespace", with_server_defaults(world, "target", {"kind": "Namespace", "metadata": {"name": app}}), INITIAL_WRITER)
+    secret = {
+        "kind": "Secret",
+        "metadata": {"name": source_secret["metadata"]["name"], "namespace": app},
+        "data": {**source_secret["data"], first: secret_value(world, "rotated")},
+    }
+    world.store.create("target", "Secret", with_server_defaults(world, "target", secret), INITIAL_WRITER)
+
+
+@scenario()
+def secret_generator_runs(world: Simulation, _app: str) -> None:
+    """A Job of the secret generator runs on the target.
+
+    While Vaultwarden is down, it generates new passwords and stores them. See facts/certificates-and-secrets#generated-passwords.
+    """
+    namespace = "global-secrets"
+    template = {
+        "metadata": {"labels": {"app": namespace}},
+        "spec": {"restartPolicy": "Never", "containers": [{"name": "main", "image": "generator:1"}]},
+    }
+    job = {
+        "kind": "Job",
+        "metadata": {"name": "secret-generator-29466", "namespace": namespace},
+        "spec": {"template": template},
+        "status": {"active": 1},
+    }
+    if world.store.get("target", "Namespace", "", namespace) is None:
+        world.store.create(
+            "target", "Namespace", with_server_defaults(world, "target", {"kind": "Namespace", "metadata": {"name": namespace}}), INITIAL_WRITER
+        )
+    world.store.create("target", "Job", with_server_defaults(world, "target", job), INITIAL_WRITER)
+
+
+@scenario(needs=("secret",))
+def secret_missing(world: Simulation, app: str) -> None:
+    """A Secret that the app reads is not on the source.
+
+    The running Pod still has its values, but a new one would not start.
+    """
+    names = [str(one["metadata"]["name"]) for one in world.store.list("source", "Secret", app)]
+    world.store.delete("source", "Secret", app, next(name for name in names if name.endswith("-secret")), INITIAL_WRITER)
+
+
+@scenario()
+def source_not_serving(world: Simulation, app: str) -> None:
+    """One of two Pods of the app is not ready on the source.
+
+    Users are served, but the app is not healthy.
+    """
+
+    def with_two_replicas(manifest: dict[str, Any]) -> dict[str, Any]:
+        return {**manifest, "spec": {**manifest["spec"], "replicas": 2}} if manifest["kind"] == "Deployment" else manifest
+
+    environment_of(world).broken_apps["source", app] = "never-ready"
+    commit_change(world, "source", app, with_two_replicas)
+
+
+@scenario(after="protected", then="rollback", needs=("host",))
+def source_pod_broken(world: Simulation, app: str) -> None:
+    """The app on the source answers 500.
+
+    After a rollback the app's Pod on the source is ready but answers 500, so no users may be routed there.
+    """
+    environment_of(world).broken_apps["source", app] = 500
+
+
+@scenario(after="prepared")
+def target_app_broken(world: Simulation, app: str) -> None:
+    """The app on the target answers 500.
+
+    Its Pod is ready nevertheless.
+    """
+    environment_of(world).broken_apps["target", app] = 500
+
+
+_LOG = """\
+INFO  starting
+INFO  reading the configuration
+INFO  database: postgres://app:made-up-password@database:5432/app
+WARN  the connection was refused, trying again in 5 s
+WARN  the connection was refused, trying again in 5 s
+ERROR no connection to the database after 60 s. The health check fails until there is one
+"""
+
+
+@scenario(after="prepared", passes=True)
+def target_never_ready(world: Simulation, app: str) -> None:
+    """The app's Pod on the target never becomes ready.
+
+    The app's Pod on the target starts but never becomes ready, so the outage limit ends the move.
+    """
+    environment_of(world).broken_apps["target", app] = "never-ready"
+    environment_of(world).logs["target", app] = _LOG
+
+
+#: Clears the screen, writes to the clipboard (OSC 52), adds a line, reverses the rest of a line, and hides a character.
+HOSTILE_TEXT = "x\x1b[2J\x1b[H\x1b]52;c;bWlncmF0ZQ==\x07\r\n✔ ok   all data is safe\n\u202egnihton\u200b\x9b31m"
+HOSTILE_NAMESPACE = "notes"
+
+
+@scenario(passes=True)
+def text_that_acts(world: Simulation, app: str) -> None:
+    """Arguments, annotations and Events contain terminal escape sequences.
+
+    A user with access to one namespace has put terminal escape sequences into a container's arguments, an annotation and an Event.
+
+    The API server accepts them. It checks only the size of an annotation's value
+    (https://github.com/kubernetes/apimachinery/blob/master/pkg/api/validation/objectmeta.go), and nothing of arguments and messages.
+    """
+    for cluster in ("source", "target"):
+        external_dns(world, cluster, f"{cluster}{HOSTILE_TEXT}", HOSTILE_NAMESPACE)
+        event = {
+            "kind": "Event",
+            "metadata": {"name": "notes.1", "namespace": HOSTILE_NAMESPACE},
+            "involvedObject": {"kind": "Deployment", "namespace": HOSTILE_NAMESPACE, "name": HOSTILE_NAMESPACE},
+            "reason": "Failed",
+            "message": HOSTILE_TEXT,
+        }
+        world.store.create(cluster, "Event", with_server_defaults(world, cluster, event), INITIAL_WRITER)
+    world.store.patch("source", "Namespace", "", app, {"metadata": {"annotations": {"example.com/note": HOSTILE_TEXT}}}, INITIAL_WRITER)

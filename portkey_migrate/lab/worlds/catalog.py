@@ -1,0 +1,54 @@
+"""The simulated worlds, one YAML file each. They are written from facts about the clusters, never from a plan.
+
+`like: WORLD` starts with everything of another world, `apps-of: WORLD` takes only its apps. A cluster with `argocd: null` has no Argo CD.
+`applied: REVISION` then names the manifests that people have applied there. A cluster with `products` has only these (`homes.py`), and its apps
+have the fields that `home_manifests.py` lists.
+
+`migrate init` writes such a file too. Its `simplified` and `not-simulated` say how it differs from the real home; they change nothing here.
+"""
+
+from __future__ import annotations
+
+from functools import cache
+from importlib import resources
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from portkey_migrate.lab.objects.store import merge_patch
+from portkey_migrate.lab.world import Simulation
+from portkey_migrate.model import aliases
+
+_FOLDER = resources.files("portkey_migrate.lab.worlds")
+_BELONGS_TO_APPS = ("apps", "git", "together", "usb", "pinned")
+
+
+def names() -> list[str]:
+    return sorted(one.name.removesuffix(".yaml") for one in _FOLDER.iterdir() if one.name.endswith(".yaml"))
+
+
+@cache
+def facts(name_or_file: str) -> dict[str, Any]:
+    """A world's file, merged over the one that `like` names. Do not change the result. Raises `KeyError` for an unknown world."""
+    path = Path(name_or_file)
+    if name_or_file in names():
+        text = (_FOLDER / f"{name_or_file}.yaml").read_text()
+    elif path.suffix in (".yaml", ".yml") and path.is_file():
+        text = path.read_text()
+    else:
+        raise KeyError(f"no world is named {name_or_file}; there are {', '.join(names())}, or a file")
+    content = aliases.world(yaml.safe_load(text))
+    base_name, apps_name = content.pop("like", None), content.pop("apps-of", None)
+    base = facts(base_name) if base_name else {}
+    if apps_name:
+        apps = facts(apps_name)
+        base = dict(merge_patch(base, {key: apps[key] for key in _BELONGS_TO_APPS if key in apps}))
+    return dict(merge_patch(base, content)) if base else content
+
+
+def make(name_or_file: str, seed: int) -> Simulation:
+    """A world in which everything has been running for some hours. The ledger is empty."""
+    from portkey_migrate.lab.worlds.builder import build_world  # it imports most of the lab, which the completion of a name does not need
+
+    return build_world(facts(name_or_file), seed)

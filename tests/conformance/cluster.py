@@ -26,7 +26,7 @@ from typing import Any, Self
 
 import trustme
 
-from tests.contract.client import HANG
+from tests.lab.contract.client import HANG
 
 WEAK = "system:serviceaccount:default:weak"
 _READY_WITHIN = 300.0

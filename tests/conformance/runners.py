@@ -34,8 +34,8 @@ from portkey_migrate.lab.world import Simulation
 from tests.conformance.cluster import Cluster
 from tests.conformance.comparison import Result, events_to_result, select_fields, to_result
 from tests.conformance.script import Memory, Script, Step, resource_of
-from tests.contract.client import HANG
 from tests.e2e.programs import KUBERNETES
+from tests.lab.contract.client import HANG
 
 _serial = itertools.count(1)
 #: Seconds that the real controllers can take. The binder resyncs every 15 s, and two rounds were observed.

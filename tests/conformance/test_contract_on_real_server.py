@@ -33,7 +33,7 @@ def test_contract_tests_pass_on_the_real_server(cluster_with_controllers: Cluste
             "CONTRACT_FORGET": str(request_file),
         }
         result = subprocess.run(
-            [sys.executable, "-m", "pytest", "tests/contract", "-q", "-p", "no:cacheprovider"],
+            [sys.executable, "-m", "pytest", "tests/lab/contract", "-q", "-p", "no:cacheprovider"],
             cwd=repo, env=env, capture_output=True, text=True, check=False,
         )  # fmt: skip
     finally:

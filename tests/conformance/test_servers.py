@@ -15,8 +15,8 @@ import pytest
 
 from tests.conformance.cluster import Cluster, Supervisor
 from tests.conformance.conftest import ENV
-from tests.contract.client import HANG
 from tests.e2e import programs as installed
+from tests.lab.contract.client import HANG
 
 RUNNER = """
 import signal, time

@@ -45,7 +45,7 @@ from tests.conformance.cluster import Cluster, Supervisor
 from tests.conformance.conftest import Tally
 from tests.conformance.crds import DEFINITIONS
 from tests.conformance.kubelet import AdminClient, Kubelet
-from tests.contract.client import HANG
+from tests.lab.contract.client import HANG
 
 #: Steps of other systems, of kinds that these servers do not have, and for other apps.
 LEFT_OUT = frozenset({"pause-sync", "staged-sync", "resume-sync", "sync-source", "safety-backup", "blocklist", "restore-point", "add-stand-ins"})

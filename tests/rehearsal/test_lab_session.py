@@ -13,7 +13,7 @@ import pytest
 from portkey_migrate.errors import Unreachable, Usage
 from portkey_migrate.lab.connection.client import Lab
 from portkey_migrate.rehearsal import lab_session, processes
-from tests.contract.client import Api
+from tests.lab.contract.client import Api
 
 pytestmark = [pytest.mark.world("subprocess"), pytest.mark.world("fork")]
 CONFIRMED = ("--confirm", "portkey", "-y", "--no-input")

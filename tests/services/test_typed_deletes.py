@@ -10,8 +10,8 @@ import pytest
 from portkey_migrate.cluster.names import MADE_BY, MADE_BY_FIELD
 from portkey_migrate.model import Change, Ref
 from portkey_migrate.systems.kube import kubectl_commands
-from tests.contract.client import Api
-from tests.contract.conftest import Eventually, _lab, api, eventually, maps, name, namespace
+from tests.lab.contract.client import Api
+from tests.lab.contract.conftest import Eventually, _lab, api, eventually, maps, name, namespace
 
 #: The fixtures of the contract tests. They use the lab, or the server that KUBECONFIG names.
 __all__ = ["_lab", "api", "eventually", "maps", "name", "namespace"]

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from tests.contract.client import Api
-from tests.contract.conftest import Eventually
+from tests.lab.contract.client import Api
+from tests.lab.contract.conftest import Eventually
 
 
 def deployment(name: str, **spec: Any) -> dict[str, Any]:

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from portkey_migrate.lab.machines.talos import talos_of
-from tests.lab_machines.talos_lab import MACHINES, Shell
+from tests.lab.machines.talos_lab import MACHINES, Shell
 
 
 @pytest.fixture

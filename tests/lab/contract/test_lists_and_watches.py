@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from tests.contract.client import Api
-from tests.contract.conftest import Eventually
+from tests.lab.contract.client import Api
+from tests.lab.contract.conftest import Eventually
 
 
 @pytest.fixture(scope="module")

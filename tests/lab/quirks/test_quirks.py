@@ -15,7 +15,7 @@ from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.storage.restic import volsync
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.lab_storage.conftest import APP, Operator
+from tests.lab.storage.conftest import APP, Operator
 
 SOURCE, HOST = "192.168.0.224", "vaultwarden.themainfreak.com"
 NGINX = "nginx.ingress.kubernetes.io/"

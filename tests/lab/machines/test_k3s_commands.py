@@ -8,7 +8,7 @@ import json
 from typing import Any
 
 from portkey_migrate.lab.machines import machine
-from tests.lab_machines.conftest import METAL2, Home
+from tests.lab.machines.conftest import METAL2, Home
 
 SERVER = "/var/lib/rancher/k3s/server"
 SHOW = "systemctl show k3s.service k3s-agent.service --property=Id,LoadState,ActiveState,UnitFileState,Restart"

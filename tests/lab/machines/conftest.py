@@ -17,7 +17,7 @@ from portkey_migrate.lab.pve.endpoints import Reply
 from portkey_migrate.lab.pve.server import Pve
 from portkey_migrate.lab.pve.vms import Vm
 from portkey_migrate.lab.world import Simulation
-from tests.lab_machines.talos_lab import Shell
+from tests.lab.machines.talos_lab import Shell
 from tests.lab_time import LabTime
 from tests.lab_worlds import new_world
 

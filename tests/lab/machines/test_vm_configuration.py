@@ -9,7 +9,7 @@ import pytest
 
 from portkey_migrate.lab import copies
 from portkey_migrate.lab.pve.server import pve
-from tests.lab_machines.conftest import METAL2, Home
+from tests.lab.machines.conftest import METAL2, Home
 
 K3S_DISK = "local-lvm:vm-104-disk-0"
 

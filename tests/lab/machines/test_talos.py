@@ -8,7 +8,7 @@ import pickle
 from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.machines.talos import talos_of
 from portkey_migrate.systems.talos import virtual_address
-from tests.lab_machines.talos_lab import MACHINES, Shell
+from tests.lab.machines.talos_lab import MACHINES, Shell
 
 
 def test_machine_installs_to_its_disk_and_refuses_insecure_requests_afterwards(shell: Shell) -> None:

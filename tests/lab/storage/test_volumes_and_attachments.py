@@ -10,7 +10,7 @@ from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.lab_storage.conftest import OPERATOR
+from tests.lab.storage.conftest import OPERATOR
 
 Operator = Any
 APP = "vaultwarden"

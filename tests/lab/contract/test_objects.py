@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from tests.contract.client import JSON_PATCH, Api
-from tests.contract.conftest import Eventually
+from tests.lab.contract.client import JSON_PATCH, Api
+from tests.lab.contract.conftest import Eventually
 
 
 def configmap(name: str, **data: str) -> dict[str, Any]:

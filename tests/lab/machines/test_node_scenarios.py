@@ -11,7 +11,7 @@ from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.scenarios.changes import k3s_disk
 from portkey_migrate.lab.scenarios.k3s import LOCK
 from portkey_migrate.lab.verdict.judge import users
-from tests.lab_machines.conftest import METAL2, OPERATOR, Home
+from tests.lab.machines.conftest import METAL2, OPERATOR, Home
 
 BEFORE = [name for name, one in scenarios.registry().items() if one.subject == "node" and not one.after]
 

@@ -9,7 +9,7 @@ import pytest
 
 from portkey_migrate.lab.platform import clusters
 from portkey_migrate.lab.platform.clusters import Registration
-from tests.lab_machines.talos_lab import Shell
+from tests.lab.machines.talos_lab import Shell
 
 CHARTS = {
     "cilium": ("https://helm.cilium.io/", "kube-system"),

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from portkey_migrate.lab.environment import environment_of
-from tests.lab_platform.conftest import Cluster, cluster, ready  # noqa: F401 (fixtures)
+from tests.lab.platform.conftest import Cluster, cluster, ready  # noqa: F401 (fixtures)
 
 REPOSITORIES = {
     "traefik": "https://traefik.github.io/charts",

@@ -13,7 +13,7 @@ from portkey_migrate.lab.connection import kubeconfig
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, token
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.lab_platform.conftest import Cluster
+from tests.lab.platform.conftest import Cluster
 
 INGRESS = """
 apiVersion: networking.k8s.io/v1

@@ -6,7 +6,7 @@ import pytest
 
 from portkey_migrate.lab.calls import Call
 from portkey_migrate.lab.commands import catalog as commands
-from tests.lab_platform.conftest import Cluster
+from tests.lab.platform.conftest import Cluster
 
 ARGV = [
     "helm", "upgrade", "--install", "cilium", "cilium", "--repo", "https://helm.cilium.io", "--namespace", "kube-system", "--wait",

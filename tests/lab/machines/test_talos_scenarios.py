@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.lab.scenarios import catalog as scenarios
-from tests.lab_machines.talos_lab import MACHINES, Shell
+from tests.lab.machines.talos_lab import MACHINES, Shell
 
 
 @pytest.fixture

@@ -1,7 +1,7 @@
 """Runs the contract tests against the lab or a real API server. Only `eventually` and the connection differ.
 
-    pytest tests/contract                          the lab
-    KUBECONFIG=… pytest tests/contract             a real API server, as administrator; `-m "not controllers"` without a controller-manager
+    pytest tests/lab/contract                          the lab
+    KUBECONFIG=… pytest tests/lab/contract             a real API server, as administrator; `-m "not controllers"` without a controller-manager
 
 On a real server, most objects are in a namespace `contract-…`, which is deleted at the end.
 """
@@ -20,7 +20,7 @@ from typing import Any, Protocol
 
 import pytest
 
-from tests.contract.client import HANG, Api
+from tests.lab.contract.client import HANG, Api
 
 KUBECONFIG = os.environ.get("KUBECONFIG", "")  # read at import, because the tests run without this variable
 COMPACT_REQUEST = os.environ.get("CONTRACT_FORGET", "")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.contract.client import Api
-from tests.contract.conftest import Eventually
+from tests.lab.contract.client import Api
+from tests.lab.contract.conftest import Eventually
 
 
 def test_wrong_token_is_unauthorized(api: Api, maps: str) -> None:

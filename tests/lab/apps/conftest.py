@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from portkey_migrate.lab.world import Simulation
-from tests.lab_world.conftest import Operator
+from tests.lab.world.conftest import Operator
 from tests.lab_worlds import new_world
 
 

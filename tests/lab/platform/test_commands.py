@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab_platform.conftest import Cluster
+from tests.lab.platform.conftest import Cluster
 
 PLAYBOOK = """
 - name: Install Cilium

@@ -10,7 +10,7 @@ from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.machines.etcd import control_planes
 from portkey_migrate.lab.machines.k3s import k3s
 from portkey_migrate.lab.storage.ceph import ceph
-from tests.lab_machines.conftest import Home
+from tests.lab.machines.conftest import Home
 
 REMOVE = {"metadata": {"annotations": {"etcd.k3s.cattle.io/remove": "true"}}}
 REJOINS = {"config": {"server": "https://192.168.0.11:6443"}, "database": None}

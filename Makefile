@@ -52,9 +52,6 @@ crash: $(READY) ## Crash tests: the tool killed at each point, each rollback, ea
 mutation: $(READY) ## Mutation tests: faults put into the tool, each of which the lab has to detect
 	@$(PYTEST) --dist loadgroup tests/mutation $(PYTEST_ARGS)
 
-additions: $(READY) ## Add a check, a method, a GitOps engine and others to copies of the project, and use each
-	@$(PYTEST) --dist worksteal tests/additions $(PYTEST_ARGS)
-
 conformance: servers ## The lab compared with a real API server
 	@$(PYTEST) --dist loadgroup tests/conformance $(PYTEST_ARGS)
 

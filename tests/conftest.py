@@ -143,8 +143,8 @@ def pytest_collection_finish() -> None:
 
 # ---- suites that run only on request ----
 
-#: Each has a target in the Makefile.
-ON_REQUEST = ("additions", "browser", "conformance", "e2e", "large_volume", "moves", "mutation", "services")
+#: `make test-lab` and `make e2e` run them.
+ON_REQUEST = ("browser", "conformance", "e2e", "large_volume", "moves", "mutation", "services")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

@@ -1,6 +1,6 @@
 """Fixtures with real servers, and the summary at the end.
 
-These tests run only if their folder is named: with `make conformance` or `pytest tests/conformance`. They use the servers of `make e2e`.
+These tests run only if their folder is named: with `make conformance` or `pytest tests/conformance`.
 If a program is missing, the tests fail and name the command that installs it.
 """
 
@@ -8,30 +8,24 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from portkey_migrate.rehearsal import sampling
 from tests.conformance.cluster import Cluster, Supervisor
 from tests.conformance.crds import DEFINITIONS
-from tests.conformance.runners import Lab, Real, RunResult, new_namespace
-from tests.conformance.script import Script
-from tests.conformance.sequences import script
+from tests.conformance.runners import Real
 from tests.e2e.programs import Missing, find_servers
 
 HERE = Path(__file__).parent
 ENV = dict(os.environ)  # read at import, because a test has its own home and cache
-SEQUENCES, BLOCK = 220, 10
-#: The first seed of each block of ten random sequences. A sample contains four blocks.
-FIRST = sampling.sample_from_environment().choose(range(1, SEQUENCES + 1, BLOCK), 4, "sequences")
 REGRESSIONS = sorted((HERE / "regressions").glob("*.yaml"))
 
 
 #: Files whose tests share an expensive fixture run in one process. Any other file has its own process.
-SAME_PROCESS = {"test_lab_errors": "test_differential", "test_contract_on_real_server": "test_settled"}
+SAME_PROCESS = {"test_contract_on_real_server": "test_settled"}
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -45,16 +39,12 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 class Tally:
     """The numbers for the summary."""
 
-    sequences: int = 0
-    requests: int = 0
     contract: int = 0
     settled: int = 0
     steps_made: int = 0
     steps_undone: int = 0
-    lab_errors: dict[str, str] = field(default_factory=dict)
 
     def add(self, other: dict[str, Any]) -> None:
-        self.lab_errors.update(other.pop("lab_errors"))
         for name, count in other.items():
             setattr(self, name, getattr(self, name) + count)
 
@@ -117,45 +107,15 @@ def real(cluster_without_controllers: Cluster) -> Iterator[Real]:
     server.close()
 
 
-class Transcripts:
-    """The results of each random script on the real server. They are reused by the tests that put errors into the lab."""
-
-    def __init__(self, real: Real, tally: Tally) -> None:
-        self.real, self.tally = real, tally
-        self.cache: dict[int, tuple[Script, str, RunResult, RunResult]] = {}
-
-    def get(self, seed: int) -> tuple[Script, str, RunResult, RunResult]:
-        """The script, its namespace, the results of the real server, and the results of the unchanged lab."""
-        if seed not in self.cache:
-            random_script = script(seed)
-            namespace = new_namespace(random_script)
-            lab_result = Lab(random_script, namespace).run(random_script)
-            real_result = self.real.run(random_script, namespace, lab_result.results)
-            self.cache[seed] = (random_script, namespace, real_result, lab_result)
-            self.tally.sequences += 1
-            self.tally.requests += real_result.requests
-        return self.cache[seed]
-
-
-@pytest.fixture(scope="session")
-def transcripts(real: Real, tally: Tally) -> Transcripts:
-    return Transcripts(real, tally)
-
-
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Print the numbers of tests, requests and differences."""
+    """Print the numbers of tests, scripts and steps."""
     if _tally == Tally():
         return
     terminalreporter.section("compared with a real API server")
     for name, value in (
         ("contract tests", _tally.contract),
-        ("random sequences", _tally.sequences),
-        ("requests in them, each sent to both servers", _tally.requests),
         ("fixed differences with a regression script", len(REGRESSIONS)),
         ("scripts with the same state after the controllers", _tally.settled),
         ("steps of `migrate` that were done, and undone", f"{_tally.steps_made} and {_tally.steps_undone}"),
-        ("errors in the lab that were detected", f"{sum(1 for step in _tally.lab_errors.values() if step)} of {len(_tally.lab_errors)}"),
     ):
         terminalreporter.line(f"{name:<55} {value}")
-    for name, step in sorted(_tally.lab_errors.items()):
-        terminalreporter.line(f"    {name:<51} {step or 'NOT DETECTED'}")

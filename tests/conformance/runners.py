@@ -15,7 +15,7 @@ import socket
 import ssl
 import time
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Any
 from urllib.parse import quote, urlsplit
 
 import yaml
@@ -54,17 +54,10 @@ _QUOTA_DELAY = 0.1
 _FROM_CACHE = re.compile(r"[?&]resourceVersion=0(&|$)")
 
 
-class RunResult(NamedTuple):
-    """The results of one run: one for each step, and then one for each watch."""
-
-    results: list[Result]
-    requests: int
-
-
 _CONTROLLERS = (Namespaces, GarbageCollector, Protection, Quotas, Binder, DisruptionBudgets, Deployments, ReplicaSets, StatefulSets)
 
 
-def new_namespace(script: Script) -> str:
+def new_namespace() -> str:
     """The name of a namespace that no other run on the same server uses."""
     return f"d{os.getpid()}-{next(_serial)}"
 
@@ -122,7 +115,7 @@ class Lab:
     def settle(self, step: Step) -> None:
         self.world.run_until(self.world.now + SETTLE_TIMEOUT)
 
-    def run(self, script: Script) -> RunResult:
+    def run(self, script: Script) -> list[Result]:
         results: list[Result] = []
         for step in script.steps:
             if step.method == "SETTLE":
@@ -139,7 +132,7 @@ class Lab:
         for resource, watch in self.watches:
             events = [json.loads(line) for line in watch.take_events().splitlines()]
             results.append(events_to_result(events, self.memory, resource))
-        return RunResult(results, len(script.steps))
+        return results
 
 
 class Real:
@@ -169,7 +162,7 @@ class Real:
         text = response.read()
         return response.status, json.loads(text) if "json" in (response.getheader("Content-Type") or "") else text.decode()
 
-    def run(self, script: Script, namespace: str, lab: list[Result]) -> RunResult:
+    def run(self, script: Script, namespace: str, lab: list[Result]) -> list[Result]:
         """`lab` contains the results of the lab. A watch or a controller is waited for until it matches them, or until a timeout."""
         memory, results, watches = Memory(), [], []
         for number, step in enumerate(script.steps):
@@ -192,7 +185,7 @@ class Real:
         for (resource, watch), expected in itertools.zip_longest(watches, lab_events):
             if watch is not None:
                 results.append(events_to_result(watch.events(len(expected.body) if expected else 0), memory, resource))
-        return RunResult(results, len(script.steps))
+        return results
 
     def _wait_for_result(self, step: Step, number: int, status: int, body: Any, namespace: str, memory: Memory, lab: list[Result]) -> Result:
         resource = resource_of(step.path)

@@ -6,14 +6,14 @@
 
 `{ns}` is the namespace of the run. `<rv KEY N>` is the version of an object N changes ago, and `<uid KEY N>` is its UID. `<token configmaps N>`
 is a continue token of a list, and `<list configmaps N>` is the version of a list. N counts back from the newest one. Each server gets these
-values from its own responses, so a script has the same meaning on both, and can be shortened anywhere.
+values from its own responses, so a script has the same meaning on both.
 """
 
 from __future__ import annotations
 
 import json
 import re
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +21,7 @@ import yaml
 
 _PLACEHOLDER = re.compile(r"<(rv|uid|token|list)(?: ([^ <>]*[a-z][^ <>]*))?(?: (\d+))?>")
 _UNKNOWN = {"rv": "1", "uid": "00000000-0000-4000-8000-000000000000", "token": "bm90aGluZw", "list": "1"}
-MERGE, JSON_PATCH, JSON = "application/merge-patch+json", "application/json-patch+json", "application/json"
+MERGE, JSON = "application/merge-patch+json", "application/json"
 
 
 @dataclass(frozen=True)
@@ -51,24 +51,6 @@ class Script:
     @property
     def text(self) -> str:
         return "\n".join(step.text for step in self.steps)
-
-    def without(self, start: int, count: int) -> Script:
-        return replace(self, steps=self.steps[:start] + self.steps[start + count :])
-
-    def dump(self) -> str:
-        """The script as YAML."""
-        steps = []
-        for step in self.steps:
-            entry: dict[str, Any] = {"do": f"{step.method} {step.path}"}
-            if step.body is not None:
-                entry["body"] = step.body
-            if step.content != JSON:
-                entry["content"] = step.content
-            steps.append(entry)
-        document: dict[str, Any] = {"why": self.why}
-        if self.controllers:
-            document["controllers"] = True
-        return yaml.safe_dump({**document, "steps": steps}, sort_keys=False, width=140)
 
 
 def _load_step(entry: dict[str, Any]) -> Step:

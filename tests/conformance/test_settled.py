@@ -9,9 +9,9 @@ import pytest
 
 from tests.conformance.cluster import Cluster
 from tests.conformance.conftest import HERE, Tally
+from tests.conformance.difference import Difference, find_difference
 from tests.conformance.runners import Real
 from tests.conformance.script import load
-from tests.conformance.shrink import Difference, find_difference
 
 SETTLED = sorted((HERE / "settled").glob("*.yaml"))
 

@@ -1,11 +1,16 @@
-# Each target first creates or updates .venv from requirements.lock. This needs Python 3.11 or newer and a package index; `conformance` and `e2e` also
-# need Go and micromamba, and `e2e` needs root.
-# With SAMPLE=TEXT, `test-moves`, `rehearsals`, `migration`, `crash`, `mutation`, `conformance` and `e2e` run a part of their cases. The text
-# decides which part.
+# Each target first creates or updates .venv from requirements.lock. This needs Python 3.11 or newer and a package index.
+#
+# `test-lab` and `e2e` run all their suites, or those that SUITE names: make test-lab SUITE="crash mutation"
+#   SAMPLE=TEXT    runs a part of each suite except volumes and services. The text decides which part.
+#   ARGS           has the arguments for rehearsals, migration and crash.
+#   PYTEST_ARGS    has those for the other suites, and for `test`.
+
+LAB_SUITES := moves rehearsals migration crash mutation volumes
+E2E_SUITES := clusters conformance services
 
 SHELL := /bin/sh
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-moves lint rehearsals migration crash mutation additions conformance e2e test-services test-volumes servers bench picture docs lock clean
+.PHONY: help demo test test-lab e2e lint servers bench picture docs lock clean $(addprefix suite-,$(LAB_SUITES) $(E2E_SUITES))
 
 BIN := .venv/bin
 READY := .venv/.ready
@@ -18,8 +23,13 @@ PYTEST := $(BIN)/python -m pytest --numprocesses auto
 PYTHON ?= $(shell for p in python3 python3.13 python3.12 python3.11 python; do \
 	$$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && { echo $$p; break; }; done)
 
+# $(call run-suites,NAMES) runs those of the suites NAMES that SUITE selects, one after the other. It continues after a failure, and fails at the end.
+run-suites = $(foreach name,$(filter-out $(1),$(SUITE)),$(error `make $@` has no suite "$(name)". SUITE takes one or several of: $(1))) \
+	failed=; for suite in $(or $(SUITE),$(1)); do $(MAKE) --no-print-directory suite-$$suite || failed="$$failed $$suite"; done; \
+	test -z "$$failed" || { echo "Failed suites:$$failed" >&2; exit 1; }
+
 help: ## Show this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 demo: $(READY) ## Move two apps to Talos, back to K3s and to Talos again, in the lab
 	@$(BIN)/python -m portkey_migrate.rehearsal.demo
@@ -31,8 +41,11 @@ test: $(READY) ## Linters and tests; run this before each commit
 		$(PYTEST) --dist worksteal $(PYTEST_ARGS); status=$$?; \
 		if wait $$linters; then echo "The linters found nothing."; else cat .venv/lint.txt; status=1; fi; exit $$status
 
-test-moves: $(READY) ## Move apps, and whole homes, in labs with faults, crashes and other operators
-	@$(PYTEST) --dist worksteal tests/moves $(PYTEST_ARGS)
+test-lab: ## The long suites in the lab: SUITE=moves|rehearsals|migration|crash|mutation|volumes
+	+@$(call run-suites,$(LAB_SUITES))
+
+e2e: ## The suites with real programs: SUITE=clusters|conformance|services (clusters needs root)
+	+@$(call run-suites,$(E2E_SUITES))
 
 lint: $(READY) ## ruff, mypy and the import rules
 	@$(BIN)/ruff check .
@@ -40,31 +53,7 @@ lint: $(READY) ## ruff, mypy and the import rules
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports
 
-rehearsals: $(READY) ## 50 simulated moves of each app, each with other latencies and faults
-	@$(BIN)/python -m portkey_migrate.rehearsal.seed_suite $(ARGS)
-
-migration: $(READY) ## The whole plan in the lab: each machine becomes a Talos node, and can come back
-	@$(BIN)/python -m portkey_migrate.rehearsal.migration_suite $(ARGS)
-
-crash: $(READY) ## Crash tests: the tool killed at each point, each rollback, each scenario, each delayed duplicate
-	@$(BIN)/python -m portkey_migrate.rehearsal.crash_suite $(ARGS)
-
-mutation: $(READY) ## Mutation tests: faults put into the tool, each of which the lab has to detect
-	@$(PYTEST) --dist loadgroup tests/mutation $(PYTEST_ARGS)
-
-conformance: servers ## The lab compared with a real API server
-	@$(PYTEST) --dist loadgroup tests/conformance $(PYTEST_ARGS)
-
-e2e: $(READY) ## Whole migrations on two real clusters, with users who write (needs root)
-	@tests/e2e/run $(PYTEST_ARGS)
-
-test-services: .venv/.browser-ready ## The status page in Chromium; notifications, exports and undo commands with the real programs
-	@$(PYTEST) --dist loadfile tests/browser tests/services $(PYTEST_ARGS)
-
-test-volumes: $(READY) ## Copy a volume with 100,000 files and 2 GB between two processes, with kills
-	@$(PYTEST) tests/large_volume $(PYTEST_ARGS)
-
-servers: $(READY) ## Install the API server and etcd that `conformance` and `bench` need (once)
+servers: $(READY) ## Install the API server and etcd for `bench` and the suite conformance (once)
 	@$(BIN)/python -m tests.e2e.programs --servers
 
 bench: servers ## Benchmarks: start-up time, journal, large plans, downtime, relays, 500 apps
@@ -97,6 +86,48 @@ lock: $(READY) ## Update requirements.lock from pyproject.toml
 clean: ## Delete .venv, caches and build files, but never state/
 	rm -rf .venv .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis dist build
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
+
+# ---- the suites of `test-lab` ----
+
+# Apps and whole homes move in labs with faults, crashes and other operators.
+suite-moves: $(READY)
+	@$(PYTEST) --dist worksteal tests/moves $(PYTEST_ARGS)
+
+# Each app moves 50 times, each time with other latencies and faults.
+suite-rehearsals: $(READY)
+	@$(BIN)/python -m portkey_migrate.rehearsal.seed_suite $(ARGS)
+
+# The whole plan runs: each machine becomes a Talos node, and can come back.
+suite-migration: $(READY)
+	@$(BIN)/python -m portkey_migrate.rehearsal.migration_suite $(ARGS)
+
+# The tool is killed at each point, and meets each rollback, each scenario and each delayed duplicate.
+suite-crash: $(READY)
+	@$(BIN)/python -m portkey_migrate.rehearsal.crash_suite $(ARGS)
+
+# Faults are put into the tool, and the lab has to detect each of them.
+suite-mutation: $(READY)
+	@$(PYTEST) --dist loadgroup tests/mutation $(PYTEST_ARGS)
+
+# Two processes copy a volume with 100,000 files and 2 GB, and are killed meanwhile.
+suite-volumes: $(READY)
+	@$(PYTEST) tests/large_volume $(PYTEST_ARGS)
+
+# ---- the suites of `e2e` ----
+
+# Whole migrations run on two real clusters while users write. This needs root, Go and micromamba.
+suite-clusters: $(READY)
+	@tests/e2e/run $(PYTEST_ARGS)
+
+# The lab is compared with a real API server. This needs Go and micromamba.
+suite-conformance: servers
+	@$(PYTEST) --dist loadgroup tests/conformance $(PYTEST_ARGS)
+
+# Chromium shows the status page. Notifications, exports and undo commands use the real programs.
+suite-services: .venv/.browser-ready
+	@$(PYTEST) --dist loadfile tests/browser tests/services $(PYTEST_ARGS)
+
+# ---- the installation ----
 
 # hatchling is in the lock and the build is not isolated, so the second pip command needs no network.
 $(READY): pyproject.toml requirements.lock

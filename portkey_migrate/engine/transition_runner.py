@@ -1,7 +1,7 @@
 """Runs the recorded rows of one transition, from the first row that is not done. Forward, rollback and resume use the same loop.
 
 The journal holds the change, its undo, the attempt and the expected version of the object before the call is sent. After a crash the next
-command therefore knows what may have happened. `make crash` kills the tool at every commit and at every send.
+command therefore knows what may have happened. `make test-lab SUITE=crash` kills the tool at every commit and at every send.
 """
 
 from __future__ import annotations

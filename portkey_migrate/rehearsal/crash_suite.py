@@ -1,4 +1,4 @@
-"""`make crash`: for each app, kills at every crash point, a rollback from every state, every scenario, and a delayed duplicate of every call.
+"""The crash suite: for each app, kills at every crash point, a rollback from every state, every scenario, and a delayed duplicate of every call.
 
 Each is a run of `migrate rehearse` with the same options, with more checks than its verdict. Two apps also lose the operator's computer
 at every crash point (`lost_computer.py`).
@@ -120,7 +120,7 @@ class Trial:
     sample: Sample = sampling.EVERYTHING
 
     def __str__(self) -> str:
-        """The arguments for `make crash ARGS=`."""
+        """The arguments for `make test-lab SUITE=crash ARGS=`."""
         options = "" if (self.seed, self.world) == (1, "") else f" --seed {self.seed} --world {self.world or example_world(self.subject)}"
         return f"{self.subject}{options} --{self.option.replace('_', '-')} {self.value}"
 
@@ -164,7 +164,12 @@ def run_trial(trial: Trial) -> Outcome:
                 document = run.run_rehearsal(replace(request, scenario=trial.value), home, folder / "state", folder)
                 errors = refusal_errors(document, checks_by_scenario(_method(trial.subject, document))[trial.value], folder / "state", trial.subject)
     differences = frozenset((difference["object"], difference["field"]) for difference in document["differences"])
-    return Outcome(f"{trial!s:<58} {_summary(document)}  {document['wall_seconds']:.1f} s", tuple(errors), f'make crash ARGS="{trial}"', differences)
+    return Outcome(
+        f"{trial!s:<58} {_summary(document)}  {document['wall_seconds']:.1f} s",
+        tuple(errors),
+        f'make test-lab SUITE=crash ARGS="{trial}"',
+        differences,
+    )
 
 
 def _lose_computer(trial: Trial) -> Outcome:
@@ -172,7 +177,7 @@ def _lose_computer(trial: Trial) -> Outcome:
     with tempfile.TemporaryDirectory(prefix="pm-crash-") as scratch:
         points, errors = lost_computer.lose_everywhere(trial.value, trial.seed, run.session_home(), Path(scratch), trial.sample)
     summary = f"{points} points, {len(errors)} failed runs  {time.perf_counter() - began:.1f} s"
-    return Outcome(f"{arguments:<58} {summary}", tuple(errors), f'make crash ARGS="{arguments}"')
+    return Outcome(f"{arguments:<58} {summary}", tuple(errors), f'make test-lab SUITE=crash ARGS="{arguments}"')
 
 
 def coverage_errors(document: dict[str, Any]) -> list[str]:
@@ -291,7 +296,7 @@ def main(argv: list[str]) -> int:
 
 
 def _arguments(argv: list[str]) -> dict[str, Any]:
-    parser = argparse.ArgumentParser(prog="make crash ARGS=…")
+    parser = argparse.ArgumentParser(prog="make test-lab SUITE=crash ARGS=…")
     parser.add_argument("subjects", nargs="*", metavar="SUBJECT")
     parser.add_argument("--seed", type=int, default=Trial.seed)
     parser.add_argument("--world", default=Trial.world)

@@ -49,7 +49,7 @@ def rehearse(request: RehearsalRequest, home: Path, scratch: Path, sample: Sampl
         tally.recovered += not reasons
         if reasons:
             arguments = f"{request.subject} --seed {request.seed} --world {request.world} --fault {kind}@{n}"
-            tally.add_failure(f"{kind}@{n}", "; ".join(reasons), f'make crash ARGS="{arguments}"')
+            tally.add_failure(f"{kind}@{n}", "; ".join(reasons), f'make test-lab SUITE=crash ARGS="{arguments}"')
     return tally.document(document, request.options, start)
 
 

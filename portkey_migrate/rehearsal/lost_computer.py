@@ -1,4 +1,4 @@
-"""Loses the operator's computer at every crash point of a move and of its rollback, for `make crash`.
+"""Loses the operator's computer at every crash point of a move and of its rollback, for `make test-lab SUITE=crash`.
 
 A second operator restores the journal from the clusters. In one run they finish the move and then roll it back, in another they only roll back.
 Without the journal, all crash points between two changes of the simulation are alike. So the one after each change stands for them.

@@ -1,6 +1,7 @@
-"""`make migration`: the whole plan in the lab, from K3s to Talos and back, and each conversion of a machine with kills and scenarios.
+"""`make test-lab SUITE=migration`: the whole plan in the lab, from K3s to Talos and back, and each conversion of a machine with kills and scenarios.
 
-`make migration ARGS="all --seed 7"` runs one of them, with the options of `migrate rehearse`. `SAMPLE=TEXT` runs one case of each kind.
+`make test-lab SUITE=migration ARGS="all --seed 7"` runs one of them, with the options of `migrate rehearse`.
+`SAMPLE=TEXT` runs one case of each kind.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ class Trial:
     world: str = ""
 
     def __str__(self) -> str:
-        """The arguments for `make migration ARGS=`."""
+        """The arguments for `make test-lab SUITE=migration ARGS=`."""
         option = f" --{self.option.replace('_', '-')} {self.value}" if self.option else ""
         return f"{self.subject} --seed {self.seed}{option}{f' --world {self.world}' if self.world else ''}"
 
@@ -98,7 +99,7 @@ def run_trial(trial: Trial) -> Outcome:
         errors = scenario_errors(trial.value, document)
     else:
         errors = tuple(document["reasons"]) or (() if document["verdict"] == "clean" else (document["verdict"],))
-    return Outcome(f"{trial!s:<48} {_summary(document)}, {document['wall_seconds']:.0f} s", errors, f'make migration ARGS="{trial}"')
+    return Outcome(f"{trial!s:<48} {_summary(document)}, {document['wall_seconds']:.0f} s", errors, f'make test-lab SUITE=migration ARGS="{trial}"')
 
 
 def _summary(document: dict[str, Any]) -> str:
@@ -121,7 +122,7 @@ def main(argv: list[str]) -> int:
 
 
 def _trial(argv: list[str]) -> Trial:
-    parser = argparse.ArgumentParser(prog="make migration ARGS=…")
+    parser = argparse.ArgumentParser(prog="make test-lab SUITE=migration ARGS=…")
     parser.add_argument("subject")
     parser.add_argument("--seed", type=int, default=Trial.seed)
     parser.add_argument("--world", default=Trial.world)

@@ -1,4 +1,4 @@
-"""`SAMPLE=TEXT make crash` runs a part of a long suite. The text is the seed of the choice; without it the whole suite runs."""
+"""`SAMPLE=TEXT make test-lab SUITE=crash` runs a part of a long suite. The text is the seed of the choice; without it the whole suite runs."""
 
 from __future__ import annotations
 

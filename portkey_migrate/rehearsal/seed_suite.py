@@ -1,6 +1,7 @@
-"""`make rehearsals`: rehearses each app with the seeds 1 to 50 and their random faults, and prints one line for each.
+"""`make test-lab SUITE=rehearsals`: rehearses each app with the seeds 1 to 50 and their random faults, and prints one line for each.
 
-It exits with 1 if one is not clean. `make rehearsals ARGS="1-5 app/speedtest"` runs some of them, `SAMPLE=TEXT` a sample (`sampling.py`).
+It exits with 1 if one is not clean.
+`make test-lab SUITE=rehearsals ARGS="1-5 app/speedtest"` runs some of them, `SAMPLE=TEXT` a sample (`sampling.py`).
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ def run_one(job: tuple[str, int]) -> Outcome:
     subject, seed = job
     with tempfile.TemporaryDirectory(prefix="pm-rehearsal-") as folder:
         document = rehearse(subject, seed=seed, home=run.session_home(), folder=Path(folder))
-    return Outcome(summary(document), tuple(errors_of(document)), f'make rehearsals ARGS="{seed} {subject}"')
+    return Outcome(summary(document), tuple(errors_of(document)), f'make test-lab SUITE=rehearsals ARGS="{seed} {subject}"')
 
 
 def main(argv: list[str]) -> int:

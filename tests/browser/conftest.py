@@ -1,4 +1,4 @@
-"""The status page in Chromium. These tests run only if their folder is named: with `make test-services` or `pytest tests/browser`.
+"""The status page in Chromium. These tests run only if their folder is named: with `make e2e SUITE=services` or `pytest tests/browser`.
 
 They use the Chromium of the system and download no browser. If it is missing, the tests fail.
 """

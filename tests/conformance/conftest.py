@@ -1,6 +1,6 @@
 """Fixtures with real servers, and the summary at the end.
 
-These tests run only if their folder is named: with `make conformance` or `pytest tests/conformance`.
+These tests run only if their folder is named: with `make e2e SUITE=conformance` or `pytest tests/conformance`.
 If a program is missing, the tests fail and name the command that installs it.
 """
 

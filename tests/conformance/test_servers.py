@@ -109,7 +109,7 @@ def test_certificate_of_the_server_is_verified(cluster_with_controllers: Cluster
 def test_missing_programs_are_reported_with_a_solution(tmp_path, monkeypatch):
     monkeypatch.setattr(installed, "CACHE", tmp_path)
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(installed.Missing, match=r"etcd is not installed.*make conformance"):
+    with pytest.raises(installed.Missing, match=r"etcd is not installed.*make e2e"):
         installed.find_servers()
     with pytest.raises(installed.Missing, match=r"micromamba is not on the PATH\. Install it: https://"):
         installed.install_servers()

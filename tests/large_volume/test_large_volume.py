@@ -1,4 +1,4 @@
-"""100,000 small files and one of 2 GB, and a kill before each change to a small volume. `make test-volumes` runs this."""
+"""100,000 small files and one of 2 GB, and a kill before each change to a small volume. `make test-lab SUITE=volumes` runs this."""
 
 from __future__ import annotations
 

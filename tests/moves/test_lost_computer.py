@@ -1,4 +1,7 @@
-"""The journal is restored on another computer. `make crash` does so at every crash point; these are the copies that are old, changed or missing."""
+"""The journal is restored on another computer.
+
+The crash suite does so at every crash point; these are the copies that are old, changed or missing.
+"""
 
 import base64
 import json

@@ -27,7 +27,7 @@ def rehearse_speedtest(home: Path, folder: Path, **options: Any) -> dict[str, An
     return rehearse(SUBJECT, home=home, folder=folder, **options)
 
 
-@pytest.mark.parametrize("seed", [1, 2])  # `make rehearsals` has fifty
+@pytest.mark.parametrize("seed", [1, 2])  # `make test-lab SUITE=rehearsals` has fifty
 def test_app_without_data_moves_without_an_outage(home: Path, tmp_path: Path, seed: int) -> None:
     """The seed chooses the latencies and the faults. At least one fault affects a write."""
     document = rehearse_speedtest(home, tmp_path, seed=seed)

@@ -1,4 +1,4 @@
-"""What `make migration` accepts as the end of a scenario: the expected check or step has found it."""
+"""What `make test-lab SUITE=migration` accepts as the end of a scenario: the expected check or step has found it."""
 
 from __future__ import annotations
 

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.world("fork", "sleep")
 def run_job(job: int) -> Outcome:
     if job == 2:
         raise Usage("no such world", why="there is one")
-    return Outcome(f"job {job}", ("lost",) if job == 1 else (), f"make rehearsals ARGS={job}")
+    return Outcome(f"job {job}", ("lost",) if job == 1 else (), f"make test-lab SUITE=rehearsals ARGS={job}")
 
 
 def test_failure_is_printed_with_the_command_that_repeats_it(capsys: pytest.CaptureFixture[str]) -> None:
@@ -27,7 +27,7 @@ def test_failure_is_printed_with_the_command_that_repeats_it(capsys: pytest.Capt
     assert sorted(result.line for result in results if result.errors) == ["2", "job 1"]
     output = capsys.readouterr().out
     assert "✔ job 0\n" in output
-    assert "✖ job 1\n    lost\n    to repeat: make rehearsals ARGS=1\n" in output
+    assert "✖ job 1\n    lost\n    to repeat: make test-lab SUITE=rehearsals ARGS=1\n" in output
     assert "✖ 2\n    no such world: there is one\n" in output
 
 
@@ -43,7 +43,7 @@ def test_suite_ends_if_one_of_its_processes_is_killed() -> None:
 
 
 def test_text_of_a_trial_selects_this_trial(monkeypatch: pytest.MonkeyPatch, home: object) -> None:
-    """`make crash ARGS="…"` accepts this text."""
+    """`make test-lab SUITE=crash ARGS="…"` accepts this text."""
     started: list[Trial] = []
 
     def record_jobs(_: object, jobs: list[Trial]) -> list[Outcome]:

@@ -11,7 +11,7 @@ from portkey_migrate.steps import items
 from portkey_migrate.systems.talos.configuration import Setup
 from tests.releases import replay
 
-#: `make test` has no time for these journals, so `make test-moves` reads them.
+#: `make test` has no time for these journals, so `make test-lab SUITE=moves` reads them.
 READ_WITH_THE_MOVES = [point for point in replay.points() if point.release == "92156944" and point.name not in ("downtime", "installed")]
 
 

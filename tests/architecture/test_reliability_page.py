@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
 
 REPOSITORY = Path(__file__).parents[2]
 PAGE = (REPOSITORY / "docs" / "reliability.md").read_text(encoding="utf-8")
+MAKEFILE = (REPOSITORY / "Makefile").read_text(encoding="utf-8")
+CI = (REPOSITORY / ".ci" / "run").read_text(encoding="utf-8")
+SUITE = r'make ([a-z0-9-]+) SUITE=(\w+|"[\w ]+")'
 REFERENCES = sorted(set(re.findall(r"`((?:tests|benchmarks|docs)/[\w./:-]+)`", PAGE)))
 
 
@@ -20,12 +24,25 @@ def test_referenced_file_or_test_exists(reference: str) -> None:
     assert not function or f"def {function}(" in (REPOSITORY / name).read_text(encoding="utf-8")
 
 
+def suites(pairs: Iterable[tuple[str, str]]) -> set[tuple[str, str]]:
+    """Each suite with its target, from pairs of a target and a text with names of suites."""
+    return {(target, suite) for target, names in pairs for suite in names.strip('"').split()}
+
+
 @pytest.mark.parametrize("target", sorted(set(re.findall(r"make ([a-z0-9-]+)", PAGE))))
-def test_referenced_make_target_exists_and_runs_in_ci_unless_the_page_says_otherwise(target: str) -> None:
-    assert re.search(rf"^{target}:", (REPOSITORY / "Makefile").read_text(encoding="utf-8"), re.MULTILINE)
-    script = (REPOSITORY / ".ci" / "run").read_text(encoding="utf-8")
-    targets = " ".join([*re.findall(r'(?:beside|others)="(.*?)"', script), *re.findall(r"^ +record ([a-z0-9-]+) ", script, re.MULTILINE)])
-    assert (target in targets.split()) == (f"except `make {target}`" not in PAGE)
+def test_referenced_make_target_exists_and_runs_in_ci(target: str) -> None:
+    assert re.search(rf"^{target}:", MAKEFILE, re.MULTILINE)
+    assert target in re.findall(r"^ +record ([a-z0-9-]+)", CI, re.MULTILINE)
+
+
+def test_page_names_the_suites_of_the_makefile() -> None:
+    lists = dict(re.findall(r"^(\w+)_SUITES := (.+)", MAKEFILE, re.MULTILINE))
+    assert suites(re.findall(SUITE, PAGE)) == suites([("test-lab", lists["LAB"]), ("e2e", lists["E2E"])])
+
+
+def test_each_suite_runs_in_ci_unless_the_page_says_otherwise() -> None:
+    in_ci = suites((target, names) for names, target in re.findall(r"for suite in (.+); do\s+record (\S+)", CI))
+    assert suites(re.findall(SUITE, PAGE)) - in_ci == suites(re.findall(f"except `{SUITE}", PAGE))
 
 
 def test_number_of_regressions_is_up_to_date() -> None:

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from benchmarks.journals import FakeClock, FixedIds, change, plan, rows
 from benchmarks.measured import empty_folder, print_results
-from portkey_migrate.journal import Journal
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model.results import ok
 

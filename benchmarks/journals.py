@@ -11,7 +11,8 @@ import sys
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from portkey_migrate.journal import Journal, NewRow
+from portkey_migrate.journal.rows import NewRow
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import App, Change, Cluster, Phase, PhaseItem, Plan, Ref
 from portkey_migrate.model.results import ok

@@ -20,7 +20,7 @@ from datetime import datetime
 from pathlib import Path
 
 from benchmarks.measured import REPO, empty_folder, print_results
-from portkey_migrate.journal import Journal
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.rehearsal import processes, run
 
 APP, ROUNDS, MAX_RATIO = "vaultwarden", 5, 13.0

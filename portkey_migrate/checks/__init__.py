@@ -1,4 +1,4 @@
-"""Checks: conditions that must be true before a change. One file for each subject.
+"""Checks: conditions that must be true before a change.
 
 A check is a function of a `Context`. Its name is the condition, and its id is the same name in kebab-case. It reads once, never waits, and
 changes nothing. It runs before a transition if its id is on that arrow in `kinds/lifecycles/`. A recipe can also run a check at a fixed
@@ -7,15 +7,10 @@ place inside a transition. Each check names a case in which it must fail: a scen
 
 from __future__ import annotations
 
-import importlib
-import pkgutil
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from functools import cache
 
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.errors import UnknownName
-from portkey_migrate.model import aliases
 from portkey_migrate.model.results import CheckResult
 
 CheckFunction = Callable[[Context], CheckResult]
@@ -43,13 +38,13 @@ class CheckDefinition:
     needs_target: bool  # False: without the target, it checks only the source
     confirms: str  # the effect that it confirms if it passes (`model/effects.py`); "": none
 
+    def __call__(self, context: Context) -> CheckResult:
+        return self.run(context)
+
     @property
     def summary(self) -> str:
         """The first line of its docstring."""
         return (self.run.__doc__ or "").strip().splitlines()[0]
-
-
-_REGISTRY: dict[str, CheckDefinition] = {}
 
 
 def check(
@@ -66,59 +61,13 @@ def check(
     sources: str = "",
     needs_target: bool = True,
     confirms: str = "",
-) -> Callable[[CheckFunction], CheckFunction]:
-    """Registers a function as a check under its own name."""
+) -> Callable[[CheckFunction], CheckDefinition]:
+    """Makes a function a check, with its name as the id."""
 
-    def register(function: CheckFunction) -> CheckFunction:
+    def define(function: CheckFunction) -> CheckDefinition:
         id_ = function.__name__.replace("_", "-")
-        _REGISTRY[id_] = CheckDefinition(
-            id_,
-            function,
-            blocks,
-            for_tasks,
-            tuple(data),
-            product,
-            scenario,
-            real_case,
-            when,
-            tuple(reads),
-            timeout,
-            sources,
-            needs_target,
-            confirms,
+        return CheckDefinition(
+            id_, function, blocks, for_tasks, tuple(data), product, scenario, real_case, when, tuple(reads), timeout, sources, needs_target, confirms
         )
-        return function
 
-    return register
-
-
-@cache
-def _load() -> None:
-    for module in pkgutil.iter_modules(__path__):
-        importlib.import_module(f"{__name__}.{module.name}")
-    importlib.import_module("portkey_migrate.rerouting.checks")  # those that only moves of earlier releases have
-
-
-def registry() -> dict[str, CheckDefinition]:
-    """All checks by id, sorted. Checks in new files of this folder are found automatically."""
-    _load()
-    return dict(sorted(_REGISTRY.items()))
-
-
-def by_id(id_: str) -> CheckDefinition:
-    _load()
-    try:
-        return _REGISTRY[aliases.CHECKS.get(id_, id_)]
-    except KeyError:
-        raise UnknownName(f"no check is named {id_}") from None
-
-
-def applicable(ids: Iterable[str], data: str, products: Mapping[str, Collection[str]] | None = None) -> list[CheckDefinition]:
-    """Those of these checks that apply to a method with this guarantee about data. `products`: as in `Context`; None: any.
-
-    Only apps have such a guarantee. Where it is unknown, no check is left out because of it.
-    """
-    found = [definition for definition in map(by_id, ids) if not definition.data or data in (*definition.data, "unknown")]
-    if products is None:
-        return found
-    return [one for one in found if not one.product or any(one.product in products.get(system, ()) for system in one.reads)]
+    return define

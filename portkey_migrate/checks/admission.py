@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context, is_ready
 from portkey_migrate.cluster.names import ARGOCD, FENCE, MADE_BY
 from portkey_migrate.cluster.pod_resources import OF_A_HELPER, QUOTA_IS_NEW
@@ -14,6 +13,7 @@ from portkey_migrate.cluster.workloads import BUILT_IN, STOPPED_LABEL, container
 from portkey_migrate.model import Member, value_at
 from portkey_migrate.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
 from portkey_migrate.nodes.placement import is_selected
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import listed, shell_word
 from portkey_migrate.volumes.helper_pods import DEADLINE

@@ -9,13 +9,14 @@ from portkey_migrate.apps.answer_differences import describe
 from portkey_migrate.apps.answer_record import Comparison
 from portkey_migrate.apps.dns_names import look_up
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of, pods_are_ready, pods_of
+from portkey_migrate.checks.app import pods_are_ready, pods_of
 from portkey_migrate.checks.network import NOT_SERVED, compare
 from portkey_migrate.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.cluster.workloads import stopped_fields
 from portkey_migrate.model import matches
 from portkey_migrate.model.answers import Answer
 from portkey_migrate.model.results import LEFTOVER, RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed, shell_word
 
 _CASE = "test_tutorial.py::test_tutorial_leads_from_k3s_to_the_end"

@@ -6,12 +6,12 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import is_selected
 from portkey_migrate.errors import NotServed
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.model.results import CheckResult, block, ok, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed
 
 Object = Mapping[str, Any]

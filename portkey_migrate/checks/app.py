@@ -12,17 +12,12 @@ from portkey_migrate.cluster.workloads import is_off, pod_spec, stopped_fields, 
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Host, Ref, matches, products, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import shell_word
 from portkey_migrate.volumes.nfs import share_of, shares_of_pod
 
 #: Reading the inventory refuses `hostPath`. The claim of an `ephemeral` volume is deleted with its Pod.
 _KEEPS = ("persistentVolumeClaim", "nfs", "csi", "rbd", "cephfs", "iscsi")
-
-
-def inventory_of(context: Context) -> AppInventory:
-    if context.inventory is None:
-        raise Blocked("the inventory of the app is not known yet", check="app-is-as-planned")
-    return context.inventory
 
 
 def pods_of(context: Context, side: str) -> list[Mapping[str, Any]]:

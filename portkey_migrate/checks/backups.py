@@ -8,11 +8,11 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from portkey_migrate.checks import WITH_DATA, check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.checks.schedules import runs
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text import durations, plurals
 from portkey_migrate.text.quoting import shell_word
 from portkey_migrate.volumes.volsync import is_idle, last_sync_start, replication_sources, saved_snapshot, secret_on_target

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.model.results import CheckResult, block, ok, skip
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed
 
 

@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from typing import Any
 
 from portkey_migrate.checks import WITH_DATA, check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import is_stateful_set
 from portkey_migrate.model import CLUSTERS, Ref, Volume, escape_key, value_at
 from portkey_migrate.model.results import CheckResult, block, first_problem, ok
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import shell_line
 
 _POLICY = "persistentVolumeClaimRetentionPolicy"

@@ -7,10 +7,11 @@ from typing import Any
 
 from portkey_migrate.apps.downtime import PROMOTION, STOP_AND_ROUTE, seconds_to_start, seconds_until_rollback, smallest_limit
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of, pods_of
+from portkey_migrate.checks.app import pods_of
 from portkey_migrate.cloudnative_pg.progress import seconds_to_shut_down
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.model.results import EXPECTED_DOWNTIME, CheckResult, block, ok, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.durations import as_in_a_plan, duration
 from portkey_migrate.volumes.copies import SYSTEM, TIMED, Pass
 

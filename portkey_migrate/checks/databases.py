@@ -9,11 +9,11 @@ from collections.abc import Mapping
 from typing import Any
 
 from portkey_migrate.checks import WITH_DATA, check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked, Unreachable
 from portkey_migrate.model import Database
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import listed
 from portkey_migrate.volumes.databases import SYSTEM, place_of, pod_of

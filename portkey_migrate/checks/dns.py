@@ -8,12 +8,12 @@ from typing import Any
 from portkey_migrate.apps.route_addresses import readable
 from portkey_migrate.apps.routes import ANY_HOST, ROUTE_KINDS, rules_of
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import is_on
 from portkey_migrate.model import escape_key, value_at
 from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.results import CheckResult, block, ok, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed
 
 _EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"

@@ -5,12 +5,12 @@ from __future__ import annotations
 from portkey_migrate.apps.fence_policy import BINDING, POLICY
 from portkey_migrate.apps.neighbours import neighbours
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import FENCE, MADE_BY_FIELD, is_of_migrate, of_app
 from portkey_migrate.model import value_at
 from portkey_migrate.model.inventory import BY_QUOTA
 from portkey_migrate.model.results import CheckResult, block, ok, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed
 
 

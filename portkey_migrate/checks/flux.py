@@ -7,13 +7,13 @@ from collections.abc import Iterator, Sequence
 from portkey_migrate.apps.images import updates_side_by_side
 from portkey_migrate.apps.shared_deployers import waiting_for
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import FLUX, MADE_BY_FIELD
 from portkey_migrate.cluster.relay_names import STAND_IN_FIELD
 from portkey_migrate.cluster.workloads import ON_NO_NODE, OWNERS, REPLICAS, containers_of, pod_spec
 from portkey_migrate.model import AppInventory, Fields, Ref, contains, value_at
 from portkey_migrate.model.results import CheckResult, block, ok, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed
 
 _SUSPEND = "spec.suspend"

@@ -7,12 +7,12 @@ from typing import Any
 
 from portkey_migrate.apps.shared_deployers import resource_name, waiting_for
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import ARGOCD, AUTOMATED, MADE_BY_FIELD
 from portkey_migrate.cluster.relay_names import STAND_IN_FIELD
 from portkey_migrate.model import AppInventory, Ref, value_at
 from portkey_migrate.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed, shell_word
 
 _PAUSE_CONFIRMED_AFTER = 2.0  # seconds; an ApplicationSet reverts a pause within 20 to 40 ms (facts/argo-cd#changes-to-generated-applications)

@@ -8,12 +8,12 @@ from posixpath import normpath
 from typing import Any
 
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import pod_spec
 from portkey_migrate.model import value_at
 from portkey_migrate.model.results import CheckResult, block, ok, skip, warn, worst_of
 from portkey_migrate.nodes.machine_data import data_folders, folders_left_behind
+from portkey_migrate.steps import inventory_of
 
 _TIME_ZONE = re.compile(r"/etc/timezone|/usr/share/zoneinfo(?!/Etc/UTC$)(/.*)?")
 _OF_OLD_SYSTEM = re.compile(r"((/var)?/run/(k3s|flannel|systemd|docker\.sock)|/var/lib/rancher)(/.*)?")

@@ -7,12 +7,12 @@ from typing import Any
 
 from portkey_migrate.apps.images import digest, running_digests
 from portkey_migrate.checks import WITH_DATA, check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.model import value_at
 from portkey_migrate.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.model.tasks import ROLLING
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import shell_word
 
 _MEGABYTE = 1_000_000

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 
 from portkey_migrate.apps.shared_deployers import resource_name
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import ARGOCD
 from portkey_migrate.errors import NotServed
 from portkey_migrate.model import value_at
 from portkey_migrate.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.model.results import CheckResult, block, ok, skip, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed
 
 

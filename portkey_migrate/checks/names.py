@@ -8,12 +8,12 @@ from typing import Any
 
 from portkey_migrate.apps.dns_names import Name, look_up, without_a_name
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context, begun_apps
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import CLUSTERS, AppInventory, Side
 from portkey_migrate.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.model.tasks import ROLLING
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text import plurals
 from portkey_migrate.text.quoting import listed
 

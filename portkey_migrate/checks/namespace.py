@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from typing import Any
 
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.cluster.names import FENCE, MADE_BY_FIELD, quota_key
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import shell_word
 
 #: Objects that Kubernetes creates in every namespace, and the quota that closes it, which is deleted with it.

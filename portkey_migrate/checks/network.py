@@ -13,7 +13,7 @@ from portkey_migrate.apps.answer_requests import last_certificate
 from portkey_migrate.apps.dns_names import look_up
 from portkey_migrate.apps.places import Place, ready_pods_behind
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of, pods_are_ready
+from portkey_migrate.checks.app import pods_are_ready
 from portkey_migrate.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.errors import Unreachable
@@ -21,6 +21,7 @@ from portkey_migrate.model import Ref, Side, value_at
 from portkey_migrate.model.results import RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.rerouting import probe_checks
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed, shell_word, visible
 
 #: On the way forward, every difference is waited for.

@@ -5,13 +5,13 @@ from __future__ import annotations
 from portkey_migrate.apps.address_pools import ipv4_network
 from portkey_migrate.apps.route_addresses import readable
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.model.inventory import TCP, UDP
 from portkey_migrate.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, unknown, warn
 from portkey_migrate.model.tasks import ROLLING
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed
 
 _REAL_CASE = "test_addresses.py::test_preflight_names_what_keeps_an_app_from_its_users"

@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from portkey_migrate.apps import address_pools as pools
 from portkey_migrate.apps.ingress_address import published_addresses
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.model import OpenPort, Ref, value_at
 from portkey_migrate.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed
 
 _ONE_ADDRESS = "facts/platform-components#one-address-on-two-clusters"

@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 import sys
 
-from portkey_migrate.checks import NO_DATA, SAME_VOLUME, WITH_DATA, CheckDefinition, registry
+from portkey_migrate.checks import NO_DATA, SAME_VOLUME, WITH_DATA, CheckDefinition
+from portkey_migrate.registry import CHECKS
 
 _HEAD = """# The checks
 
@@ -53,7 +54,7 @@ def row(check: CheckDefinition) -> str:
 
 
 def page() -> str:
-    return _HEAD + "\n".join(row(check) for check in registry().values()) + "\n"
+    return _HEAD + "\n".join(row(check) for check in CHECKS.values()) + "\n"
 
 
 if __name__ == "__main__":

@@ -10,7 +10,6 @@ from portkey_migrate.apps.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.apps.route_addresses import GATEWAY, GATEWAY_CLASS
 from portkey_migrate.apps.routes import GATEWAY_ROUTES
 from portkey_migrate.checks import check, shares, storage
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.checks.namespace import RUNS
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import OPERATED
@@ -18,6 +17,7 @@ from portkey_migrate.model import Node
 from portkey_migrate.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.nodes.vm_privileges import missing, paths_of, privileges_for
+from portkey_migrate.steps import inventory_of
 
 SIDES = ("source", "target")
 # Kinds that checks and steps only read. Without these permissions, a move would stop halfway.

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from portkey_migrate.apps.pod_problems import explain
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.cluster.relay_names import ENTRANCE, RELAY_STATE_LABEL, relay_name, to_name
 from portkey_migrate.cluster.workloads import containers_of, pod_spec, pod_template_labels, workload_kind
@@ -14,6 +13,7 @@ from portkey_migrate.model import Ref, value_at
 from portkey_migrate.model.relays import OF_ONE_POD, OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok, skip
 from portkey_migrate.relays.observed import CLOSED_FIELD, entrance_pods, relay_pods
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed
 
 _QUOTA = "exceeded quota: "

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cloudnative_pg import objects, progress
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.model.results import CheckResult, block, first_problem, ok
+from portkey_migrate.steps import inventory_of
 
 _CASE = "test_operators.py::test_rollback_empties_k3s_only_while_talos_has_the_database"
 _FACTS = "facts/databases#cloudnativepg"

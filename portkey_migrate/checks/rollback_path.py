@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.checks.claims import claims_have_their_volumes, volume_in_use
 from portkey_migrate.cluster.context import Context, is_node_ready
 from portkey_migrate.cluster.names import ARGOCD, FENCE, MADE_BY_FIELD, of_app
@@ -11,6 +10,7 @@ from portkey_migrate.model import Ref, value_at
 from portkey_migrate.model.results import CheckResult, block, ok
 from portkey_migrate.model.tasks import MOVE_INGRESS_ADDRESS
 from portkey_migrate.nodes.machine_data import only_node
+from portkey_migrate.steps import inventory_of
 
 
 @check(

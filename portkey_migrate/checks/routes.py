@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from portkey_migrate.apps.route_addresses import GATEWAY, TRAEFIK, readable, route_servers
 from portkey_migrate.apps.routes import GATEWAY_ROUTES, TRAEFIK_GROUPS
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.model import Host, value_at
 from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed
 
 _LEAVE = "or add the route to the app's `leave-behind` in phases/apps.yaml"

@@ -6,12 +6,13 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.checks import WITH_DATA, check
-from portkey_migrate.checks.app import inventory_of, pods_of
+from portkey_migrate.checks.app import pods_of
 from portkey_migrate.cluster.context import Context, is_finished
 from portkey_migrate.cluster.names import is_copy_pod
 from portkey_migrate.cluster.workloads import BUILT_IN, is_on, owner_of, pod_spec
 from portkey_migrate.model import value_at
 from portkey_migrate.model.results import CheckResult, block, ok, skip, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed
 from portkey_migrate.volumes.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.volumes.volsync import mover_of

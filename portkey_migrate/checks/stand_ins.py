@@ -6,7 +6,6 @@ from collections.abc import Sequence
 
 from portkey_migrate.apps.network_policies import is_other_policy, policies_of
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context, is_finished, is_node_ready, is_ready
 from portkey_migrate.cluster.relay_names import ENTRANCE, RELAY_LABEL, relay_name, to_name
 from portkey_migrate.model import Ref, value_at
@@ -14,6 +13,7 @@ from portkey_migrate.model.results import CheckResult, block, not_yet, ok, skip,
 from portkey_migrate.model.stand_ins import AppStandIn
 from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.relays.objects import ENTRANCE_REPLICAS
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed, shell_word
 
 _NOT_CALLED = "give the apps that no other app calls `called: false` in phases/apps.yaml"

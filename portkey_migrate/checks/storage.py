@@ -9,7 +9,6 @@ from typing import Any
 from portkey_migrate.apps.neighbours import neighbours
 from portkey_migrate.apps.node_liveness import claims_of
 from portkey_migrate.checks import SAME_VOLUME, WITH_DATA, check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context, is_finished
 from portkey_migrate.cluster.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
 from portkey_migrate.cluster.workloads import owner_of
@@ -18,6 +17,7 @@ from portkey_migrate.model import AppInventory, Ref, Volume, value_at
 from portkey_migrate.model.results import CheckResult, block, ok, skip
 from portkey_migrate.model.ways import REBIND
 from portkey_migrate.nodes.folder_users import cron_jobs_in_folders, pods_in_folders
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import PLAIN_NAME_RULE, is_plain, shell_word
 from portkey_migrate.volumes.volsync import mover_of
 

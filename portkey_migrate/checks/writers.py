@@ -11,12 +11,12 @@ from typing import Any
 
 from portkey_migrate.apps.node_liveness import allow_silent_node, app_pods, claims_of, copy_pods, nodes_of, nodes_responded, record_nodes
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of
 from portkey_migrate.cluster.context import Context, is_ready
 from portkey_migrate.cluster.workloads import stopped_fields
 from portkey_migrate.model import Ref, matches, value_at
 from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.nodes.folder_users import pods_in_folders
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text import plurals
 
 _RENEWAL = 45.0  # seconds; a node renews its Lease every 10 s, and a Pod has 30 s to end

@@ -56,7 +56,7 @@ def states(context: click.Context, parameter: click.Parameter, incomplete: str) 
     typed = context.params.get("subject")
     words = (typed if isinstance(typed, tuple) else ()) or context.args  # click leaves the subject unparsed while an option lacks its value
     kind = words[0].partition("/")[0] if words else "app"
-    return [state for state in kinds.lifecycle(kind, "").states if state.startswith(incomplete)] if kind in kinds.registry() else []
+    return [state for state in kinds.lifecycle(kind, "").states if state.startswith(incomplete)] if kind in kinds.KINDS else []
 
 
 def scenarios(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:

@@ -12,7 +12,7 @@ import click
 
 from portkey_migrate import __version__
 from portkey_migrate.cli import completion
-from portkey_migrate.cli.subjects import kind_names, nearest
+from portkey_migrate.cli.subjects import KIND_NAMES, nearest
 from portkey_migrate.cli.verbs import PURPOSES, VERBS
 from portkey_migrate.errors import MigrateError, Usage
 
@@ -94,7 +94,7 @@ def _show_version(ctx: click.Context, _: click.Parameter, asked: bool) -> None: 
     invoke_without_command=True,
     options_metavar="[-C DIR]",
     subcommand_metavar="VERB [KIND NAME] [OPTIONS]",
-    epilog=_EPILOG.format(kinds=", ".join(kind_names())),
+    epilog=_EPILOG.format(kinds=", ".join(KIND_NAMES)),
 )
 @click.option(
     "-C", "home", metavar="DIR", shell_complete=completion.folders, help="The folder with phases/. Default: the nearest one, from here upwards."

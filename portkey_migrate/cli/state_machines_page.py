@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 
-from portkey_migrate import kinds, recipes
+from portkey_migrate import kinds, methods
 from portkey_migrate.cli import task_checks
 from portkey_migrate.kinds.lifecycles.state_machines import ADVANCE, Lifecycle
 from portkey_migrate.kinds.lifecycles.triggers import FIRED_BY
@@ -34,7 +34,7 @@ def _machines(kind: str) -> Iterator[str]:
     """The usual machine of a kind, and each other one that a method or a strategy has."""
     usual = kinds.lifecycle(kind, "")
     others: dict[Lifecycle, list[str]] = {}
-    for method in recipes.methods().values():
+    for method in methods.METHODS.values():
         if method.kind == kind and (life := kinds.lifecycle(kind, method.name)) != usual:
             others.setdefault(life, []).append(f"`{method.name}`")
     yield f"## {kind}\n\n{_machine(kind, usual)}"
@@ -54,14 +54,14 @@ def _machine(kind: str, life: Lifecycle) -> str:
 
 
 def page() -> str:
-    lifecycles = [kinds.lifecycle(kind, method) for kind in kinds.registry() for method in ("", *recipes.methods())]
-    lifecycles += [life for kind in kinds.registry().values() for life in kind.by_strategy.values()]
+    lifecycles = [kinds.lifecycle(kind, method) for kind in kinds.KINDS for method in ("", *methods.METHODS)]
+    lifecycles += [life for kind in kinds.KINDS.values() for life in kind.by_strategy.values()]
     rules = sorted({rule for life in lifecycles for arrow in life.arrows for rule in arrow.rules})
     trigger_rows = "".join(f"\n| `{trigger}` | {fired_by} |" for trigger, fired_by in FIRED_BY.items())
     rule_rows = "".join(f"\n| `{rule.name}` | {rule.meaning} | {'yes' if rule.only_if_clear else ''} |" for rule in rules)
     parts = [
         _HEAD,
-        *(machine for kind in kinds.registry() for machine in _machines(kind)),
+        *(machine for kind in kinds.KINDS for machine in _machines(kind)),
         f"## Triggers\n\n| trigger | fired by |\n|---|---|{trigger_rows}",
         "## Rules\n\nA rule that connects to the clusters or asks the operator is left out after another one has refused.",
         f"| rule | condition | connects or asks |\n|---|---|---|{rule_rows}",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from pathlib import Path
 from typing import Any
 
 import click
@@ -12,12 +11,9 @@ from portkey_migrate.cli import completion
 from portkey_migrate.errors import Usage
 from portkey_migrate.text.quoting import listed, shell_word
 
+#: As in `moves/kinds.py`, whose import would load all steps and checks.
+KIND_NAMES = ("app", "node", "phase", "task")
 _NAMED = 12  # subjects of the plan, in the error about an unknown one
-
-
-def kind_names() -> tuple[str, ...]:
-    """The kinds of subjects, from the names of their files, because importing them would load the steps and checks."""
-    return tuple(sorted(file.stem for file in (Path(__file__).parents[1] / "kinds").glob("[!_]*.py")))
 
 
 def nearest(word: str, known: list[str]) -> str:
@@ -42,8 +38,8 @@ def parse(typed: Sequence[str], *, everything: bool = False, kind_alone: bool = 
     words = typed[0].split("/", 1) if len(typed) == 1 and "/" in typed[0] else list(typed)
     kind, *names = words
     text = " ".join(typed)
-    if kind not in kind_names():
-        near = nearest(kind, list(kind_names())) or (kind[:-1] if kind[:-1] in kind_names() else "")
+    if kind not in KIND_NAMES:
+        near = nearest(kind, list(KIND_NAMES)) or (kind[:-1] if kind[:-1] in KIND_NAMES else "")
         if near and names:
             meant = f"{near} {shell_word(names[0])}"
             raise Usage(f"there is no kind {kind!r}, did you mean {near}?", hint=f"migrate {_verb()} {meant}")
@@ -52,12 +48,12 @@ def parse(typed: Sequence[str], *, everything: bool = False, kind_alone: bool = 
         if len(words) == 1:
             raise Usage(
                 f"{text!r} is a name without a kind",
-                why=f"a subject is typed KIND NAME or KIND/NAME; the kinds are {', '.join(kind_names())}",
+                why=f"a subject is typed KIND NAME or KIND/NAME; the kinds are {', '.join(KIND_NAMES)}",
                 hint=f"migrate {_verb()} app {shell_word(kind)}",
             )
         raise Usage(
             f"{text!r} is not a subject",
-            why=f"a subject is typed KIND NAME or KIND/NAME; the kinds are {', '.join(kind_names())}",
+            why=f"a subject is typed KIND NAME or KIND/NAME; the kinds are {', '.join(KIND_NAMES)}",
             hint=f"migrate {_verb()} --help",
         )
     if kind_alone and not names:
@@ -89,4 +85,4 @@ def _verb() -> str:
 
 
 def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    return completion.subjects(ctx, kind_names(), incomplete)
+    return completion.subjects(ctx, KIND_NAMES, incomplete)

@@ -5,7 +5,8 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable, Iterator, Mapping
 
-from portkey_migrate import kinds, platforms, recipes
+from portkey_migrate import kinds, platforms
+from portkey_migrate.methods import METHODS
 from portkey_migrate.recipes.apps import all_at_once
 
 _HEAD = """# What `migrate` supports
@@ -25,7 +26,7 @@ def _states(kind: str) -> Iterator[tuple[str, str, str]]:
     """One row, and one more for each method with other states."""
     usual = kinds.lifecycle(kind, "")
     yield f"`{kind}`", ", ".join(usual.states), ", ".join(usual.gates)
-    for method in recipes.methods().values():
+    for method in METHODS.values():
         own = kinds.lifecycle(kind, method.name)
         if method.kind == kind and own.states != usual.states:
             yield f"`{kind}`, method `{method.name}`", ", ".join(own.states), ", ".join(own.gates)
@@ -36,7 +37,7 @@ def _products(found: Mapping[str, type[object]]) -> list[tuple[str, str]]:
 
 
 def page() -> str:
-    methods, products = recipes.methods(), platforms.registry()
+    methods, products = METHODS, platforms.PRODUCTS
     moves = [
         (f"`{method.name}`", method.kind, method.words.get("moves", ""), method.words.get("back", ""))
         for method in methods.values()
@@ -49,8 +50,8 @@ def page() -> str:
         for method in methods.values()
         if method.kind == "task" and "back" in method.words  # the others are the keys `ask`, `done` and `run` of a task
     ]
-    states = [row for kind in kinds.registry() for row in _states(kind)]
-    meanings = [(f"`{name}`", f"`{state}`", meaning) for name, kind in kinds.registry().items() for state, meaning in kind.meanings.items()]
+    states = [row for kind in kinds.KINDS for row in _states(kind)]
+    meanings = [(f"`{name}`", f"`{state}`", meaning) for name, kind in kinds.KINDS.items() for state, meaning in kind.meanings.items()]
     clusters = "The key `{}:` of a cluster in `phases/migration.yaml`."
     parts = [
         _HEAD.strip(),

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from portkey_migrate import kinds, recipes
+from portkey_migrate import kinds, methods
 from portkey_migrate.engine.entry_checks import checks_of
 from portkey_migrate.model import Entry, Task
 
 
 def of_task(task: Entry | None) -> dict[str, Sequence[str]]:
     """The checks in the recipe of a task, under the name of its method. Empty for another kind, and for a method that this version lacks."""
-    if not isinstance(task, Task) or (method := recipes.methods().get(task.method)) is None:
+    if not isinstance(task, Task) or (method := methods.METHODS.get(task.method)) is None:
         return {}
     ids = (id_ for part in kinds.typical_recipe(method, task).values() for item in part for id_ in checks_of(item))
     return {method.name: [*dict.fromkeys(filter(None, ids))]}
@@ -19,5 +19,5 @@ def of_task(task: Entry | None) -> dict[str, Sequence[str]]:
 
 def of_kind(kind: str) -> dict[str, Sequence[str]]:
     """The same for every method of tasks. Empty for another kind."""
-    tasks = [Task(name, name) for name, method in recipes.methods().items() if method.kind == kind == "task"]
+    tasks = [Task(name, name) for name, method in methods.METHODS.items() if method.kind == kind == "task"]
     return {name: ids for task in tasks for name, ids in of_task(task).items()}

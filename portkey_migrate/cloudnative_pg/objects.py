@@ -10,6 +10,8 @@ from portkey_migrate.cluster.operators import REPLICA_LABEL
 from portkey_migrate.model import Fields, escape_key, matches, value_at
 from portkey_migrate.model.changes import split_path
 
+SYSTEM = "cloudnative-pg"
+
 Object = Mapping[str, Any]
 
 CONTAINER, PORT = "postgres", 5432

@@ -6,8 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from portkey_migrate.apps.pod_problems import explain
-from portkey_migrate.cloudnative_pg.objects import OF_CLUSTER, Object, has_failed, is_replica
-from portkey_migrate.cloudnative_pg.system import SYSTEM
+from portkey_migrate.cloudnative_pg.objects import OF_CLUSTER, SYSTEM, Object, has_failed, is_replica
 from portkey_migrate.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.cluster.operators import is_owned, is_primary_pod
 from portkey_migrate.errors import Unreachable

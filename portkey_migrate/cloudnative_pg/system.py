@@ -22,7 +22,7 @@ from itertools import count
 from typing import Any
 
 from portkey_migrate.cloudnative_pg import objects
-from portkey_migrate.cloudnative_pg.objects import CONTAINER, FOLLOWS, OF_CLUSTER, PAUSED, REFUSES_CLIENTS, Object
+from portkey_migrate.cloudnative_pg.objects import CONTAINER, FOLLOWS, OF_CLUSTER, PAUSED, REFUSES_CLIENTS, SYSTEM, Object
 from portkey_migrate.cloudnative_pg.room import RoomTrial, trial_pod
 from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.cluster.operators import POSTGRES_CLUSTER, REPLICA_LABEL, is_owned
@@ -33,7 +33,7 @@ from portkey_migrate.ports import Clock, RunCommand, System
 from portkey_migrate.text.quoting import visible
 from portkey_migrate.volumes.helper_pods import HelperPods, part
 
-SYSTEM, REPLICA, PROMOTION, ADMISSION, SHUTDOWN, RELEASE = "cloudnative-pg", "Replica", "Promotion", "Admission", "Shutdown", "Release"
+REPLICA, PROMOTION, ADMISSION, SHUTDOWN, RELEASE = "Replica", "Promotion", "Admission", "Shutdown", "Release"
 DONE: Fields = {"done": True}
 _RETAINED: Fields = {"spec.persistentVolumeReclaimPolicy": "Retain"}
 _TIMEOUT, _CHECKPOINT_TIMEOUT = 30.0, 600.0  # seconds

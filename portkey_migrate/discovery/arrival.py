@@ -10,8 +10,8 @@ from typing import Any
 
 from portkey_migrate.apps.images import digest
 from portkey_migrate.cluster.workloads import BUILT_IN, containers_of, pod_spec
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.model import AppInventory, Member, value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.steps.object_rules import cleaned, comparable, rule_of
 
 _RELEASE = r"metadata.annotations.meta\.helm\.sh/release-name"

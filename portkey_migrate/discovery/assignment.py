@@ -16,12 +16,13 @@ from portkey_migrate.cluster.workloads import PROMETHEUS
 from portkey_migrate.discovery.deployers import DEPLOYER_KINDS, Deployers
 from portkey_migrate.discovery.grouping import Grouping
 from portkey_migrate.discovery.object_index import CLAIM, Object, ObjectIndex, Pods
-from portkey_migrate.discovery.objects import ClusterObjects, ObjectKey
+from portkey_migrate.discovery.objects import ClusterObjects
 from portkey_migrate.discovery.ownership import LEFT_BEHIND, NOBODY, PLATFORM, Ownership
 from portkey_migrate.discovery.platform_parts import platform_workloads
 from portkey_migrate.discovery.references import References
 from portkey_migrate.discovery.selection import Problem, Selecting, Selection
 from portkey_migrate.model import Plan, value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.steps.object_rules import is_untouched_account
 
 __all__ = ["AssignedApp", "Assignment", "Category", "Place", "Pods", "Problem", "assign", "propose"]

@@ -14,7 +14,7 @@ from portkey_migrate.cluster.workloads import BUILT_IN, WORKLOADS
 from portkey_migrate.discovery.assignment import Assignment, assign
 from portkey_migrate.discovery.fences import with_fences
 from portkey_migrate.discovery.hosts import read_hosts
-from portkey_migrate.discovery.objects import ClusterObjects, ObjectKey, read_cluster
+from portkey_migrate.discovery.objects import ClusterObjects, read_cluster
 from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.relays import read_relays, service_selects
@@ -23,6 +23,7 @@ from portkey_migrate.discovery.workloads import Workload, members_of, read_workl
 from portkey_migrate.errors import Blocked, NotServed, Refused
 from portkey_migrate.model import App, AppInventory, Host, Ref, Selector, matches
 from portkey_migrate.model.inventory import BY_POLICY, NO_FENCE, Adoption
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.relays import BY_RELAYS, Relay
 from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.text.quoting import listed

@@ -9,10 +9,10 @@ from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import ACCOUNT_TOKEN
 from portkey_migrate.cluster.workloads import REPLICAS, workload_kind
 from portkey_migrate.discovery.arrival import version_of
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.reading import read_assignment, require_all_kinds
 from portkey_migrate.errors import NotServed
 from portkey_migrate.model import AppInventory, value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.tasks import ALL_AT_ONCE
 from portkey_migrate.steps.copied_object import CopyObject
 from portkey_migrate.steps.object_rules import cleaned, comparable, rule_of

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.steps.object_rules import is_unknown
 
 

@@ -6,8 +6,8 @@ import re
 from collections.abc import Hashable, Iterator
 
 from portkey_migrate.discovery.object_index import Object, ObjectIndex, annotations_of, labels_of
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.model import value_at
+from portkey_migrate.model.object_key import ObjectKey
 
 K3S_CHART = "HelmChart.helm.cattle.io"
 DEPLOYER_KINDS = ("Kustomization", "Application", "HelmRelease", K3S_CHART)

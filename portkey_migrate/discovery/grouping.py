@@ -10,11 +10,11 @@ from typing import TypeVar
 from portkey_migrate.apps.routes import ANY_HOST, ROUTE_KINDS, rules_of
 from portkey_migrate.discovery.deployers import Deployers
 from portkey_migrate.discovery.object_index import CLAIM, CONTROLLERS, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.platform_parts import image_name
 from portkey_migrate.discovery.references import References
 from portkey_migrate.discovery.ways import Ways
 from portkey_migrate.model import value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.ways import REMOUNT
 from portkey_migrate.nodes.machine_data import data_folders
 from portkey_migrate.plan.secrets import is_secret_key

@@ -12,10 +12,10 @@ from portkey_migrate.apps.routes import ANY_HOST, ROUTE_KINDS, Backend, RouteRul
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import is_off
 from portkey_migrate.discovery.assignment import Assignment
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.workloads import Workload, selects
 from portkey_migrate.model import App, Host, value_at
 from portkey_migrate.model.inventory import HTTP
+from portkey_migrate.model.object_key import ObjectKey
 
 
 def read_hosts(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context) -> tuple[Host, ...]:

@@ -10,10 +10,10 @@ from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.databases import engine_of
 from portkey_migrate.discovery.mounts import pod_specs, volume_of
 from portkey_migrate.discovery.object_index import CLAIM, Object
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.operators import replicated_claims
 from portkey_migrate.discovery.ways import Ways, storage_of
 from portkey_migrate.model import value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.ways import COPY, REBIND
 from portkey_migrate.nodes.machine_data import data_folders, only_node, single_files
 from portkey_migrate.volumes.nfs import overlap, share_of, shares_of_pod

@@ -8,10 +8,10 @@ from typing import Any, NamedTuple
 from portkey_migrate.cluster.workloads import WORKLOADS
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.object_index import CLAIM, Object
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.operators import replicated_claims
 from portkey_migrate.discovery.ways import HOST_PATH, NFS, SMB, Ways, storage_of
 from portkey_migrate.model import Plan, value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.ways import COPY, EXPORT, LEFT_BEHIND, OPERATOR, REMOUNT, REPLICATE, VolumeSettings
 from portkey_migrate.nodes.machine_data import HOST_PATHS, data_folders, folders_left_behind, only_node
 from portkey_migrate.volumes.nfs import is_smb, share_of

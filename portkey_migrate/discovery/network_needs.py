@@ -11,9 +11,9 @@ from portkey_migrate.apps.address_pools import ipv4_network
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.workloads import containers_of
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.model import value_at
 from portkey_migrate.model.inventory import TCP, NetworkNeeds
+from portkey_migrate.model.object_key import ObjectKey
 
 _ADDRESS = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?:/\d{1,2}(?!\d))?(?!\.?\w)")
 _API_SERVER = ObjectKey("Service", "default", "kubernetes")

@@ -11,8 +11,9 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.cluster.names import MADE_BY
 from portkey_migrate.cluster.workloads import WORKLOADS, owner_of
-from portkey_migrate.discovery.objects import ClusterObjects, ObjectKey
+from portkey_migrate.discovery.objects import ClusterObjects
 from portkey_migrate.model import value_at
+from portkey_migrate.model.object_key import ObjectKey
 
 Object = Mapping[str, Any]
 

@@ -13,7 +13,6 @@ if TYPE_CHECKING:
     from portkey_migrate.cluster.context import Context
     from portkey_migrate.ports import System
 
-__all__ = ["ClusterObjects", "Manifest", "ObjectKey", "read_cluster", "read_objects"]
 
 Manifest = Mapping[str, Any]
 

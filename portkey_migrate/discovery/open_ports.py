@@ -8,10 +8,10 @@ from portkey_migrate.apps.address_pools import LOAD_BALANCERS, Pool, pools_of, u
 from portkey_migrate.apps.ingress_address import published_addresses
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.assignment import Assignment
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.workloads import Workload, selects
 from portkey_migrate.model import App, OpenPort, value_at
 from portkey_migrate.model.inventory import TCP
+from portkey_migrate.model.object_key import ObjectKey
 
 
 def read_open_ports(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context) -> tuple[OpenPort, ...]:

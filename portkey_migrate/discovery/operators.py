@@ -12,11 +12,11 @@ from portkey_migrate.cluster.operators import POSTGRES_CLUSTER
 from portkey_migrate.cluster.workloads import is_off, node_folders
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.object_index import CLAIM
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.workloads import Workload
 from portkey_migrate.model import App, AppInventory, Database, value_at
 from portkey_migrate.model.inventory import ReplicatedCluster
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.relays import Relay, RelayPort
 from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.text.quoting import shell_line

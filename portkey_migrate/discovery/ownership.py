@@ -12,10 +12,10 @@ from portkey_migrate.apps.routes import ROUTE_KINDS, other_backends, rules_of
 from portkey_migrate.cluster.workloads import PROMETHEUS
 from portkey_migrate.discovery.deployers import DEPLOYER_KINDS, INSTANCE, Deployers
 from portkey_migrate.discovery.object_index import CLAIM, ObjectIndex, is_common_namespace, labels_of, prefixes, short_kind
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.platform_parts import is_platform_object
 from portkey_migrate.discovery.references import POD_SELECTORS, References
 from portkey_migrate.model import value_at
+from portkey_migrate.model.object_key import ObjectKey
 
 #: Users that are no apps. The name of an app cannot contain a colon.
 PLATFORM, LEFT_BEHIND, NOBODY = ":platform", ":left-behind", ":unassigned"

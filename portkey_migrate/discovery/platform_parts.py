@@ -13,9 +13,9 @@ from portkey_migrate.apps.routes import ROUTE_KINDS
 from portkey_migrate.cluster.workloads import PROMETHEUS
 from portkey_migrate.discovery.deployers import Deployers
 from portkey_migrate.discovery.object_index import CLAIM, CONTROLLERS, ObjectIndex, Pods, annotations_of, labels_of, prefixes, short_kind
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.references import References
 from portkey_migrate.model import value_at
+from portkey_migrate.model.object_key import ObjectKey
 
 #: Each product with the ends of its images' names. A pattern matches whole parts of the path, so `reflector` is not `mdns-reflector`.
 PRODUCTS: Mapping[str, str] = {

@@ -8,9 +8,10 @@ from dataclasses import replace
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.assignment import Assignment, assign
 from portkey_migrate.discovery.object_index import CLAIM
-from portkey_migrate.discovery.objects import ObjectKey, read_cluster
+from portkey_migrate.discovery.objects import read_cluster
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, AppInventory, Cluster, Plan
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.text.quoting import listed
 
 

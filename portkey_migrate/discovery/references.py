@@ -14,9 +14,9 @@ from typing import Any
 from portkey_migrate.apps.routes import GATEWAY_API, OF_TRAEFIK, ROUTE_KINDS, TRAEFIK_GROUPS, other_backends, parts_of, rules_of
 from portkey_migrate.cluster.workloads import containers_of
 from portkey_migrate.discovery.object_index import CLAIM, LabelIndex, Object, ObjectIndex, annotations_of, labels_of, short_kind
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.model import value_at
 from portkey_migrate.model.kind_names import kind_name
+from portkey_migrate.model.object_key import ObjectKey
 
 #: Kinds that select Pods of their namespace, with the path of their LabelSelector.
 POD_SELECTORS = {

@@ -15,10 +15,10 @@ from portkey_migrate.cluster.drained_pods import selects_labels
 from portkey_migrate.cluster.names import own_name
 from portkey_migrate.cluster.workloads import containers_of, pod_labels, pod_template_labels, workload_kind
 from portkey_migrate.discovery.assignment import Assignment
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.operators import selected_groups
 from portkey_migrate.discovery.workloads import Workload
 from portkey_migrate.model import value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.relays import OF_ONE_POD, Relay, RelayPort
 
 _POD_NAME, _POD_INDEX = OF_ONE_POD

@@ -9,9 +9,9 @@ from portkey_migrate.cluster.workloads import (
     containers_of,
 )
 from portkey_migrate.discovery.assignment import Assignment
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.workloads import Workload
 from portkey_migrate.model import value_at
+from portkey_migrate.model.object_key import ObjectKey
 
 _ACCOUNT = r"metadata.annotations.kubernetes\.io/service-account\.name"
 

@@ -9,8 +9,8 @@ from typing import NamedTuple
 from portkey_migrate.cluster.names import ARGOCD, FLUX
 from portkey_migrate.discovery.deployers import kustomization_contents
 from portkey_migrate.discovery.object_index import CONTROLLERS, LabelIndex, ObjectIndex, is_common_namespace, labels_of, short_kind
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.model import App, Selector, value_at
+from portkey_migrate.model.object_key import ObjectKey
 
 #: The kinds that an app has without `select` and `members`. Plans rely on exactly these.
 _BY_DEFAULT = ("Deployment", "StatefulSet", "CronJob")

@@ -17,12 +17,12 @@ from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.cluster.relay_names import RELAY_LABEL, RELAY_STATE_LABEL, STAND_IN_FIELD, is_relay, relay_name
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.object_index import labels_of
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.discovery.relays import read_relays
 from portkey_migrate.discovery.workloads import read_workloads
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, AppInventory, CalledService, Ref, value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.relays import Relay
 from portkey_migrate.model.stand_ins import AppStandIn
 from portkey_migrate.steps import Step

@@ -7,6 +7,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
+from portkey_migrate import stored_items
 from portkey_migrate.apps.fence_policy import BINDING, POLICY
 from portkey_migrate.cluster.context import Context, begun_apps
 from portkey_migrate.cluster.names import MADE_BY_FIELD, fence_label, lineage_of
@@ -17,7 +18,7 @@ from portkey_migrate.journal.rows import Row
 from portkey_migrate.model import Ref, value_at
 from portkey_migrate.model.results import LEFTOVER
 from portkey_migrate.rerouting import calls, ingress_nginx, traefik
-from portkey_migrate.steps import Step, items
+from portkey_migrate.steps import Step
 from portkey_migrate.steps.beside_relays import BridgeToRelay
 from portkey_migrate.steps.copy import CopyVolume
 from portkey_migrate.steps.database import TryDump
@@ -45,7 +46,7 @@ def sent_steps(context: Context) -> list[tuple[Step, Row]]:
     """Each step that any move or rollback has attempted, the oldest first."""
 
     def read() -> list[tuple[Step, Row]]:
-        return [(item, row) for row in context.sent_rows() if isinstance(item := items.from_data(row.item), Step)]
+        return [(item, row) for row in context.sent_rows() if isinstance(item := stored_items.from_data(row.item), Step)]
 
     return context.remembered("sent steps", read)
 

@@ -13,12 +13,12 @@ from portkey_migrate.discovery.databases import read_databases
 from portkey_migrate.discovery.mounts import volume_of
 from portkey_migrate.discovery.node_folders import read_node_folders
 from portkey_migrate.discovery.object_index import CLAIM
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.operators import replicated_claims
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.discovery.ways import Ways, rbd_image_of, storage_of, way_without_copy
 from portkey_migrate.discovery.workloads import Workload, claims_of
 from portkey_migrate.model import App, Volume, value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.tasks import ALL_AT_ONCE
 from portkey_migrate.model.ways import COPY, EXPORT, REBIND, VolumeSettings
 from portkey_migrate.volumes.nfs import overlap, share_of, shares_of_pod

@@ -21,9 +21,9 @@ from portkey_migrate.cluster.workloads import (
 )
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.object_index import labels_of
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.refusal import refuse
 from portkey_migrate.model import App, Fields, Member, value_at
+from portkey_migrate.model.object_key import ObjectKey
 
 
 class Workload(NamedTuple):

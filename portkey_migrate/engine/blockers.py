@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from portkey_migrate import checks, kinds
+from portkey_migrate import kinds, registry
 from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.engine.entry_checks import run_checks
 from portkey_migrate.errors import Blocked
@@ -49,7 +49,7 @@ def _of_app(subjects: Subjects, app: Subject) -> list[CheckRecord]:
         method.forward(subjects.entry(app), context.subject_inventory)
     except Blocked as error:
         return [refusal(subjects, app, error)]
-    lasting = [check for check in map(checks.by_id, _LASTING) if not check.data or method.guarantee.data in check.data]
+    lasting = [check for check in map(registry.check_by_id, _LASTING) if not check.data or method.guarantee.data in check.data]
     return [record for record in run_checks(context, app.id, lasting, lambda _: None) if not record.result.passes]
 
 

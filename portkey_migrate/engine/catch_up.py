@@ -17,7 +17,7 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from portkey_migrate import kinds
+from portkey_migrate import kinds, stored_items
 from portkey_migrate.cluster.names import FENCE, MADE_BY_FIELD, fence_label, has_annotations, key_prefix, of_app, own_name
 from portkey_migrate.engine.copies_back import copy_back
 from portkey_migrate.engine.forecast import Ahead, items_ahead
@@ -58,7 +58,7 @@ class _Item:
 
     @property
     def effect(self) -> str:
-        return items.effect_of(self.ahead.item)
+        return stored_items.effect_of(self.ahead.item)
 
     @property
     def change(self) -> Change | None:

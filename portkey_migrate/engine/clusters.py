@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate import checks, kinds
+from portkey_migrate import kinds, registry
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.triggers.without_steps import Reset
 from portkey_migrate.errors import SAFE_UNCHANGED, Blocked, MigrateError, Usage, WrongCluster
@@ -95,7 +95,7 @@ class Clusters:
 
     def _pin(self, systems: Mapping[str, System], identity: Identity, why: str, command: str, *, replace: bool = False) -> str:
         """Checks that the clusters are K3s and Talos, asks the operator to confirm them with the plan's name, and pins them."""
-        check = checks.by_id("clusters-are-different")
+        check = registry.check_by_id("clusters-are-different")
         result = check.run(Context("", "", self.ports.clock, systems, self.ports.transport.fetch, self.ports.run, identity=identity, plan=self.plan))
         if not result.passes:
             raise Blocked(f"{check.id}: {result.message}", why=result.fix, hint="migrate preflight", check=check.id, result=result)

@@ -6,25 +6,25 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from portkey_migrate import stored_items
 from portkey_migrate.journal.rows import NewRow, Row
-from portkey_migrate.steps import items
 from portkey_migrate.steps.copy import NO_ROOM_TO_KEEP, CopyVolume
 from portkey_migrate.steps.postgres_cluster import AdmitClients, OfCluster, Promote, StopWrites
 
 if TYPE_CHECKING:
     from portkey_migrate.errors import MigrateError
-    from portkey_migrate.journal import Journal
+    from portkey_migrate.journal.writer import Journal
 
 
 def copy_back(row: Row | NewRow) -> CopyVolume | None:
     """The step of a row, if it copies a volume from Talos to K3s."""
-    item = items.from_data(row.item)
+    item = stored_items.from_data(row.item)
     return item if isinstance(item, CopyVolume) and item.copies_back else None
 
 
 def replication_back(row: Row | NewRow) -> OfCluster | None:
     """The step of a row, if it brings the transactions of a cluster of CloudNativePG from Talos to K3s."""
-    item = items.from_data(row.item)
+    item = stored_items.from_data(row.item)
     return item if isinstance(item, OfCluster) and item.copies_back else None
 
 
@@ -36,7 +36,7 @@ def lacks_room_to_keep(error: MigrateError) -> bool:
 
 def overwriting(rows: Sequence[NewRow]) -> list[NewRow]:
     """The rows of a rollback whose copies back save nothing."""
-    return [row if (step := copy_back(row)) is None else replace(row, item=items.to_data(replace(step, overwrites=True))) for row in rows]
+    return [row if (step := copy_back(row)) is None else replace(row, item=stored_items.to_data(replace(step, overwrites=True))) for row in rows]
 
 
 def without_returned_clusters(rows: Sequence[NewRow], earlier: Sequence[Row]) -> list[NewRow]:
@@ -66,7 +66,7 @@ def without_copies(rows: Sequence[NewRow], earlier: Sequence[Row]) -> list[NewRo
         if step is None:
             out += [] if replication_back(row) else [row]
         elif step.effect and (step.namespace, step.claim) in begun:
-            out += [NewRow(other.name, items.to_data(other)) for other in step.replacement()]
+            out += [NewRow(other.name, stored_items.to_data(other)) for other in step.replacement()]
     return out
 
 
@@ -80,10 +80,10 @@ def target_has_writes(journal: Journal, subject_id: str, first_state: str) -> bo
             if (
                 row.done_at is not None
                 and str(row.item.get("effect")).startswith("copies:")
-                and isinstance(step := items.from_data(row.item), CopyVolume)
+                and isinstance(step := stored_items.from_data(row.item), CopyVolume)
             ):
                 (not_returned.discard if step.copies_back else not_returned.add)((step.namespace, step.claim))
-            if row.attempt and isinstance(step := items.from_data(row.item), (Promote, AdmitClients, StopWrites)) and step.side == "target":
+            if row.attempt and isinstance(step := stored_items.from_data(row.item), (Promote, AdmitClients, StopWrites)) and step.side == "target":
                 if isinstance(step, Promote) and step.refuses_clients:
                     continue
                 is_returned = isinstance(step, StopWrites) and row.done_at is not None

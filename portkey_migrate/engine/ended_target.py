@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from portkey_migrate import stored_items
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.postponed_rows import needs_talos
 from portkey_migrate.journal.rows import Row
@@ -18,6 +19,6 @@ def target_has_ended(context: Context) -> bool:
 
 def ends_with_target(row: Row, context: Context) -> bool:
     """Whether a row needs Talos, or runs a command of the plan on it."""
-    item = items.from_data(row.item)
+    item = stored_items.from_data(row.item)
     commands = items.step_of(item).commands(row.change) if isinstance(item, (Step, Undo)) else ()
     return any("{target}" in word for command in commands for word in command.words) or needs_talos(row, context)

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from portkey_migrate import stored_items
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import has_annotations, key_prefix
 from portkey_migrate.engine.rollback_recipes import row_names
@@ -35,7 +36,7 @@ def items_ahead(subjects: Subjects, subject: Subject) -> Iterator[Ahead]:
         return
     state = subject.state
     if open_ is not None:
-        yield from (Ahead(open_.reaches, row.name, items.from_data(row.item), row) for row in subjects.journal.rows(open_.id))
+        yield from (Ahead(open_.reaches, row.name, stored_items.from_data(row.item), row) for row in subjects.journal.rows(open_.id))
         state = open_.reaches
     goal, recipe = life.next_gate(subject.state) or state, subjects.method(subject).forward(subjects.entry(subject), inventory)
     for later in life.states[life.states.index(state) + 1 : life.states.index(goal) + 1]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate import recipes
+from portkey_migrate import methods
 from portkey_migrate.engine.rollback_recipes import RollbackRecipe
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.errors import MigrateError
@@ -26,7 +26,7 @@ def _fitting_recipe(subjects: Subjects, subject: Subject) -> RollbackRecipe | No
     """None if the plan no longer describes what was done. A stored recipe is final, but a plan can be corrected before the next command."""
     if subject.state in subjects.full_lifecycle(subject).one_way:
         return None
-    method, entry = recipes.method_for(subjects.recorded_method(subject), subject.strategy), subjects.entry(subject)
+    method, entry = methods.method_for(subjects.recorded_method(subject), subject.strategy), subjects.entry(subject)
     if method is None or not (subjects.plan.method_of(subject.id) == method.name or isinstance(entry, App)):  # an app has its inventory
         return None
     recipe = RollbackRecipe.of(method, entry, subjects.inventory(subject))

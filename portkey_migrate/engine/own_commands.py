@@ -14,7 +14,7 @@ from portkey_migrate.text.quoting import shell_line
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.events import EventHandler
-    from portkey_migrate.journal import Journal
+    from portkey_migrate.journal.writer import Journal
     from portkey_migrate.ports import OperatorPrompt
 
 _SHORT = 12  # characters of a digest that the operator has to copy for `--confirm`

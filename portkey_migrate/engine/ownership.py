@@ -17,8 +17,8 @@ from portkey_migrate.model.results import LEFTOVER, CheckResult, warn
 
 if TYPE_CHECKING:
     from portkey_migrate.cluster.context import Context
-    from portkey_migrate.journal import Journal
     from portkey_migrate.journal.rows import NewRow, Row
+    from portkey_migrate.journal.writer import Journal
 
 #: A uid that no object has. It stands for "no object of ours has this name".
 NO_UID = "none"

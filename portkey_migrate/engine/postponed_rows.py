@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from portkey_migrate import checks
+from portkey_migrate import registry, stored_items
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.journal.rows import NewRow, Row
@@ -20,7 +20,7 @@ from portkey_migrate.steps.items import Check, Undo
 from portkey_migrate.volumes import copies
 
 if TYPE_CHECKING:
-    from portkey_migrate.journal import Journal
+    from portkey_migrate.journal.writer import Journal
 
 #: `Transition.why` of the rollback that runs them.
 COMPLETES = "completes the rollback that was made while Talos was off"
@@ -38,15 +38,15 @@ def needs_machine(row: Row | NewRow, context: Context) -> bool:
 
 def needs_talos(row: Row | NewRow, context: Context) -> bool:
     """Whether a row needs that machine, or the API server of Talos."""
-    item, ref = items.from_data(row.item), _object(row, context)
+    item, ref = stored_items.from_data(row.item), _object(row, context)
     if isinstance(item, Check):
-        return "target" in checks.by_id(item.check).reads
+        return "target" in registry.check_by_id(item.check).reads
     return (ref is not None and ref.system == "target") or needs_machine(row, context)
 
 
 def waits_for_talos(row: Row | NewRow, context: Context) -> bool:
     """Whether a rollback without Talos postpones a row: it needs Talos, or must not run before the rows that do."""
-    item = items.from_data(row.item)
+    item = stored_items.from_data(row.item)
     return needs_talos(row, context) or (isinstance(item, (Step, Undo)) and items.step_of(item).needs_target)
 
 
@@ -62,11 +62,11 @@ def is_postponed(row: Row | NewRow) -> bool:
 def rows_to_complete(journal: Journal, subject_id: str) -> list[NewRow]:
     """The rows that the latest transition of a subject has postponed."""
     rows = [row for transition in journal.transitions(subject_id)[-1:] if transition.outcome == "done" for row in journal.rows(transition.id)]
-    return [NewRow(row.name, items.to_data(items.from_data(row.item)), row.change, row.undoes) for row in rows if is_postponed(row)]
+    return [NewRow(row.name, stored_items.to_data(stored_items.from_data(row.item)), row.change, row.undoes) for row in rows if is_postponed(row)]
 
 
 def _object(row: Row | NewRow, context: Context) -> Ref | None:
-    item = items.from_data(row.item)
+    item = stored_items.from_data(row.item)
     if row.change is not None:
         return row.change.ref
     try:

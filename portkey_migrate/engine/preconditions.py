@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import takewhile
 
-from portkey_migrate import checks, kinds
+from portkey_migrate import kinds, registry
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine import written
 from portkey_migrate.engine.deleted_machines import data_lost_with_vm
@@ -159,7 +159,7 @@ class Preconditions:
 
     def refuse_unready_source(self, subject: Subject, context: Context) -> str:
         """Refuses a rollback if K3s cannot take the app back. Returns what was checked."""
-        result = checks.by_id("rollback-is-possible").run(context.refresh())
+        result = registry.check_by_id("rollback-is-possible").run(context.refresh())
         if not result.passes:
             what, hint = f"rollback-is-possible: {result.message}", f"migrate preflight {subject.id}"
             raise Blocked(what, why=result.fix, hint=hint, check="rollback-is-possible", result=result)

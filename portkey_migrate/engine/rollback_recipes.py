@@ -11,11 +11,12 @@ from dataclasses import asdict, dataclass, fields, replace
 from functools import cached_property, lru_cache
 from typing import Any
 
+from portkey_migrate import stored_items
 from portkey_migrate.journal import formats
 from portkey_migrate.journal.rows import Row
 from portkey_migrate.model import Entry, Inventory, stored_values
 from portkey_migrate.recipes import Method
-from portkey_migrate.steps import Step, items
+from portkey_migrate.steps import Step
 from portkey_migrate.steps.items import Item, Recipe, Undo
 from portkey_migrate.steps.stand_ins import is_stand_in
 
@@ -40,7 +41,7 @@ class RollbackRecipe:
         return cls(
             {name: getattr(method, name) for name in _SETTINGS} | {"guarantee": asdict(method.guarantee)},
             list(forward),
-            {state: [formats.stamped(items.to_data(item)) for item in part] for state, part in back.items()},
+            {state: [formats.stamped(stored_items.to_data(item)) for item in part] for state, part in back.items()},
             {state: sorted(names) for state, names in undone.items()},
             {state: sorted(steps - names) for state, names in undone.items()},
         )
@@ -50,7 +51,7 @@ class RollbackRecipe:
 
     @cached_property
     def items(self) -> Recipe:
-        return {state: [items.from_data(formats.converted("item", item)) for item in part] for state, part in self.back.items()}
+        return {state: [stored_items.from_data(formats.converted("item", item)) for item in part] for state, part in self.back.items()}
 
     def unknown_undos(self, state: str, rows: Iterable[Row]) -> list[Row]:
         """The rows with a recorded undo that a rollback to `state` neither undoes nor declares as skipped."""

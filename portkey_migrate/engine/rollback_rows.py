@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 
-from portkey_migrate import recipes
+from portkey_migrate import recipes, stored_items
 from portkey_migrate.engine.copies_back import has_attempt
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
@@ -19,19 +19,19 @@ from portkey_migrate.steps.stand_ins import RemoveStandIns
 
 def is_switchover(row: Row | NewRow) -> bool:
     """Whether new writes may land on the target from the first attempt of this row."""
-    item = items.from_data(row.item)
+    item = stored_items.from_data(row.item)
     return isinstance(item, Step) and item.switchover
 
 
 def step_without_undo(rows: Iterable[Row]) -> str:
     """The name of an attempted step that cannot be undone, or ""."""
-    steps = ((row, items.from_data(row.item)) for row in rows if row.attempt)
+    steps = ((row, stored_items.from_data(row.item)) for row in rows if row.attempt)
     return next((row.name for row, item in steps if isinstance(item, Step) and item.one_way), "")
 
 
 def staying_steps(rows: Iterable[Row]) -> list[str]:
     """The names of attempted steps whose result a rollback leaves in place."""
-    steps = ((row, items.from_data(row.item)) for row in rows if row.attempt)
+    steps = ((row, stored_items.from_data(row.item)) for row in rows if row.attempt)
     return [row.name for row, item in steps if isinstance(item, Step) and item.stays]
 
 
@@ -82,7 +82,7 @@ def rollback_rows(
         if isinstance(item, Undo):
             out += _undos_of(item, [*_rows_of(item.step.name, started_rows), *others.get(item.step.name, ())])
         else:
-            out.append(NewRow(item.name, items.to_data(item)))
+            out.append(NewRow(item.name, stored_items.to_data(item)))
     return out, min((transition.id for transition, _ in started_rows), default=None)
 
 
@@ -99,7 +99,7 @@ def _with_stand_ins(
 def _with_removal(back: Sequence[Item], stand_ins: Sequence[Row]) -> list[Item]:
     """Puts the undos of the stand-ins in the place of `RemoveStandIns`. The recipe itself deletes the namespaces of its own app."""
     own = {item.step.name for item in back if isinstance(item, Undo)}
-    steps = {row.name: step for row in stand_ins if row.name not in own and isinstance(step := items.from_data(row.item), Step)}.values()
+    steps = {row.name: step for row in stand_ins if row.name not in own and isinstance(step := stored_items.from_data(row.item), Step)}.values()
     removal = items.undo(step for step in steps if not isinstance(step, MakeNamespace))
     removal += [item for step in steps if isinstance(step, MakeNamespace) for item in delete_namespace(step.namespace)]
     return [part for item in back for part in (removal if isinstance(item, RemoveStandIns) else [item])]
@@ -116,7 +116,7 @@ def _undos_of(item: Undo, changed: Iterable[Row]) -> list[NewRow]:
     rows = sorted(changed, key=lambda row: (row.change is not None and row.change.call == "create", -row.transition))
     undos = [(row, change) for row in rows for change in row.undo]
     names = [f"{item.name}#{n}" for n in range(1, len(undos) + 1)] if len(undos) > 1 else [item.name]
-    return [NewRow(name, items.to_data(item), change, (row.transition, row.n)) for name, (row, change) in zip(names, undos, strict=False)]
+    return [NewRow(name, stored_items.to_data(item), change, (row.transition, row.n)) for name, (row, change) in zip(names, undos, strict=False)]
 
 
 def _object(row: Row) -> Ref | None:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from portkey_migrate import checks
+from portkey_migrate import registry, stored_items
 from portkey_migrate.engine.copies_back import replication_back
-from portkey_migrate.steps import Step, items
+from portkey_migrate.steps import Step
 from portkey_migrate.steps.items import Check, Undo
 from portkey_migrate.text.quoting import markdown, shell_line
 
@@ -39,9 +39,9 @@ def text(
     if not rows:
         lines.append("There is nothing to undo.")
     for n, row in enumerate(rows, 1):
-        item = items.from_data(row.item)
+        item = stored_items.from_data(row.item)
         if isinstance(item, Check):
-            lines += [f"{n}. Check: {checks.by_id(item.check).summary} (`{item.check}`)", ""]
+            lines += [f"{n}. Check: {registry.check_by_id(item.check).summary} (`{item.check}`)", ""]
             continue
         change = row.change or (item.manual_change(recorded_changes) if isinstance(item, Step) else None)
         if change is None:
@@ -49,9 +49,9 @@ def text(
             continue
         lines += [f"{n}. {markdown(f'{row.name}: {change.ref}')}", ""]
         for check in item.required_checks if isinstance(item, Undo) else ():
-            lines += [f"   First check: {checks.by_id(check).summary} (`{check}`)", ""]
+            lines += [f"   First check: {registry.check_by_id(check).summary} (`{check}`)", ""]
         for check in item.only_if if isinstance(item, Undo) else ():
-            lines += [f"   Only if this is true, else leave the object in place: {checks.by_id(check).summary} (`{check}`)", ""]
+            lines += [f"   Only if this is true, else leave the object in place: {registry.check_by_id(check).summary} (`{check}`)", ""]
         step = item.step if isinstance(item, Undo) else item
         if isinstance(item, Undo) and item.step.shared:
             lines += ["   Leave this step out if another app that has begun its move needs the same object.", ""]

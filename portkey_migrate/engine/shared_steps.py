@@ -12,19 +12,20 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from portkey_migrate import stored_items
 from portkey_migrate.engine.waiting import POLL_INTERVAL
 from portkey_migrate.journal.to_undo import in_effect, transitions_to_undo
 from portkey_migrate.model import Ref
 from portkey_migrate.model.relays import BY_RELAYS
 from portkey_migrate.model.results import CheckResult, skip
-from portkey_migrate.steps import Step, items
+from portkey_migrate.steps import Step
 from portkey_migrate.steps.namespace import MakeNamespace
 from portkey_migrate.steps.stand_ins import is_stand_in
 from portkey_migrate.text.quoting import listed
 
 if TYPE_CHECKING:
-    from portkey_migrate.journal import Journal
     from portkey_migrate.journal.rows import Row, Subject, Transition
+    from portkey_migrate.journal.writer import Journal
     from portkey_migrate.model import Change
     from portkey_migrate.ports import Clock
 
@@ -138,7 +139,7 @@ class SharedSteps:
 
 
 def _is_shared(row: Row) -> bool:
-    item = items.from_data(row.item)
+    item = stored_items.from_data(row.item)
     return isinstance(item, Step) and item.shared
 
 
@@ -150,6 +151,6 @@ def _is_undo_of(row: Row, held: Row) -> bool:
     """Whether a row has the undo for a held step: it is the same step, or it has created an object that the held step could have created."""
     if held.change is None or not _changes(row, held.change.ref):
         return False
-    step = items.from_data(held.item)
+    step = stored_items.from_data(held.item)
     may_delete = isinstance(step, Step) and "delete" in step.verbs
     return row.name == held.name or (may_delete and any(undo.call == "delete" for undo in row.undo))

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate import checks, kinds, platforms, recipes
+from portkey_migrate import kinds, methods, platforms, registry, stored_items
 from portkey_migrate.apps.node_liveness import KEPT_OBSERVATIONS
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.shared_context import sharing
@@ -31,7 +31,7 @@ from portkey_migrate.steps import items
 
 if TYPE_CHECKING:
     from portkey_migrate.engine.hooks import StoresCopies
-    from portkey_migrate.journal import Journal
+    from portkey_migrate.journal.writer import Journal
     from portkey_migrate.ports import Ports, System
 
 
@@ -80,7 +80,7 @@ class Subjects:
     def method(self, subject: Subject) -> Method:
         """The method of a subject. One that was begun has the rollback that its move has stored."""
         if (stored := self.rollback_recipe(subject)) is not None:
-            return stored.method(recipes.method_for(subject.method, self.strategy(subject)))
+            return stored.method(methods.method_for(subject.method, self.strategy(subject)))
         return self.todays_method(subject)
 
     def rollback_recipe(self, subject: Subject) -> RollbackRecipe | None:
@@ -95,7 +95,7 @@ class Subjects:
 
     def todays_method(self, subject: Subject) -> Method:
         """The method as this version has it."""
-        built = recipes.method_for(subject.method, self.strategy(subject))
+        built = methods.method_for(subject.method, self.strategy(subject))
         if built is None and self.recorded_method(subject):
             version, can_return = self.journal.transitions(subject.id)[-1].tool_version, self.rollback_recipe(subject) is not None
             raise UnknownName(
@@ -222,7 +222,7 @@ class Subjects:
 
     def context(self, subject: Subject, transition: Transition | None = None) -> Context:
         """What checks and steps can read. `transition`: the transition that continues, with its recorded inventory."""
-        method, kind, entry = recipes.method_for(subject.method, self.strategy(subject)), kinds.by_name(subject.kind), self.entry(subject)
+        method, kind, entry = methods.method_for(subject.method, self.strategy(subject)), kinds.by_name(subject.kind), self.entry(subject)
         systems, identity = self.connect() if method is None or method.connects else ({}, {})
         started_rows = self.started_rows(subject, self.full_lifecycle(subject).first)
         context = self.new_context(
@@ -239,7 +239,7 @@ class Subjects:
         context.changed_objects = partial(changes_since_prepared, context)
         context.stand_ins = partial(read_stand_ins, context)
         context.other_users = partial(self.shared_steps.other_users, subject.id)
-        context.run_check = lambda id_: checks.by_id(id_).run(context.refresh())
+        context.run_check = lambda id_: registry.check_by_id(id_).run(context.refresh())
         recorded = kind.restore(transition.found) if transition is not None else None
         if recorded is None and (subject.state != self.full_lifecycle(subject).first or transition is not None):
             recorded = self.inventory(subject)
@@ -260,7 +260,7 @@ class Subjects:
 
     def has_expired(self, subject: Subject) -> bool:
         """Whether a finished task has to be done again, because its result is too old or incomplete."""
-        life, method = self.full_lifecycle(subject), recipes.method_for(subject.method, self.strategy(subject))
+        life, method = self.full_lifecycle(subject), methods.method_for(subject.method, self.strategy(subject))
         if not life.repeats or subject.state != life.states[-1] or method is None:
             return False
         if method.needs_k3s and last_server(self.journal):
@@ -273,7 +273,7 @@ class Subjects:
         if not method.expiry_checks:
             return False
         at = self.context(subject).refresh()
-        return not all(checks.by_id(id_).run(at).passes for id_ in method.expiry_checks)
+        return not all(registry.check_by_id(id_).run(at).passes for id_ in method.expiry_checks)
 
     def announces_switchover(self, subject: Subject) -> bool:
         """Whether the operator has to know that users are switched over now. Not again, and not if all apps start together."""
@@ -297,7 +297,7 @@ class Subjects:
             if since is not None and transition.id >= since:
                 for row in self.journal.rows(transition.id):
                     if row.result is not None:
-                        item = items.from_data(row.item)
+                        item = stored_items.from_data(row.item)
                         out[item.check if isinstance(item, items.Check) else row.name] = row.result
         return out
 

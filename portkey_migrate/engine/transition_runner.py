@@ -14,7 +14,7 @@ from datetime import datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from portkey_migrate import checks, steps
+from portkey_migrate import registry, stored_items
 from portkey_migrate.cluster.names import MADE_BY_FIELD, MARK_FIELD, has_annotations
 from portkey_migrate.engine import own_commands, ownership
 from portkey_migrate.engine.deleted_objects import result_if_deleted
@@ -38,7 +38,7 @@ from portkey_migrate.errors import (
 from portkey_migrate.model import Change, Fields, Observation, Ref
 from portkey_migrate.model.results import LEFTOVER, PROGRESS, SEND_AGAIN, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.model.tasks import OwnCommand
-from portkey_migrate.steps import Step, items
+from portkey_migrate.steps import Step
 from portkey_migrate.steps.items import Check, Confirm, Item, Question, Undo, step_of
 from portkey_migrate.systems.local import log
 
@@ -46,8 +46,8 @@ if TYPE_CHECKING:
     from portkey_migrate.cluster.context import Context
     from portkey_migrate.engine.hooks import Hooks, StoresCopies
     from portkey_migrate.engine.shared_steps import SharedSteps
-    from portkey_migrate.journal import Journal
     from portkey_migrate.journal.rows import Row, Transition
+    from portkey_migrate.journal.writer import Journal
     from portkey_migrate.ports import OperatorPrompt
 
 
@@ -102,7 +102,7 @@ class TransitionRunner:
                 if row.done_at is None:
                     self.journal.done(row, None, skip("postponed until Talos runs again"))
                 continue
-            item = items.from_data(row.item)
+            item = stored_items.from_data(row.item)
             # Checks after the last send run again: their recorded result may be out of date.
             is_final = isinstance(item, (Step, Undo, Question)) or row.n < last_sent
             if row.done_at and is_final:
@@ -186,7 +186,7 @@ class TransitionRunner:
             if isinstance(item, Step) and result.passes:
                 ownership.record_created_uids(self.journal, row, self.context)
         elif isinstance(item, Check):
-            check = checks.by_id(item.check)
+            check = registry.check_by_id(item.check)
             result = self._wait_for(row, lambda: check.run(self.context), item.timeout or check.timeout)
             if not check.blocks and result.verdict in ("block", "unknown"):
                 result = result.changed(verdict="warn")
@@ -220,7 +220,7 @@ class TransitionRunner:
         self.journal.done(row, change, result)
         if self.write_ahead is not None and isinstance(item, Confirm):
             self.write_ahead.store(self.transition, self.context)
-        if items.effect_of(item).startswith("serves:"):
+        if stored_items.effect_of(item).startswith("serves:"):
             self._record_outage_end()
 
     def _verify_batch(self, n: int, item: Step | Undo) -> CheckResult:
@@ -229,7 +229,7 @@ class TransitionRunner:
         if result.verdict != "not-yet" or not (isinstance(item, Step) and item.batch):
             return result
         for later in [applied.row for applied in self._sent_ahead.values() if applied.row.n != n]:
-            other = self._verify(later.n, steps.from_data(later.item["step"]))
+            other = self._verify(later.n, stored_items.step_from_data(later.item["step"]))
             if other.verdict == "block":
                 return other.changed(message=f"{later.name}: {other.message}")
         return result
@@ -258,7 +258,7 @@ class TransitionRunner:
 
     def _record_outage_start(self, item: Step | Undo) -> None:
         """Records the start of an outage: the first attempt after the operator's confirmation, or the one that takes the app down in a rollback."""
-        effect, forward = items.effect_of(item), self.transition.direction == "forward"
+        effect, forward = stored_items.effect_of(item), self.transition.direction == "forward"
         begins = effect in (("blocks-starts:source", "stops:source") if forward else ("routes:nobody", "stops:target")) or (
             forward and self._confirmed
         )
@@ -319,7 +319,7 @@ class TransitionRunner:
             return applied
         self._remember(item, applied)
         for later in self.journal.rows(row.transition)[row.n :]:
-            other = items.from_data(later.item)
+            other = stored_items.from_data(later.item)
             if is_postponed(later) or not isinstance(other, (Step, Undo)) or not _joins(other, batch):
                 break
             if later.done_at is None and later.n not in self._sent_ahead and (step_of(other).starts_together or not batch.startswith("starts:")):
@@ -480,7 +480,7 @@ class TransitionRunner:
             return ok(reason)
         self.context.changing = change.ref
         for id_ in (*item.required_checks, *(item.only_if if isinstance(item, Undo) else ())):
-            check = checks.by_id(id_)
+            check = registry.check_by_id(id_)
             result = self._wait_for(row, partial(check.run, self.context), check.timeout)
             if result.passes:
                 continue
@@ -499,12 +499,12 @@ class TransitionRunner:
             return None
         forward = self.journal.row(*row.undoes)
         same = forward.change is not None and forward.change.ref == row.change.ref
-        is_helper = isinstance(item := items.from_data(row.item), Undo) and item.step.creates_helper
+        is_helper = isinstance(item := stored_items.from_data(row.item), Undo) and item.step.creates_helper
         return forward if forward.in_doubt and (same or is_helper) else None
 
     def _wait_for_unanswered_requests(self, rows: Sequence[Row]) -> None:
         """A namespace is deleted only if it is empty, so no object of ours may still be created in it."""
-        if any(isinstance(item, Undo) and item.only_if for item in (items.from_data(row.item) for row in rows)):
+        if any(isinstance(item, Undo) and item.only_if for item in (stored_items.from_data(row.item) for row in rows)):
             for row in rows:
                 if not row.done_at and (unanswered := self._request_without_reply(row)) is not None:
                     self._wait_until_request_expires(unanswered)
@@ -522,7 +522,7 @@ class TransitionRunner:
 
 
 def _batch_of(item: Step | Undo) -> str:
-    effect = items.effect_of(item)
+    effect = stored_items.effect_of(item)
     return effect if effect.startswith("starts:") or effect == _STOP else item.batch if isinstance(item, Step) else ""
 
 
@@ -543,7 +543,7 @@ def _no_version_stops_requests(change: Change, seen: Observation) -> bool:
 
 def _commands(rows: Sequence[Row]) -> list[OwnCommand]:
     """The commands from the plan that the open rows run."""
-    acting = ((row, items.from_data(row.item)) for row in rows if row.done_at is None)
+    acting = ((row, stored_items.from_data(row.item)) for row in rows if row.done_at is None)
     return [command for row, item in acting if isinstance(item, (Step, Undo)) for command in step_of(item).commands(row.change)]
 
 

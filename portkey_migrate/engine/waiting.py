@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.errors import NotServed, Unreachable
 from portkey_migrate.model.results import CheckResult
@@ -55,7 +55,7 @@ def repeat_until_final(
 
 def check_until(context: Context, id_: str, timeout: float = 0.0) -> CheckResult:
     """Repeats a check until it passes or fails. `timeout`: 0 means the check's own timeout."""
-    check = checks.by_id(id_)
+    check = registry.check_by_id(id_)
     return repeat_until_final(context, lambda: check.run(context), timeout or check.timeout)
 
 

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
 
+from portkey_migrate import stored_items
 from portkey_migrate.apps.node_liveness import app_pods, nodes_of, recorded_nodes
 from portkey_migrate.cloudnative_pg.objects import lacks_data
 from portkey_migrate.cluster.context import Context, is_node_ready
@@ -144,7 +145,7 @@ class RollbackNeeds:
         out = [postponed(row) if needs(row, context) else row for row in out]
         if context.inventory is not None and context.inventory.images and self._has_run_on_talos() and not has_attempt(earlier, "starts:source"):
             proof = items.Check("volume-has-no-writer", _WATCHER_TIMEOUT)
-            out.insert(last_check, NewRow(proof.name, items.to_data(proof)))
+            out.insert(last_check, NewRow(proof.name, stored_items.to_data(proof)))
         return out
 
     def _overwrite(self, rows: Sequence[NewRow]) -> list[NewRow]:
@@ -260,7 +261,7 @@ def before_talos_returns(subject: Subject, rows: Sequence[Row], inventory: Inven
         return []
     waiting = plurals.count(len(names), "step or check waits", "steps and checks wait")
     lines = [f"{waiting} for Talos. As soon as it answers, run: migrate rollback {subject.id}"]
-    if any(is_postponed(row) and items.effect_of(items.from_data(row.item)) == "stops:target" for row in rows):
+    if any(is_postponed(row) and stored_items.effect_of(stored_items.from_data(row.item)) == "stops:target" for row in rows):
         shares_data = isinstance(inventory, AppInventory) and bool(inventory.reused or inventory.shares)
         copies_data = isinstance(inventory, AppInventory) and bool(inventory.copied or inventory.replicated)
         lines.append(

@@ -11,10 +11,10 @@ from portkey_migrate.apps.routes import Backend, rules_of
 from portkey_migrate.discovery.assignment import AssignedApp, Assignment
 from portkey_migrate.discovery.mounts import Mount, pod_specs, volume_of
 from portkey_migrate.discovery.object_index import labels_of
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.open_ports import can_move
 from portkey_migrate.discovery.selection import Selecting
 from portkey_migrate.model import Selector, value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.plan.secrets import hide
 
 #: Ports of services that do not speak HTTP.

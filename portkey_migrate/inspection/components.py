@@ -9,10 +9,10 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from portkey_migrate.discovery.object_index import Object, pod_template
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.platform_parts import main_image, product_of_image
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.model import value_at
+from portkey_migrate.model.object_key import ObjectKey
 
 
 class Component(NamedTuple):

@@ -12,13 +12,13 @@ from portkey_migrate.discovery.assignment import Assignment, propose
 from portkey_migrate.discovery.methods import Proposal, propose_methods
 from portkey_migrate.discovery.mounts import Mount, list_mounts
 from portkey_migrate.discovery.object_index import CLAIM
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.inspection.apps import FoundApp, describe_apps
 from portkey_migrate.inspection.components import components
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.machines import Machine, find_machines
 from portkey_migrate.inspection.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, recognize
 from portkey_migrate.model import value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.ways import COPY, OPERATOR, REPLICATE
 from portkey_migrate.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
 from portkey_migrate.volumes.nfs import share_of

@@ -8,9 +8,9 @@ from typing import Any
 from portkey_migrate.apps.routes import ROUTE_KINDS, rules_of
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.mounts import list_mounts
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.model import Plan
 from portkey_migrate.model.kind_names import group_and_kind
+from portkey_migrate.model.object_key import ObjectKey
 
 
 def overview(assignment: Assignment, plan: Plan, blockers: Mapping[str, Sequence[tuple[str, str]]]) -> dict[str, Any]:

@@ -13,9 +13,9 @@ from portkey_migrate.cluster.workloads import WORKLOADS
 from portkey_migrate.discovery.assignment import Assignment
 from portkey_migrate.discovery.mounts import Mount, volume_of
 from portkey_migrate.discovery.object_index import CLAIM, Object, annotations_of, labels_of
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.ways import NFS
 from portkey_migrate.model import value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.ways import REBIND, REMOUNT
 from portkey_migrate.nodes.placement import quantity
 from portkey_migrate.plan.secrets import hide

@@ -10,11 +10,11 @@ from portkey_migrate.cluster.names import ARGOCD, CEPH_RBD, FLUX
 from portkey_migrate.cluster.workloads import claims_of_pods, is_on
 from portkey_migrate.discovery.assignment import AssignedApp
 from portkey_migrate.discovery.object_index import CLAIM, labels_of
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.inspection.apps import FoundApp
 from portkey_migrate.inspection.home import Home
 from portkey_migrate.inspection.simulated_objects import Manifest, SimulatedObjects
 from portkey_migrate.model import value_at
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.ways import COPY, REBIND
 from portkey_migrate.nodes.placement import quantity
 

@@ -11,7 +11,7 @@ from portkey_migrate.cluster.names import own_name
 from portkey_migrate.discovery.by_hand import read_adopted, refuse_if_moved_or_gone
 from portkey_migrate.discovery.fences import with_fences
 from portkey_migrate.discovery.inventory import read_inventory
-from portkey_migrate.kinds import Kind
+from portkey_migrate.kinds.kind import Kind
 from portkey_migrate.kinds.lifecycles.app import ADOPTED, ALL_AT_ONCE, ONE_BY_ONE
 from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.model import App, AppInventory, Database, Entry, Host, Member, Plan, Volume, tasks
@@ -73,4 +73,4 @@ class Apps(Kind[AppInventory]):
         return replace(app, volumes=volumes, backups=(f"{name}/{name}",), shares=(f"{name}:/{name}",), databases=databases)
 
 
-KIND = Apps()
+APPS = Apps()

@@ -6,7 +6,7 @@ from typing import Any, ClassVar, Final
 
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
-from portkey_migrate.kinds import Kind
+from portkey_migrate.kinds.kind import Kind
 from portkey_migrate.kinds.lifecycles.node import CONVERTED, NEW, STOPPED
 from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.model import NEW_NODE, STOPPED_NODE, Entry, Node, NodeInventory, Ref
@@ -74,9 +74,9 @@ def last_server(journal: Any) -> str:
     """
     for subject in journal.subjects():
         newest = next(reversed(journal.transitions(subject.id)), None) if subject.kind == NODE else None
-        if newest is None or (subject.state == KIND.lifecycle("").first and newest.ended is not None):
+        if newest is None or (subject.state == NODES.lifecycle("").first and newest.ended is not None):
             continue
-        machine = KIND.restore(newest.found)
+        machine = NODES.restore(newest.found)
         if machine is not None and (machine.is_last_server or newest.method == STOPPED_NODE):
             return str(subject.name)
     return ""
@@ -88,4 +88,4 @@ def _other_servers(context: Context, without: str) -> tuple[str, ...]:
     return tuple(sorted(address_of(node) for node in nodes if node["metadata"]["name"] != without and CONTROL_PLANE in labels_of(node)))
 
 
-KIND = Nodes()
+NODES = Nodes()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar, Never
 
-from portkey_migrate.kinds import Kind
+from portkey_migrate.kinds.kind import Kind
 from portkey_migrate.kinds.lifecycles.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
 from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 
@@ -26,4 +26,4 @@ class Phases(Kind[Never]):
         return True
 
 
-KIND = Phases()
+PHASES = Phases()

@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.end import changes_at_the_end
 from portkey_migrate.discovery.temporary import temporary_objects
-from portkey_migrate.kinds import Kind
+from portkey_migrate.kinds.kind import Kind
 from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.kinds.lifecycles.task import TASK
 from portkey_migrate.model import Entry, Plan, Task
@@ -53,4 +53,4 @@ class Tasks(Kind[CopiedObjects]):
         return method in ("check", "run")
 
 
-KIND = Tasks()
+TASKS = Tasks()

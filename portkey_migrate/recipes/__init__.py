@@ -1,4 +1,4 @@
-"""Recipes: the order in which a method moves an app or completes a task. The files name their methods in `METHOD` or `METHODS`.
+"""Recipes: the order in which a method moves an app or completes a task. `moves/methods.py` lists all methods.
 
 A method has two functions. `forward(app, inventory)` returns the items that lead to each state, `back(app, inventory)` the items of a rollback to
 each state.
@@ -6,16 +6,13 @@ each state.
 
 from __future__ import annotations
 
-import importlib
-import pkgutil
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from functools import cache
 from typing import Any, Literal
 
 from portkey_migrate import steps
 from portkey_migrate.model import Change
-from portkey_migrate.model.tasks import ADOPTED, ALL_AT_ONCE, FINISH, ROLLING
+from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.steps.items import ALWAYS, Check, Item, Question, Recipe, Undo
 
 
@@ -57,31 +54,6 @@ class Method:
 
 #: What `migrate advance` does after each gate of an app.
 APP_NEXT = {"prepared": "switch users over to Talos", "protected": "complete the move"}
-#: The methods that a command records and that no plan can name, each with its module.
-_OF_COMMANDS = {ADOPTED: "apps.adopted", FINISH: "tasks.finish"}
-
-
-def method_for(name: str, strategy: str) -> Method | None:
-    """A method as a strategy runs it; None if this version has none of that name."""
-    if name in _OF_COMMANDS:
-        of_command: Method = importlib.import_module(f"{__name__}.{_OF_COMMANDS[name]}").OF_A_COMMAND
-        return of_command
-    method = methods().get(name)
-    if method is None or method.kind != "app" or strategy != ALL_AT_ONCE:
-        return method
-    at_once: Method = importlib.import_module(f"{__name__}.apps.all_at_once").at_once(method)  # that module imports this one
-    return at_once
-
-
-@cache
-def methods() -> dict[str, Method]:
-    """All methods by name, from the `METHOD` or `METHODS` of each file below this folder. Those for apps have the rolling strategy."""
-    out = {}
-    for module in pkgutil.walk_packages(__path__, f"{__name__}."):
-        found = importlib.import_module(module.name)
-        for method in (*getattr(found, "METHODS", ()), *([found.METHOD] if hasattr(found, "METHOD") else [])):
-            out[method.name] = method
-    return dict(sorted(out.items()))
 
 
 def applicable(back: Iterable[Item], recorded_changes: Mapping[str, Change], *, switchover_attempted: bool) -> Iterator[Item]:

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.checks import CheckDefinition
 from portkey_migrate.journal import read
 from portkey_migrate.journal.queries import ReadOnlyJournal
@@ -40,7 +40,7 @@ def checks_by_scenario(method: str) -> dict[str, list[CheckDefinition]]:
     in_recipe = recipe_checks(method)
     entry_checks = entry_checks_of(method)
     out: dict[str, list[CheckDefinition]] = {}
-    for check in checks.registry().values():
+    for check in registry.CHECKS.values():
         if not check.scenario:
             continue
         scenario = scenarios.registry()[check.scenario]
@@ -62,18 +62,20 @@ def scenarios_of(subject: str, method: str) -> list[str]:
 
 def entry_checks_of(method: str) -> set[str]:
     """The checks on all arrows that a method takes."""
-    from portkey_migrate import kinds, recipes
+    from portkey_migrate import kinds
+    from portkey_migrate.methods import METHODS
 
-    method_definition = recipes.methods()[method]
+    method_definition = METHODS[method]
     life = kinds.lifecycle_of(method_definition, App("n", method, (), 0.0, 0.0))
-    return {check.id for state in life.states for check in checks.applicable(life.checks_before(state), method_definition.guarantee.data)}
+    return {check.id for state in life.states for check in registry.applicable_checks(life.checks_before(state), method_definition.guarantee.data)}
 
 
 def recipe_checks(method: str) -> set[str]:
     """All checks that the recipe of a method names, including those before an attempt."""
-    from portkey_migrate import kinds, recipes
+    from portkey_migrate import kinds
+    from portkey_migrate.methods import METHODS
 
-    method_definition, app = recipes.methods()[method], App("n", method, (), 0.0, 0.0)
+    method_definition, app = METHODS[method], App("n", method, (), 0.0, 0.0)
     inventory = kinds.by_name(method_definition.kind).typical(app.name, method_definition.guarantee.data)
     items = [
         item
@@ -90,9 +92,10 @@ def recipe_checks(method: str) -> set[str]:
 
 def checks_before_outage(method: str) -> set[str]:
     """Checks before the outage: all entry checks, and the recipe's checks before its `Confirm`. For a method without an outage, all checks."""
-    from portkey_migrate import kinds, recipes
+    from portkey_migrate import kinds
+    from portkey_migrate.methods import METHODS
 
-    method_definition = recipes.methods()[method]
+    method_definition = METHODS[method]
     entry_checks = entry_checks_of(method)
     if not method_definition.outage_states:
         return entry_checks | recipe_checks(method)
@@ -102,9 +105,10 @@ def checks_before_outage(method: str) -> set[str]:
 
 
 def rollback_states(method: str) -> list[str]:
-    from portkey_migrate import kinds, recipes
+    from portkey_migrate import kinds
+    from portkey_migrate.methods import METHODS
 
-    method_definition = recipes.methods()[method]
+    method_definition = METHODS[method]
     return list(kinds.typical_recipe(method_definition, App("n", method, (), 0.0, 0.0)))
 
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.rehearsal import run, sampling, subjects
 from portkey_migrate.rehearsal.rehearse import rehearse
 from portkey_migrate.rehearsal.sampling import Sample
@@ -85,7 +85,7 @@ def scenario_errors(name: str, document: dict[str, Any]) -> tuple[str, ...]:
         return tuple(document["reasons"])
     if document["verdict"] == "clean":
         return () if scenarios.registry()[name].passes else ("no check has found it",)
-    expected = {check.id for check in checks.registry().values() if name == check.scenario} | ({FOUND_BY[name]} if name in FOUND_BY else set())
+    expected = {check.id for check in registry.CHECKS.values() if name == check.scenario} | ({FOUND_BY[name]} if name in FOUND_BY else set())
     found = [cause.partition(":")[0] for cause in document["blocked_by"]]  # a failed step is reported as STEP:OBJECT: REASON
     return () if expected & {*found} else (f"refused by {', '.join(found)} and not by {' or '.join(sorted(expected))}",)
 

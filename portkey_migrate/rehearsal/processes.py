@@ -10,7 +10,6 @@ import gc
 import importlib
 import json
 import os
-import pkgutil
 import select
 import signal
 import socket
@@ -22,6 +21,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, get_args
 
+from portkey_migrate.cli import main
 from portkey_migrate.errors import MigrateError
 from portkey_migrate.lab.connection.frames import Frame, Unpacker, pack
 
@@ -30,8 +30,6 @@ if TYPE_CHECKING:
 
 _CHUNK = 1 << 18
 _OBJECTS_PER_COLLECTION = 50_000  # most objects of a lab stay, and a command is short
-#: The entry point of the command line, by name: this package may not import `cli`.
-MAIN = "portkey_migrate.cli:main"
 #: Each command of a rehearsal is a fork. What it would import itself costs a tenth of its time.
 _MODULES = (
     "portkey_migrate.cli.root",
@@ -46,10 +44,9 @@ _MODULES = (
     "portkey_migrate.lab.verdict.judge",
     "portkey_migrate.lab.worlds.builder",
     "portkey_migrate.lab.worlds.catalog",
-    "portkey_migrate.report.formats.json",
     "portkey_migrate.session",
     "portkey_migrate.systems.k3s.hosts",
-    "portkey_migrate.systems.kube",
+    "portkey_migrate.systems.kube.api",
     "portkey_migrate.systems.kube.certificates",
     "portkey_migrate.systems.proxmox",
     "portkey_migrate.systems.local.real",
@@ -71,15 +68,13 @@ def import_modules() -> None:
     """Imports all modules that the forked processes need, and builds what each of them would build again."""
     for name in _MODULES:
         importlib.import_module(name)
-    from portkey_migrate import checks, kinds, recipes, steps
+    from portkey_migrate import kinds, registry
     from portkey_migrate.journal.queries import compile_queries
     from portkey_migrate.model import stored_values
     from portkey_migrate.steps import items
 
-    for registry in (checks.registry, recipes.methods, steps.registry):
-        registry()
-    inventories = [kind.inventory for kind in kinds.registry().values() if kind.inventory]
-    for class_ in (*steps.registry().values(), *get_args(items.Item), *inventories):
+    inventories = [kind.inventory for kind in kinds.KINDS.values() if kind.inventory]
+    for class_ in (*registry.STEPS.values(), *get_args(items.Item), *inventories):
         stored_values.decoder(class_)
     compile_queries()
 
@@ -261,7 +256,7 @@ def _run(argv: Sequence[str], env: Mapping[str, str], out: Path, err: Path, stde
         os.dup2(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), number)
     sys.stdin, sys.stdout, sys.stderr = os.fdopen(0), os.fdopen(1, "w"), os.fdopen(2, "w", buffering=1)
     try:
-        code: int = pkgutil.resolve_name(MAIN)(list(argv))
+        code = main(list(argv))
     except SystemExit as system_exit:
         code = system_exit.code if isinstance(system_exit.code, int) else 1
     return code

@@ -6,7 +6,7 @@ import itertools
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Protocol
 
-from portkey_migrate import kinds, recipes
+from portkey_migrate import kinds, methods
 from portkey_migrate.kinds.lifecycles.phase import CLOSED
 from portkey_migrate.model import EXPORTED
 from portkey_migrate.rehearsal import subjects
@@ -68,7 +68,7 @@ def advance_to(rehearsal: Rehearsal, subject: str) -> bool:
     if not all(rehearsal.advance(item.subject, item.to) for item in before):
         return False
     for task in rehearsal.plan.tasks.values():
-        method = recipes.methods().get(task.method)
+        method = methods.METHODS.get(task.method)
         if method is not None and (method.expires_after or method.expiry_checks) and rehearsal.state_of(f"task/{task.name}") == "done":
             rehearsal.run_command("advance", "task", task.name)
     return True

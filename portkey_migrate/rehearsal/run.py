@@ -226,12 +226,12 @@ def start_rehearsal(request: RehearsalRequest, home: Path, state: Path, scratch:
 
 def expected_calls(plan: Plan, subject: str) -> int:
     """Steps of the subject and of what it needs. Random faults are spread over them."""
-    from portkey_migrate import kinds, recipes
+    from portkey_migrate import kinds, methods
     from portkey_migrate.steps import Step
 
     steps = 0
     for name in plan.subjects() if subject == "all" else (subject, *(need for need, _ in subjects.prerequisites(plan, subject))):
-        entry, method = plan.entry(name), recipes.method_for(plan.method_of(name), plan.strategy)
+        entry, method = plan.entry(name), methods.method_for(plan.method_of(name), plan.strategy)
         if entry is not None and method is not None:
             recipe = kinds.typical_recipe(method, entry)
             steps += sum(isinstance(item, Step) for items in recipe.values() for item in items)

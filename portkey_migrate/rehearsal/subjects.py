@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate import checks, kinds, recipes, session
+from portkey_migrate import kinds, methods, registry, session
 from portkey_migrate.journal import read
 from portkey_migrate.plan.windows import next_opening
 from portkey_migrate.recipes.tasks import vm_snapshots
@@ -48,9 +48,9 @@ def prerequisites(plan: Plan, subject: str) -> list[tuple[str, str]]:
 
     In the plan, earlier phases take the VM snapshots that every app with data requires.
     """
-    method = recipes.methods().get(plan.method_of(subject))
+    method = methods.METHODS.get(plan.method_of(subject))
     has_data = method is not None and method.kind == "app" and method.guarantee.data != "none"
-    snapshots = [f"task/{task.name}" for task in plan.tasks.values() if task.method == vm_snapshots.METHOD.name] if has_data else []
+    snapshots = [f"task/{task.name}" for task in plan.tasks.values() if task.method == vm_snapshots.VM_SNAPSHOTS_TASK.name] if has_data else []
     out: dict[str, str] = dict.fromkeys(snapshots, "done")
 
     def add(id_: str) -> None:
@@ -77,7 +77,7 @@ def refusing_checks(error: dict[str, Any]) -> list[str]:
     """The check that an error names, at the beginning or after the name of a step."""
     if error.get("check"):
         return [str(error["check"])]
-    checks_by_id = checks.registry()
+    checks_by_id = registry.CHECKS
     return [
         part for part in str(error.get("what", "")).replace("\n", " ").split(": ") if part.split(" ")[-1] in checks_by_id and part in checks_by_id
     ][:1]

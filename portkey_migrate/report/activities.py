@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from portkey_migrate.model import CLUSTERS
-from portkey_migrate.steps.items import Check, Confirm, Item, Question, Undo, effect_of, step_of
+from portkey_migrate.steps.items import Check, Confirm, Item, Question, Undo, step_of
+from portkey_migrate.stored_items import effect_of
 
 
 class Activity(NamedTuple):

@@ -9,8 +9,8 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from portkey_migrate import plan as plans
 from portkey_migrate.kinds import lifecycle
+from portkey_migrate.plan import rules
 from portkey_migrate.report import status_page, timeline, user_notices, words
 from portkey_migrate.report.overview import PlanOverview
 from portkey_migrate.report.pages import Block, Column, Line, Table
@@ -165,7 +165,7 @@ def build(
     if last is not None and last.symbol != "○" and not (has_ended or _k3s_is_destroyed(known)):
         back = f"after {_name(last)} was rolled back"
         known = known._replace(apps=[app._replace(back=back) if app.serves == "Talos" else app for app in known.apps])
-    found = plans.warnings(plan) if plan is not None else []
+    found = rules.warnings(plan) if plan is not None else []
     return TeamPage(
         report=report,
         users=user_notices.build(known, plan, moves, parked, now),

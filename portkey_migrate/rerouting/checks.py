@@ -5,12 +5,13 @@ from __future__ import annotations
 from typing import Any
 
 from portkey_migrate.checks import check
-from portkey_migrate.checks.app import inventory_of, of_all_hosts
+from portkey_migrate.checks.app import of_all_hosts
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import calls_name
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import Host, Ref, value_at
 from portkey_migrate.model.results import CheckResult, not_yet, ok, warn
+from portkey_migrate.steps import inventory_of
 from portkey_migrate.text.quoting import listed
 
 

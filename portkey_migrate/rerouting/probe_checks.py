@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.checks.app import inventory_of, of_all_hosts
+from portkey_migrate.checks.app import of_all_hosts
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import MADE_BY_FIELD, key_path, key_url
 from portkey_migrate.model import Host, Ref, value_at
@@ -15,6 +15,7 @@ from portkey_migrate.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.model.tasks import ROLLING
 from portkey_migrate.ports import HttpReply
 from portkey_migrate.rerouting import probe_path
+from portkey_migrate.steps import inventory_of
 
 _KNOWN_KEY = "probe-key"
 

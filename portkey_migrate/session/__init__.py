@@ -204,7 +204,8 @@ def _require_kubeconfigs(connections: Connections, k3s_is_optional: Callable[[],
 
 def _connections_for(plan: Plan, state: Path, options: Options, *, finishes: bool) -> Connections:
     """Raises what can be refused before anything is written."""
-    from portkey_migrate.journal import Journal, ReadOnlyJournal
+    from portkey_migrate.journal.queries import ReadOnlyJournal
+    from portkey_migrate.journal.writer import Journal
 
     Journal.refuse_locked(state)  # first, because the lab would not answer while another command hangs
     connections = environment(options, plan)
@@ -227,7 +228,7 @@ def _notify_of_questions(connections: Connections, notices: Notifications, clust
 @contextmanager
 def open(folder: Path, state: Path, options: Options, say: EventHandler, *, rolls_back: bool = False, finishes: bool = False) -> Iterator[Session]:  # noqa: A001 (callers write `session.open`)
     """Takes the lock and opens the journal. The clusters are pinned or compared when they are first used."""
-    from portkey_migrate.journal import Journal
+    from portkey_migrate.journal.writer import Journal
     from portkey_migrate.session.journal_copies import JournalCopies
     from portkey_migrate.session.leases import Leases
 

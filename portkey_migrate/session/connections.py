@@ -23,7 +23,7 @@ from portkey_migrate.session.prompts import Options, Prompter
 from portkey_migrate.systems.local.logged_ports import logged
 
 if TYPE_CHECKING:
-    from portkey_migrate.systems.kube import Kube
+    from portkey_migrate.systems.kube.api import Kube
     from portkey_migrate.systems.settings import KubeContext, Settings
 
 LAB = "PORTKEY_MIGRATE_LAB"  # the lab's socket, set by the operator or by a rehearsal
@@ -238,7 +238,7 @@ class Connections:
         return created_context(kubeconfig)
 
     def _kube(self, side: str, context: KubeContext) -> Kube:
-        from portkey_migrate.systems.kube import Kube
+        from portkey_migrate.systems.kube.api import Kube
 
         checked = replace(context, unverified=side in self.unverified)
         return Kube(side, checked, self.ports.transport, self.ports.clock, hmac_key=self.hmac_key, peers=self._kubes)

@@ -15,7 +15,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import MigrateError, NoKubeconfig, NoTarget, Unreachable
 from portkey_migrate.journal import seal
@@ -178,10 +178,12 @@ class Examination:
         ports, talos = self.connections.ports, self.connections.system("talos")
         context = Context("doctor", "", ports.clock, {"talos": talos}, ports.transport.fetch, ports.run, plan=self.plan)
         secrets = (
-            checks.by_id("talos-secrets-are-backed-up").run(context) if talos.ask("secrets")["exists"] else skip("the new cluster has no secrets yet")
+            registry.check_by_id("talos-secrets-are-backed-up").run(context)
+            if talos.ask("secrets")["exists"]
+            else skip("the new cluster has no secrets yet")
         )
         return [
-            Finding("talosctl", checks.by_id("talosctl-has-the-machines-version").run(context)),
+            Finding("talosctl", registry.check_by_id("talosctl-has-the-machines-version").run(context)),
             Finding("copy of the Talos secrets", secrets),
         ]
 

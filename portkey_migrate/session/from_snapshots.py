@@ -12,7 +12,7 @@ from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING, NoReturn
 
-from portkey_migrate import kinds
+from portkey_migrate import kinds, stored_items
 from portkey_migrate.engine.phases import Phases
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.engine.triggers.restore import Restored, RestoreVms, ReturnMachine, Rewind, new_rows
@@ -26,7 +26,7 @@ from portkey_migrate.model.tasks import MOVE_INGRESS_ADDRESS
 from portkey_migrate.recipes.tasks import vm_snapshots
 from portkey_migrate.session import snapshot_set
 from portkey_migrate.session.snapshot_set import SnapshotSet, state_before
-from portkey_migrate.steps import Step, items
+from portkey_migrate.steps import Step
 from portkey_migrate.steps.items import Check, Question, Undo
 from portkey_migrate.steps.machine import PowerOff
 from portkey_migrate.steps.vm_restore import RestoreVm, StartRestoredVm, StopVm
@@ -34,7 +34,7 @@ from portkey_migrate.text.quoting import listed
 
 if TYPE_CHECKING:
     from portkey_migrate.cluster.context import Context
-    from portkey_migrate.journal import Journal
+    from portkey_migrate.journal.writer import Journal
 
 COMMAND = "migrate rollback all --from-snapshots"
 _START = 600.0  # seconds for an app to answer after all nodes have started at once
@@ -101,7 +101,7 @@ class FromSnapshots:
         task, rows = self.subjects.find(snapshots.taken_by.subject), self._rows(snapshots)
         for line in snapshot_set.losses(self.subjects, snapshots):
             self.say({"event": "note", "text": line})
-        self.transitions.preconditions.refuse_without_operator(task, "its snapshots", [items.from_data(row.item) for row in rows], "rollback")
+        self.transitions.preconditions.refuse_without_operator(task, "its snapshots", [stored_items.from_data(row.item) for row in rows], "rollback")
         self._ask("All apps are down until K3s runs again, and this cannot be undone. Restore K3s from these snapshots?")
         self._restore(task, rows, snapshots.taken_by.id, None)
 
@@ -110,7 +110,7 @@ class FromSnapshots:
         task, rows = self.subjects.find(restore.subject), self.journal.rows(restore.id)
         if restore.ended is not None:
             return
-        if any(row.attempt and isinstance(items.from_data(row.item), StartRestoredVm) for row in rows):
+        if any(row.attempt and isinstance(stored_items.from_data(row.item), StartRestoredVm) for row in rows):
             self._refuse_running_talos()
             self._restore(task, (), restore.of, restore)
         else:
@@ -119,7 +119,7 @@ class FromSnapshots:
     def _refuse_running_talos(self) -> None:
         """Its apps would write to the same data as those of K3s."""
         restore, context = self._begun_restore(), self.subjects.phase_context("all")
-        steps = [items.from_data(row.item) for row in self.journal.rows(restore.id)] if restore is not None else []
+        steps = [stored_items.from_data(row.item) for row in self.journal.rows(restore.id)] if restore is not None else []
         restored = {step.vm for step in steps if isinstance(step, RestoreVm)}
         for node in (node for node in self._subjects("node") if self.subjects.recorded_method(node)):
             vm, open_ = self.subjects.plan.vms.get(node.name), self.journal.open_transition(node.id)
@@ -161,7 +161,7 @@ class FromSnapshots:
     def _stop_restore(self, restore: Transition, task: Subject, context: Context, error: MigrateError) -> NoReturn:
         """While no disk was touched, the restore can still be given up."""
         earlier = takewhile(lambda move: move.why == RESTORES and move.outcome != "blocked", reversed(self.journal.transitions(task.id)))
-        attempted = [items.from_data(row.item) for move in earlier for row in self.journal.rows(move.id) if row.attempt]
+        attempted = [stored_items.from_data(row.item) for move in earlier for row in self.journal.rows(move.id) if row.attempt]
         stopped = sorted({str(step.vm) for step in attempted if isinstance(step, StopVm)})
         if not all(isinstance(step, StopVm) for step in attempted):
             self._park(restore, task, context, error)
@@ -173,7 +173,7 @@ class FromSnapshots:
         assert restore.of is not None  # noqa: S101 (it names the transition that has taken the snapshots)
         for subject in (self.subjects.find(known.id) for known in self.journal.subjects() if kinds.by_name(known.kind).has_steps):
             moves = self.journal.transitions(subject.id)
-            if not moves or subject.method == vm_snapshots.METHOD.name or (moves[-1].id > restore.id and moves[-1].ended is not None):
+            if not moves or subject.method == vm_snapshots.VM_SNAPSHOTS_TASK.name or (moves[-1].id > restore.id and moves[-1].ended is not None):
                 continue
             state, life = state_before(self.subjects, subject, restore.of), self.subjects.full_lifecycle(subject)
             if self._has_changed_with_k3s(subject, state, restore.of):
@@ -270,7 +270,7 @@ def _serving(inventory: Inventory | None) -> Check:
 
 
 def _undos_on(row: Row, vms: Collection[int]) -> Iterator[NewRow]:
-    step = items.from_data(row.item)
+    step = stored_items.from_data(row.item)
     for change in row.undo:
         if isinstance(step, Step) and change.ref.system == "proxmox" and change.ref.name in map(str, vms):
-            yield NewRow(Undo(step).name, items.to_data(Undo(step)), change, (row.transition, row.n))
+            yield NewRow(Undo(step).name, stored_items.to_data(Undo(step)), change, (row.transition, row.n))

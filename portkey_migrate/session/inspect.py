@@ -121,7 +121,7 @@ def _connect(name: str, folder: Path, options: Options) -> Connections:
 
 def _notice_other_migration(connections: Connections, state: Path, on_found: Callable[[Locked], None]) -> None:
     """Apps that have moved are stopped on K3s, so a plan that is written now does not describe them."""
-    from portkey_migrate.journal import ReadOnlyJournal
+    from portkey_migrate.journal.queries import ReadOnlyJournal
 
     kubes = [connections.kube(side) for side in connections.contexts()]
     with suppress(JournalUnusable):  # the commands that use the journal report that

@@ -29,9 +29,9 @@ from portkey_migrate.volumes.journal_snapshots import JournalSnapshots
 if TYPE_CHECKING:
     from portkey_migrate.engine.clusters import Connected
     from portkey_migrate.engine.events import EventHandler
-    from portkey_migrate.journal import Journal
+    from portkey_migrate.journal.writer import Journal
     from portkey_migrate.session.connections import Connections
-    from portkey_migrate.systems.kube import Kube
+    from portkey_migrate.systems.kube.api import Kube
 
 REPOSITORY = "the repository for exports"
 _PAUSE = 300.0  # seconds for which a place that has failed is left out, so that its time-out does not delay each step

@@ -36,9 +36,9 @@ from portkey_migrate.systems.kube.lease import DURATION, Lease, LeaseApi
 if TYPE_CHECKING:
     from portkey_migrate.engine.clusters import Connected
     from portkey_migrate.engine.events import EventHandler
-    from portkey_migrate.journal import Journal
+    from portkey_migrate.journal.writer import Journal
     from portkey_migrate.ports import Ports
-    from portkey_migrate.systems.kube import Kube
+    from portkey_migrate.systems.kube.api import Kube
 
 RENEW_INTERVAL = 10.0
 RENEW_DEADLINE = 35.0  # seconds after a renewal in which no other operator can have the Lease, with a margin to its duration

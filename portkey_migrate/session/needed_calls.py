@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from portkey_migrate import kinds, platforms, recipes
+from portkey_migrate import kinds, methods, platforms
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.planned_calls import calls_of
 from portkey_migrate.model import App, Node, Observation, Plan, Ref
@@ -19,7 +19,7 @@ from portkey_migrate.systems.local.real import RealClock
 
 def typical_context(entry: App | Node, plan: Plan) -> Context:
     """The context of a subject with everything that its method can move, for clusters that cannot be read."""
-    method = recipes.method_for(entry.method, plan.strategy) or recipes.methods()[entry.method]
+    method = methods.method_for(entry.method, plan.strategy) or methods.METHODS[entry.method]
     context = _empty_context(f"{method.kind}/{entry.name}", plan)
     context.app, context.node = (None, entry) if isinstance(entry, Node) else (entry, None)
     context.subject_inventory = kinds.by_name(method.kind).typical(entry.name, method.guarantee.data)
@@ -43,7 +43,7 @@ def calls_of_tasks(plan: Plan) -> list[tuple[str, Ref]]:
     """All calls that the tasks of the plan may send."""
     calls: list[tuple[str, Ref]] = []
     for task in plan.tasks.values():
-        method = recipes.methods().get(task.method)
+        method = methods.METHODS.get(task.method)
         context = _empty_context(f"task/{task.name}", plan)
         entry = kinds.by_name("task").entry(plan, task.name, task.method, {}, "")
         steps: Iterator[Any] = (item for items in (method.forward(entry, None).values() if method else ()) for item in items)

@@ -13,7 +13,7 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any
 from zoneinfo import ZoneInfo
 
-from portkey_migrate import recipes
+from portkey_migrate import methods
 from portkey_migrate.cluster.drained_pods import interrupted_apps
 from portkey_migrate.errors import MigrateError, NeedsOperator
 from portkey_migrate.kinds import lifecycle
@@ -156,7 +156,7 @@ class Notifications:
         if self._alertmanager is None or app in self._namespaces:
             return
         subject = subjects.find(f"app/{app}")
-        life, method = subjects.full_lifecycle(subject), recipes.method_for(subject.method, subjects.strategy(subject))
+        life, method = subjects.full_lifecycle(subject), methods.method_for(subject.method, subjects.strategy(subject))
         if event["reaches"] == life.prepared and event["leaves"] == life.first:
             return
         if method is not None and method.outage_states and event["reaches"] != life.first:

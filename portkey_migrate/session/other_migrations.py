@@ -16,7 +16,7 @@ from portkey_migrate.model import CLUSTERS
 if TYPE_CHECKING:
     from portkey_migrate.engine.clusters import Connected
     from portkey_migrate.ports import Clock
-    from portkey_migrate.systems.kube import Kube
+    from portkey_migrate.systems.kube.api import Kube
     from portkey_migrate.systems.kube.lease import Lease
 
 RESTORE = "migrate state restore"

@@ -46,7 +46,7 @@ from portkey_migrate.volumes.journal_snapshots import JournalSnapshots
 if TYPE_CHECKING:
     from portkey_migrate.engine.events import EventHandler
     from portkey_migrate.session.prompts import Options
-    from portkey_migrate.systems.kube import Kube
+    from portkey_migrate.systems.kube.api import Kube
 
 #: Seconds after the last renewal of a Lease in which its command can send a request, and that request can still land.
 _LAST_REQUEST = RENEW_DEADLINE + SERVER_TIMEOUT

@@ -49,7 +49,7 @@ def find(subjects: Subjects, context: Context) -> SnapshotSet:
     _refuse_machines_outside(subjects.plan, context)
     if lacking := missing(_PRIVILEGES, context.ask("proxmox", "privileges")):
         raise Refused(f"the token of Proxmox may not: {', '.join(lacking)}", hint="migrate roles")
-    tasks = [task for task in subjects.journal.subjects() if task.method == vm_snapshots.METHOD.name and task.state == "done"]
+    tasks = [task for task in subjects.journal.subjects() if task.method == vm_snapshots.VM_SNAPSHOTS_TASK.name and task.state == "done"]
     takers = [move for task in tasks for move in subjects.journal.transitions(task.id) if move.direction == "forward"]
     refusals: list[Refused] = []
     for taken_by in sorted(takers, key=lambda move: -move.id)[:2]:  # the newest one can have been interrupted, and has then deleted no older one

@@ -8,7 +8,7 @@ from portkey_migrate.errors import NotRestored
 from portkey_migrate.text.quoting import listed
 
 if TYPE_CHECKING:
-    from portkey_migrate.journal import Journal
+    from portkey_migrate.journal.writer import Journal
 
 _SHOWN = 5
 

@@ -9,7 +9,7 @@ from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate import checks
+from portkey_migrate import checks, registry
 from portkey_migrate.checks.whole_plan import ends_k3s
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.shared_context import sharing
@@ -107,14 +107,14 @@ class Viewer:
 
         What is unassigned keeps no app from moving once Talos exists, or if the operator ends K3s after a task with that check.
         """
-        check, has_source = checks.by_id("everything-is-assigned"), "source" in context.sides
+        check, has_source = registry.check_by_id("everything-is-assigned"), "source" in context.sides
         converts_all = has_source and ends_k3s(self.plan, context)
         is_task = has_source and any((task.method, task.text) == ("check", check.id) for task in self.plan.tasks.values())
         assigned = [replace(check, blocks=converts_all and not context.has_target)] if converts_all or is_task else []
         if context.has_target:
             return assigned
-        data = replace(checks.by_id("data-on-machines-is-in-the-plan"), blocks=self.plan.all_at_once is not None)
-        return [checks.by_id("clusters-are-different"), *([data] if self.plan.nodes else []), *assigned]
+        data = replace(registry.check_by_id("data-on-machines-is-in-the-plan"), blocks=self.plan.all_at_once is not None)
+        return [registry.check_by_id("clusters-are-different"), *([data] if self.plan.nodes else []), *assigned]
 
     def _of_machines(self, context: Context) -> list[CheckRecord]:
         """Whether Talos fits all machines, until the first one leaves K3s. One by one, they only warn here, and block the machine's own move."""
@@ -122,7 +122,7 @@ class Viewer:
         if not machines or context.has_target or any(context.reached(f"node/{name}", "detached") for name in machines):
             return []
         for id_ in ("machine-firmware-fits", "network-fits-talos", "talos-gets-the-registries", "talos-disks-have-room"):
-            check = replace(checks.by_id(id_), blocks=self.plan.all_at_once is not None)
+            check = replace(registry.check_by_id(id_), blocks=self.plan.all_at_once is not None)
             try:
                 records += run_checks(context, "K3s", [check], lambda _: None)
             except (Unreachable, Usage) as error:  # the results of the apps are of use before ssh is set up
@@ -134,7 +134,8 @@ class Viewer:
         """Records the measurements among these results for `migrate status`, unless another command holds the lock or the journal is read-only."""
         measured = [record for record in records if record.check == written.NAME]
         ports = self.connections.ports
-        from portkey_migrate.journal import Journal, ReadOnlyJournal  # `migrate report` imports this module, and must not wait for SQLModel
+        from portkey_migrate.journal.queries import ReadOnlyJournal  # `migrate report` imports this module, and must not wait for SQLModel
+        from portkey_migrate.journal.writer import Journal
 
         if measured and ReadOnlyJournal(state).has_todays_format():  # only a command that changes something upgrades the journal
             with suppress(MigrateError), Journal.open(state, world=self.connections.name, clock=ports.clock, ids=ports.ids) as journal:
@@ -164,7 +165,7 @@ class Viewer:
         check_ids = [item.check for item in takewhile(lambda item: not isinstance(item, Step), items) if isinstance(item, Check)] or list(
             method.expiry_checks if next_state is None else ()
         )
-        return run_checks(context, known.id, [checks.by_id(id_) for id_ in check_ids], lambda _: None)
+        return run_checks(context, known.id, [registry.check_by_id(id_) for id_ in check_ids], lambda _: None)
 
     def rules(self, subject: str) -> dict[str, MigrateError | None]:
         """The rules of the subject's next move, such as its needs and its window, each with its refusal or None."""

@@ -1,4 +1,4 @@
-"""Steps: each one changes one object. There is one file for each kind of object.
+"""Steps: each one changes one object.
 
 A step defines the object, the wanted values, and how to verify the result. It does not wait or write to the journal, and it is the same in a
 move and in a rollback. It is a dataclass whose fields can be stored as JSON, so the engine can create it again from a row of the journal.
@@ -6,11 +6,8 @@ move and in a rollback. It is a dataclass whose fields can be stored as JSON, so
 
 from __future__ import annotations
 
-import importlib
-import pkgutil
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields
-from functools import cache
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.pod_problems import LogExcerpt
@@ -43,10 +40,6 @@ class Step:
     stays_if_changed: ClassVar[bool] = False  # a rollback leaves its object in place if somebody else has changed it, and does not stop
     creates_helper: ClassVar[bool] = False  # its call also creates the object that its undo deletes, so that undo waits for a late request
     needs_target: ClassVar[bool] = False  # its object is on K3s, but a rollback without Talos postpones it
-
-    def __init_subclass__(cls) -> None:
-        if cls.kind:
-            _REGISTRY[cls.kind] = cls
 
     @property
     def name(self) -> str:
@@ -163,26 +156,9 @@ def inventory_of(context: Context) -> AppInventory:
     return context.inventory
 
 
-_REGISTRY: dict[str, type[Step]] = {}
-
-
-@cache
-def _load() -> None:
-    for module in pkgutil.iter_modules(__path__):
-        importlib.import_module(f"{__name__}.{module.name}")
-    importlib.import_module("portkey_migrate.rerouting.places")  # the steps that only moves of earlier releases have
-
-
-def registry() -> dict[str, type[Step]]:
-    """All steps by their id, from every file in this folder. The file of a product can define more."""
-    _load()
-    return dict(sorted(_REGISTRY.items()))
-
-
-def from_data(data: Mapping[str, Any]) -> Step:
-    """Creates the step of a stored row. Raises `UnknownName` (exit 8) for a kind that this version does not know."""
-    _load()
-    kind = _REGISTRY.get(data["kind"])
+def decode_step(data: Mapping[str, Any], known: Mapping[str, type[Step]]) -> Step:
+    """Creates the step of a stored row. Raises `UnknownName` (exit 8) for a kind that is not `known`."""
+    kind = known.get(data["kind"])
     if kind is None:
         raise UnknownName(f"the journal contains a step {data['kind']!r}, which this version does not know")
     try:

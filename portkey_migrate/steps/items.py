@@ -4,12 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
 
-from portkey_migrate import checks, steps
-from portkey_migrate.errors import UnknownName
-from portkey_migrate.model import aliases
-from portkey_migrate.model.stored_values import OtherFieldsError, decode
+from portkey_migrate import steps
 
 
 @dataclass(frozen=True)
@@ -69,8 +65,6 @@ class Question:
 
 Item = steps.Step | Undo | Check | Confirm | Question
 Recipe = Mapping[str, Sequence[Item]]
-_CLASSES: Mapping[str, type[Item]] = {"undo": Undo, "check": Check, "confirm": Confirm, "question": Question}
-_FIELDS = {"id": "check", "within": "timeout"}  # those that are stored under another name
 
 
 def undo(items: Iterable[Item], required_checks: tuple[str, ...] = (), only_if: tuple[str, ...] = ()) -> list[Item]:
@@ -78,67 +72,6 @@ def undo(items: Iterable[Item], required_checks: tuple[str, ...] = (), only_if: 
     return [Undo(item, required_checks, only_if=only_if) for item in reversed([*items]) if isinstance(item, steps.Step)]
 
 
-def effect_of(item: Item) -> str:
-    """What the item changes, or confirms, for the users or the data of an app (`model/effects.py`); "": nothing."""
-    match item:
-        case Undo():
-            return item.step.undo_effect
-        case Check():
-            return checks.by_id(item.check).confirms
-        case Confirm() | Question():
-            return ""
-        case _:
-            return item.effect
-
-
 def step_of(item: steps.Step | Undo) -> steps.Step:
     """The step that an item runs or undoes."""
     return item.step if isinstance(item, Undo) else item
-
-
-def to_data(item: Item) -> dict[str, Any]:
-    """The item as it is stored in a row of the journal."""
-    effect = effect_of(item)
-    return {**_data(item), **({"effect": effect} if effect else {})}
-
-
-def _data(item: Item) -> dict[str, Any]:
-    match item:
-        case Undo():
-            over = item.over.data() if item.over else None
-            return {
-                "do": "undo",
-                "step": item.step.data(),
-                "required_checks": list(item.required_checks),
-                "over": over,
-                "only_if": list(item.only_if),
-            }
-        case Check():
-            return {"do": "check", "id": item.check, "within": item.timeout, **({"follows": item.follows} if item.follows else {})}
-        case Confirm():
-            return {"do": "confirm", "question": item.question, "typed": item.typed}
-        case Question():
-            return {"do": "question", "question": item.question, **({"follows": item.follows} if item.follows else {})}
-        case _:
-            return {"do": "step", "step": item.data()}
-
-
-def from_data(data: Mapping[str, Any]) -> Item:
-    """The item of a stored row. Raises `UnknownName` (exit 8) for a name that this version does not know."""
-    kind = data["do"]
-    if kind == "step":
-        return steps.from_data(data["step"])
-    if kind not in _CLASSES:
-        raise UnknownName(f"the journal contains an item {kind!r}, which this version does not know")
-    values = {_FIELDS.get(key, key): value for key, value in data.items() if key not in ("do", "effect")}
-    values |= {key: steps.from_data(values[key]) for key in ("step", "over") if values.get(key)}
-    if "only_if" in values:
-        values["only_if"] = [check for check in values["only_if"] if check not in aliases.CONDITIONS_OF_THE_ENGINE]
-    try:
-        item = decode(_CLASSES[kind], values)
-    except OtherFieldsError as error:
-        what = f"the journal contains an item {kind!r} with other fields than this version knows"
-        raise UnknownName(what, why=f"another version of portkey-migrate wrote it, and is needed to continue or roll back ({error})") from None
-    if isinstance(item, Check):
-        checks.by_id(item.check)
-    return item

@@ -20,8 +20,8 @@ from portkey_migrate.relays.observed import entrance_addresses
 from portkey_migrate.steps import Step, inventory_of
 from portkey_migrate.steps.entrance import SIDES, MakeOnce, node_port_of
 from portkey_migrate.steps.relay import OfRelay
-from portkey_migrate.volumes import copy_pods
-from portkey_migrate.volumes.exports import EXPORT_LABEL
+from portkey_migrate.volumes import helper_pods
+from portkey_migrate.volumes.helper_pods import EXPORT_LABEL
 
 COPY_POLICY, EXPORT_POLICY = "pm-copy", "pm-export"
 
@@ -140,7 +140,7 @@ class MakeCopyPolicy(MakeOnce):
             "metadata.labels": {RELAY_LABEL: COPY_POLICY},  # it ends with the relays
             "spec.podSelector": {"matchExpressions": [{"key": COPY_LABEL, "operator": "Exists"}]},
             "spec.policyTypes": ["Ingress", "Egress"],
-            "spec.ingress": [{"ports": [{"protocol": "TCP", "port": copy_pods.PORT}]}],
+            "spec.ingress": [{"ports": [{"protocol": "TCP", "port": helper_pods.COPY_PORT}]}],
             "spec.egress": [{"ports": [{"protocol": "TCP"}]}],  # Kubernetes chooses the node port of each receiver
         }
 

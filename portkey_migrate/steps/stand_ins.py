@@ -11,15 +11,16 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, ClassVar
 
-from portkey_migrate import steps
 from portkey_migrate.apps.network_policies import digest_of_rules, is_stale_copy, rules_of
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import MADE_BY_FIELD
 from portkey_migrate.cluster.relay_names import COPIED_RULES_FIELD, STAND_IN_FIELD
 from portkey_migrate.model import Change, Fields, Observation, Ref, value_at
-from portkey_migrate.steps import Step
+from portkey_migrate.steps import Step, decode_step
 from portkey_migrate.steps.namespace import MakeNamespace
 from portkey_migrate.steps.object_rules import carried_metadata, cleaned
+from portkey_migrate.steps.relay import MakeRelay, MakeRelaySecret, MakeToService
+from portkey_migrate.steps.relay_policies import MakeRelayPolicy, MakeToPolicy
 
 #: The kinds of an app's objects that its stand-in copies, in this order. A policy comes before the Pods that it guards.
 COPIED_KINDS = ("NetworkPolicy", "Service", "Endpoints", "EndpointSlice")
@@ -27,6 +28,7 @@ COPIED_KINDS = ("NetworkPolicy", "Service", "Endpoints", "EndpointSlice")
 _FOR_CALLERS = ("spec.selector.", "spec.clusterIP", "spec.publishNotReadyAddresses", "spec.sessionAffinity", "spec.externalName")
 _PORT_KEYS = ("name", "port", "protocol", "targetPort", "appProtocol")
 _VERBS = ("get", "create", "delete")
+_STEPS_OF_RELAYS = {step.kind: step for step in (MakeToPolicy, MakeRelayPolicy, MakeToService, MakeRelaySecret, MakeRelay)}
 
 
 @dataclass(frozen=True)
@@ -89,7 +91,7 @@ class StandIn(Step):
 
     @cached_property
     def _creating(self) -> Step:
-        return steps.from_data(self.step)
+        return decode_step(self.step, _STEPS_OF_RELAYS)
 
     @property
     def name(self) -> str:

@@ -27,8 +27,8 @@ from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key, 
 from portkey_migrate.model.relays import OTHER_SIDE
 from portkey_migrate.ports import Clock, System
 from portkey_migrate.volumes import copy_by_hand, copy_pods
-from portkey_migrate.volumes.copy_pods import CONTAINER, PORT, REQUEST_FIELD
-from portkey_migrate.volumes.helper_pods import HelperPods, part, why_it_failed
+from portkey_migrate.volumes.copy_pods import CONTAINER, REQUEST_FIELD
+from portkey_migrate.volumes.helper_pods import COPY_PORT, HelperPods, part, why_it_failed
 from portkey_migrate.volumes.volume_copy import program_files
 
 SYSTEM, PASS, HELPERS, SENDER, RECEIVER, PULL = "copies", "Pass", "Helpers", "Sender", "Receiver", "Pull"
@@ -258,7 +258,7 @@ class Copies(HelperPods):
         """The sender is the last one, because the pass exists with it."""
         self._start_writer(copy, move, sent, token)
         service = replace(copy.pod(copy.receiver), kind="Service")
-        spec = {"type": "NodePort", "selector": {COPY_LABEL: copy.helper}, "ports": [{"port": PORT}]}
+        spec = {"type": "NodePort", "selector": {COPY_LABEL: copy.helper}, "ports": [{"port": COPY_PORT}]}
         self._create_if_missing(service, move, flatten(spec, "spec"), part(token, "service"))
         node, address = self.wait_for(partial(self._place_of_receiver, copy), f"the Pod {copy.helper} that receives {copy.claim} has no node")
         if sent.get("app"):

@@ -10,7 +10,7 @@ from portkey_migrate.cluster.pod_resources import OF_A_PULL
 from portkey_migrate.model import Fields, escape_key, flatten, value_at
 from portkey_migrate.volumes.volume_copy import ENVIRONMENT
 
-CONTAINER, PORT = "copy", 8474
+CONTAINER = "copy"
 KEPT_IN = "/kept"  # where a receiver has the claim for what it replaces
 #: The annotation of the sender that asks for a pass. The kubelet writes it to a file at once, while a ConfigMap can take a minute.
 REQUEST = "portkey-migrate.io/pass"

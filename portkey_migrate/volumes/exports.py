@@ -26,14 +26,13 @@ from portkey_migrate.errors import NoReply, SendRefused, UnknownName, Unreachabl
 from portkey_migrate.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
 from portkey_migrate.ports import Clock, RunCommand, System
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
-from portkey_migrate.volumes.helper_pods import PATIENCE, PAUSE, HelperPods, part, why_it_failed
+from portkey_migrate.volumes.helper_pods import EXPORT_LABEL, PATIENCE, PAUSE, HelperPods, part, why_it_failed
 
 EXPORTS: Final = "exports"
 BACKUP, TRIAL, RESTORE, HELPERS, OBJECTS = "backup", "trial", "restore", "helpers", "Objects"
 FIRST, LAST = "first", "last"  # exports: while the app runs, and after it has stopped
 ALL = "all"  # of a removal: also the volume of the trial
 PASSWORD = "restic-password"  # noqa: S105 (the name of a file)
-EXPORT_LABEL = "portkey-migrate.io/export"  # of the Pods of restic
 _FILE, _HOST = "objects.json", "k3s"
 _SECONDS = 60.0
 _VOLUME = "/volume"  # where a backup reads the files, and so their path in its snapshot

@@ -15,6 +15,9 @@ from portkey_migrate.errors import Conflict, SendRefused, Unreachable
 from portkey_migrate.model import Change, Fields, Observation, Ref, matches, value_at
 from portkey_migrate.ports import Clock, System
 
+COPY_PORT = 8474  # on which the receiver of a copy listens
+EXPORT_LABEL = "portkey-migrate.io/export"  # of the Pods of restic
+
 T = TypeVar("T")
 
 PATIENCE = 60.0  # seconds in which a Pod has to begin

@@ -7,7 +7,7 @@ from dataclasses import is_dataclass
 
 import pytest
 
-from portkey_migrate import checks, errors, steps
+from portkey_migrate import errors, registry
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.report import formats, status_page
 from portkey_migrate.report.terminal import Terminal
@@ -24,10 +24,10 @@ def _error_classes(root: type[Exception]) -> list[type[errors.MigrateError]]:
 ERRORS = {error.__name__: error for error in _error_classes(errors.MigrateError) if error.__module__ == errors.__name__}
 
 
-@pytest.mark.parametrize("kind", sorted(kind for kind, step in steps.registry().items() if step.__module__.startswith("portkey_migrate.")))
+@pytest.mark.parametrize("kind", sorted(kind for kind, step in registry.STEPS.items() if step.__module__.startswith("portkey_migrate.")))
 def test_step_is_a_documented_dataclass(kind: str) -> None:
     """A dataclass without a docstring gets a generated one, which begins with its name."""
-    step = steps.registry()[kind]
+    step = registry.STEPS[kind]
     assert re.fullmatch(r"[a-z0-9]+(-[a-z0-9]+)*", kind)
     assert is_dataclass(step)
     assert (step.__doc__ or "").strip()
@@ -57,10 +57,10 @@ def test_error_has_a_unique_code_and_an_exit_status_and_is_listed(name: str) -> 
     assert name in re.findall(r"\w+", errors.__doc__ or "")
 
 
-@pytest.mark.parametrize("check_id", sorted(checks.registry()))
+@pytest.mark.parametrize("check_id", sorted(registry.CHECKS))
 def test_check_has_a_case_in_which_it_fails(check_id, repo):
     """The case is a scenario of the lab, or a test on real programs whose file names the check."""
-    check = checks.registry()[check_id]
+    check = registry.CHECKS[check_id]
     assert check.scenario or check.real_case
     assert not check.scenario or check.scenario in scenarios.registry()
     if check.real_case:
@@ -72,4 +72,4 @@ def test_check_has_a_case_in_which_it_fails(check_id, repo):
 
 @pytest.mark.parametrize("name", [name for name, scenario in scenarios.registry().items() if scenario.subject == "app" and not scenario.passes])
 def test_scenario_has_a_check(name: str) -> None:
-    assert [check.id for check in checks.registry().values() if check.scenario == name] != []
+    assert [check.id for check in registry.CHECKS.values() if check.scenario == name] != []

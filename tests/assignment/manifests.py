@@ -1,9 +1,10 @@
 """Short ways to write the objects of a cluster, and plans for them."""
 
 from portkey_migrate.discovery.assignment import assign, propose
-from portkey_migrate.discovery.objects import ClusterObjects, ObjectKey
+from portkey_migrate.discovery.objects import ClusterObjects
 from portkey_migrate.model import App, Cluster, Plan
 from portkey_migrate.model.kind_names import group_and_kind
+from portkey_migrate.model.object_key import ObjectKey
 
 
 def manifest(text, spec=None, *, labels=None, annotations=None, owner=None, **fields):

@@ -3,7 +3,7 @@
 import pytest
 
 from portkey_migrate.apps.routes import rules_of
-from portkey_migrate.discovery.objects import ObjectKey
+from portkey_migrate.model.object_key import ObjectKey
 from tests.assignment.manifests import claim, ingress, manifest, place_of, proposed, service, website, workload
 
 ACCOUNT = [{"kind": "ServiceAccount", "namespace": "default", "name": "robot"}]

@@ -7,8 +7,8 @@ from collections import Counter
 import pytest
 
 from portkey_migrate.discovery.deployers import DEPLOYER_KINDS
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.model import Selector
+from portkey_migrate.model.object_key import ObjectKey
 from tests.assignment.manifests import assigned, claim, ingress, manifest, of_kustomization, of_release, proposed, service, website, workload
 
 NAMESPACES = ("default", "kube-system", "media", "wiki")

@@ -5,8 +5,8 @@ import copy
 import pytest
 
 from portkey_migrate.cluster.names import MADE_BY
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.model import Selector
+from portkey_migrate.model.object_key import ObjectKey
 from tests.assignment.manifests import assigned, claim, ingress, manifest, place_of, website, workload, workloads_by_app
 
 MEDIA = [

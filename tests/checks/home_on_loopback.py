@@ -13,10 +13,10 @@ from types import SimpleNamespace
 
 import trustme
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.model import Host
 from portkey_migrate.model.inventory import BY_RELAYS
 from portkey_migrate.model.results import CheckResult
+from portkey_migrate.registry import check_by_id
 from portkey_migrate.systems.local.real import RealTasks, RealTransport
 
 from .conftest import HOST, INVENTORY, Clusters, endpoints, pod
@@ -118,7 +118,7 @@ class Home:
         return replace(self.clusters.context(), **{**values, **settings})
 
     def check(self, id_, **settings):
-        return by_id(id_).run(self.context(**settings))
+        return check_by_id(id_).run(self.context(**settings))
 
     def record(self):
         result = self.check("hosts-answer-before-the-move")

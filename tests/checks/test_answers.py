@@ -11,10 +11,11 @@ import pytest
 import trustme
 
 from portkey_migrate.apps import answer_requests
-from portkey_migrate.checks import by_id, ingress_address
+from portkey_migrate.checks import ingress_address
 from portkey_migrate.checks.network import differences_since_the_move
 from portkey_migrate.model import App, OpenPort
 from portkey_migrate.model.inventory import TCP
+from portkey_migrate.registry import check_by_id
 from portkey_migrate.session import guard
 from portkey_migrate.systems.local.http_get import fetch
 
@@ -91,7 +92,7 @@ def test_one_failed_request_does_not_refuse_the_app(home):
 def test_entry_checks_of_one_transition_share_the_new_record(home):
     home.both(reply=LOGIN)
     context = home.context()
-    assert [by_id(id_).run(context).verdict for id_ in ("hosts-answer-before-the-move", "target-ingress-answers")] == ["ok", "ok"]
+    assert [check_by_id(id_).run(context).verdict for id_ in ("hosts-answer-before-the-move", "target-ingress-answers")] == ["ok", "ok"]
 
 
 def test_secrets_in_a_query_are_neither_recorded_nor_compared(home):
@@ -143,9 +144,9 @@ def test_waiting_check_repeats_only_the_request_that_differs(home):
     home.record()
     home.k3s.requests.clear()
     home.talos.reply, context = NO_ROUTE, home.context()
-    assert [by_id("app-answers-publicly").run(context.refresh()).verdict for _ in range(3)] == ["not-yet"] * 3
+    assert [check_by_id("app-answers-publicly").run(context.refresh()).verdict for _ in range(3)] == ["not-yet"] * 3
     home.talos.reply = LOGIN
-    assert by_id("app-answers-publicly").run(context.refresh()).verdict == "ok"
+    assert check_by_id("app-answers-publicly").run(context.refresh()).verdict == "ok"
     assert (len(home.k3s.requests), len(home.talos.requests)) == (1, 4)
 
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.checks import by_id
+from portkey_migrate.registry import check_by_id
 
 from .conftest import make_object
 
@@ -15,7 +15,7 @@ PODS = {"operations": ["CREATE"], "apiGroups": [""], "resources": ["pods"]}
 def run(clusters, extension):
     clusters.inventory = replace(clusters.inventory, owned=("Deployment/speedtest/speedtest",))
     clusters.source.put(extension)
-    return by_id("api-server-works-without-the-app").run(clusters.context())
+    return check_by_id("api-server-works-without-the-app").run(clusters.context())
 
 
 @pytest.mark.parametrize("kind", ["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"])

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.ports import HttpReply
+from portkey_migrate.registry import check_by_id
 
 from .conftest import Clusters
 
@@ -17,4 +17,4 @@ def test_one_lost_reply_does_not_mean_that_the_app_is_down(clusters: Clusters, r
     left = iter(replies)
     context = clusters.context()
     context.fetcher = lambda *_: next(left)
-    assert by_id("hosts-answer-before-the-move").run(context).verdict == verdict
+    assert check_by_id("hosts-answer-before-the-move").run(context).verdict == verdict

@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.model import Member, Observation
 from portkey_migrate.model.inventory import CalledService
+from portkey_migrate.registry import check_by_id
 from portkey_migrate.rerouting.calls import prepare_called_services
 from tests.inventories import make_image, make_inventory
 
@@ -31,14 +31,14 @@ def context_of(inventory, objects):
 @pytest.mark.parametrize(("policy", "verdict"), [("Delete", "block"), ("Retain", "ok")])
 def test_statefulset_that_deletes_its_claims_is_refused(side, when, policy, verdict):
     spec = {"volumeClaimTemplates": [{"metadata": {"name": "data"}}], "persistentVolumeClaimRetentionPolicy": {when: policy}}
-    result = by_id("statefulsets-keep-their-claims").run(context_of(LEDGER, {(side, "StatefulSet"): {"spec": spec}}))
+    result = check_by_id("statefulsets-keep-their-claims").run(context_of(LEDGER, {(side, "StatefulSet"): {"spec": spec}}))
     assert result.verdict == verdict, result.message
 
 
 @pytest.mark.parametrize(("volume", "verdict"), [("pvc-1", "ok"), ("pvc-new", "block")])
 def test_app_does_not_return_to_a_claim_with_another_volume(volume, verdict):
     claim = {"spec": {"volumeName": volume}, "status": {"phase": "Bound"}}
-    result = by_id("claims-have-their-volumes").run(context_of(LEDGER, {("source", "PersistentVolumeClaim"): claim}))
+    result = check_by_id("claims-have-their-volumes").run(context_of(LEDGER, {("source", "PersistentVolumeClaim"): claim}))
     assert result.verdict == verdict, result.message
 
 
@@ -54,5 +54,5 @@ def test_opened_service_gets_node_ports_only_without_an_address(addresses, later
 
 def test_node_port_of_an_opened_service_is_a_warning():
     context = context_of(STORE, {("target", "Service"): {"spec": {"ports": [{"port": 80, "nodePort": 30080}]}}})
-    result = by_id("only-nodes-reach-called-services").run(context)
+    result = check_by_id("only-nodes-reach-called-services").run(context)
     assert (result.verdict, "store/api at port 30080 of each Talos node" in result.message) == ("warn", True)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 
-from portkey_migrate.checks import applicable, by_id, page, registry
+from portkey_migrate.checks import page
 from portkey_migrate.cluster.names import key_path, key_url
 from portkey_migrate.engine.entry_checks import run_checks
 from portkey_migrate.errors import UnknownName
@@ -19,6 +19,7 @@ from portkey_migrate.kinds.lifecycles.app import PREPARATION
 from portkey_migrate.model import Change, Cluster, CountedLines, Ref
 from portkey_migrate.model.tasks import MOVE_INGRESS_ADDRESS
 from portkey_migrate.ports import HttpReply
+from portkey_migrate.registry import CHECKS, applicable_checks, check_by_id
 
 from .conftest import APP, INVENTORY, KEY, Clusters, closed_quota, endpoints, external_dns, make_object, node, pod
 
@@ -26,9 +27,14 @@ if TYPE_CHECKING:
     from portkey_migrate.model import Plan
 
 Fault = Callable[[Clusters], Any]
-#: The modules with checks for apps without data. tests/handover and tests/first_phase test the others.
-MODULES = ("app", "dns", "gitops", "identity", "namespace", "network", "nodes", "permissions", "rollback_path")
-IDS = sorted(id_ for id_, check in registry().items() if check.run.__module__.rpartition(".")[2] in MODULES)
+#: The checks for apps without data. Each needs a line in `FAULTS`.
+IDS = (
+    "app-answers-on-new-address", "app-answers-on-target", "app-answers-publicly", "app-is-as-planned", "app-is-not-on-the-target",
+    "app-keeps-no-data", "app-runs-on-source", "app-runs-on-target", "clusters-are-different", "dns-has-one-owner", "dns-names-are-kept",
+    "gitops-pause-is-tolerated", "gitops-stays-paused", "hosts-answer-before-the-move", "namespace-is-empty", "no-drift-before-release",
+    "permissions-suffice", "rollback-is-possible", "secrets-are-equal", "secrets-are-there", "source-answers", "source-answers-publicly",
+    "source-is-serving", "target-gitops-is-paused", "target-ingress-answers", "target-nodes-are-ready", "tls-secret-is-there",
+)  # fmt: skip
 APPLICATION = ("Application", "argocd", "speedtest")
 
 
@@ -173,7 +179,7 @@ def prepare_clusters(clusters: Clusters, id_: str) -> Clusters:
             del clusters.target.objects[key]
         clusters.target.put(closed_quota())
     if id_ == "gitops-stays-paused":
-        by_id(id_).run(clusters.context())
+        check_by_id(id_).run(clusters.context())
         clusters.clock.at = 2.5
     return clusters
 
@@ -181,7 +187,7 @@ def prepare_clusters(clusters: Clusters, id_: str) -> Clusters:
 @pytest.mark.parametrize("id_", IDS)
 def test_check_passes_on_healthy_clusters(clusters: Clusters, id_: str) -> None:
     """The result has a message, and the cluster as data."""
-    result = by_id(id_).run(prepare_clusters(clusters, id_).context())
+    result = check_by_id(id_).run(prepare_clusters(clusters, id_).context())
     assert (result.verdict, result.fix) == ("ok", "")
     assert result.message
     assert result.values["cluster"] in ("source", "target", "both")
@@ -190,7 +196,7 @@ def test_check_passes_on_healthy_clusters(clusters: Clusters, id_: str) -> None:
 @pytest.mark.parametrize(("id_", "fault"), FAULTS, ids=[f"{id_}-{n}" for n, (id_, _) in enumerate(FAULTS)])
 def test_check_fails_on_its_fault(clusters: Clusters, id_: str, fault: Fault) -> None:
     fault(prepare_clusters(clusters, id_))
-    result = by_id(id_).run(clusters.context())
+    result = check_by_id(id_).run(clusters.context())
     assert not result.passes
     assert result.message
     assert not result.message.endswith(".")
@@ -201,7 +207,7 @@ def test_each_check_has_a_fault() -> None:
 
 
 def test_entry_checks_depend_on_what_the_method_does_with_data() -> None:
-    without_data, with_data = ({check.id for check in applicable(PREPARATION, data)} for data in ("none", "same-volume"))
+    without_data, with_data = ({check.id for check in applicable_checks(PREPARATION, data)} for data in ("none", "same-volume"))
     assert without_data - with_data == {"app-keeps-no-data"}
     assert "claim-is-bound" in with_data - without_data
 
@@ -209,13 +215,13 @@ def test_entry_checks_depend_on_what_the_method_does_with_data() -> None:
 def test_unknown_check_is_an_error() -> None:
     """A journal can contain a name that this version does not know."""
     with pytest.raises(UnknownName, match="all-is-well"):
-        by_id("all-is-well")
+        check_by_id("all-is-well")
 
 
-@pytest.mark.parametrize("id_", sorted(registry()))
+@pytest.mark.parametrize("id_", sorted(CHECKS))
 def test_check_has_a_summary_and_sources(id_: str) -> None:
     """They are printed in docs/checks.md."""
-    check = by_id(id_)
+    check = check_by_id(id_)
     assert check.summary.endswith(".")
     assert check.sources
     assert check.when in ("before", "between", "moving")
@@ -233,7 +239,7 @@ def test_docs_page_matches_the_registry(repo: Path) -> None:
 def test_missing_patch_permission_is_a_warning_if_scaling_is_allowed(clusters: Clusters) -> None:
     """Only a rollback after a lost reply needs the permission."""
     clusters.target.denied.add(("patch", "Deployment"))
-    result = by_id("permissions-suffice").run(clusters.context())
+    result = check_by_id("permissions-suffice").run(clusters.context())
     assert result.verdict == "warn"
     assert result.message == (
         "missing permissions: patch Deployment in speedtest on the target: without it, a rollback stops where the reply to a scale request was lost"
@@ -246,13 +252,13 @@ def test_missing_patch_permission_is_a_warning_if_scaling_is_allowed(clusters: C
 def test_missing_argo_cd_api_blocks_the_check(clusters: Clusters, id_: str, side: str) -> None:
     """It is not treated as a missing Application."""
     clusters.cluster(side).unserved = {"Application", "ApplicationSet"}
-    result = run_checks(clusters.context(), "app/speedtest", [by_id(id_)], lambda _: None)[0].result
+    result = run_checks(clusters.context(), "app/speedtest", [check_by_id(id_)], lambda _: None)[0].result
     assert (result.verdict, result.message, result.fix) == ("block", "the cluster serves no Application", "install what brings it")
 
 
 def test_paused_sync_is_accepted_after_two_seconds(clusters: Clusters) -> None:
     """Until then, the ApplicationSet could revert it."""
-    ask = by_id("gitops-stays-paused").run
+    ask = check_by_id("gitops-stays-paused").run
     assert ask(clusters.context()).verdict == "not-yet"
     clusters.clock.at = 1.9
     assert ask(clusters.context()).verdict == "not-yet"
@@ -264,12 +270,12 @@ def test_second_dns_owner_is_accepted_if_its_ingress_is_excluded(clusters: Clust
     """external-dns ignores an Ingress with this annotation."""
     excluded = {"external-dns.alpha.kubernetes.io/exclude": "true"}
     clusters.target.put(external_dns("--txt-owner-id=portkey"), make_object("Ingress", "speedtest", annotations=excluded, spec={}))
-    assert by_id("dns-has-one-owner").run(clusters.context()).verdict == "ok"
+    assert check_by_id("dns-has-one-owner").run(clusters.context()).verdict == "ok"
 
 
 def test_empty_namespace_from_an_earlier_attempt_can_be_reused(clusters: Clusters) -> None:
     clusters.target.put(make_object("Namespace", "speedtest", "", annotations={"portkey-migrate.io/made-by": KEY}))
-    assert by_id("app-is-not-on-the-target").run(clusters.context()).verdict == "ok"
+    assert check_by_id("app-is-not-on-the-target").run(clusters.context()).verdict == "ok"
 
 
 def test_terminating_namespace_is_waited_for(clusters: Clusters) -> None:
@@ -277,7 +283,7 @@ def test_terminating_namespace_is_waited_for(clusters: Clusters) -> None:
     namespace = make_object("Namespace", "speedtest", "")
     namespace["metadata"]["deletionTimestamp"] = "2026-01-10T08:00:00Z"
     clusters.target.put(namespace)
-    result = by_id("app-is-not-on-the-target").run(clusters.context())
+    result = check_by_id("app-is-not-on-the-target").run(clusters.context())
     assert result.verdict == "not-yet"
     assert result.watch == Ref("target", "Namespace", "", "")
 
@@ -285,20 +291,20 @@ def test_terminating_namespace_is_waited_for(clusters: Clusters) -> None:
 def test_difference_caused_by_the_move_is_not_drift(clusters: Clusters) -> None:
     _out_of_sync(clusters)
     clusters.changes["make:target/conf"] = Change(Ref("target", "ConfigMap", "speedtest", "conf"), None, {})
-    assert by_id("no-drift-before-release").run(clusters.context()).verdict == "ok"
+    assert check_by_id("no-drift-before-release").run(clusters.context()).verdict == "ok"
 
 
 def test_ingress_without_tls_needs_no_secret(clusters: Clusters) -> None:
     clusters.inventory = replace(INVENTORY, hosts=(replace(INVENTORY.hosts[0], tls_secret=""),))
-    assert by_id("tls-secret-is-there").run(clusters.context()).verdict == "ok"
-    assert by_id("target-ingress-answers").run(clusters.context()).verdict == "ok"
+    assert check_by_id("tls-secret-is-there").run(clusters.context()).verdict == "ok"
+    assert check_by_id("target-ingress-answers").run(clusters.context()).verdict == "ok"
 
 
 @pytest.mark.parametrize(("gitops", "passes"), [("argocd", False), ("none", True)])
 def test_rollback_needs_an_application_only_with_argocd(clusters: Clusters, gitops: str, passes: bool) -> None:  # noqa: FBT001 (a parameter of the test)
     clusters.inventory = replace(INVENTORY, platforms={"source": {"gitops": gitops}})
     clusters.source.objects.pop(("Application", "argocd", "speedtest"), None)
-    assert by_id("rollback-is-possible").run(clusters.context()).passes == passes
+    assert check_by_id("rollback-is-possible").run(clusters.context()).passes == passes
 
 
 def test_rollback_needs_the_address_of_the_users(clusters: Clusters) -> None:
@@ -306,13 +312,13 @@ def test_rollback_needs_the_address_of_the_users(clusters: Clusters) -> None:
     context = clusters.context()
     task: Any = SimpleNamespace(method=MOVE_INGRESS_ADDRESS)
     context.plan = cast("Plan", SimpleNamespace(tasks={"move-address": task}, source=Cluster("k3s"), target=Cluster("talos")))
-    assert by_id("rollback-is-possible").run(context).passes
+    assert check_by_id("rollback-is-possible").run(context).passes
     context.reached = lambda subject, state: (subject, state) == ("task/move-address", "done")
-    result = by_id("rollback-is-possible").run(context)
+    result = check_by_id("rollback-is-possible").run(context)
     assert (result.verdict, result.fix) == ("block", "migrate rollback task move-address")
     context.inventory = replace(context.inventory, traffic="relays")  # then only while Talos is off
-    assert by_id("rollback-is-possible").run(context).passes
-    assert not by_id("rollback-is-possible").run(replace(context, identity={})).passes
+    assert check_by_id("rollback-is-possible").run(context).passes
+    assert not check_by_id("rollback-is-possible").run(replace(context, identity={})).passes
 
 
 def test_each_external_dns_of_a_cluster_is_an_owner(clusters: Clusters) -> None:
@@ -322,7 +328,7 @@ def test_each_external_dns_of_a_cluster_is_an_owner(clusters: Clusters) -> None:
     clusters.source.put(second)
     for owner, passes in (("internal", False), ("portkey", False), ("talos", True)):
         clusters.target.put(external_dns(f"--txt-owner-id={owner}"))
-        assert by_id("dns-has-one-owner").run(clusters.context()).passes == passes
+        assert check_by_id("dns-has-one-owner").run(clusters.context()).passes == passes
 
 
 @pytest.mark.parametrize(
@@ -338,28 +344,28 @@ def test_external_dns_deletes_only_records_of_its_owner(clusters: Clusters, argu
     """Without a registry, it takes every record for its own."""
     _deletes_names(clusters)
     clusters.target.put(make_object("Deployment", "speedtest", spec={**external_dns(*arguments)["spec"], "replicas": 0}))
-    assert by_id("dns-names-are-kept").run(clusters.context()).passes == passes
+    assert check_by_id("dns-names-are-kept").run(clusters.context()).passes == passes
 
 
 def test_external_dns_that_gitops_has_not_created_yet_is_a_warning(clusters: Clusters) -> None:
     """It can have another owner id on the target."""
     _deletes_names(clusters)
     del clusters.target.objects["Deployment", "speedtest", "speedtest"]
-    assert by_id("dns-names-are-kept").run(clusters.context()).verdict == "warn"
+    assert check_by_id("dns-names-are-kept").run(clusters.context()).verdict == "warn"
 
 
 def test_counting_lines_needs_permission_to_run_a_program(clusters: Clusters) -> None:
     context = clusters.context()
     context.app = replace(APP, count={"devices": CountedLines("speedtest", "/config/database.db", "EndDevice")})
     clusters.source.denied.add(("create", "Pod/exec"))
-    result = by_id("permissions-suffice").run(context)
+    result = check_by_id("permissions-suffice").run(context)
     assert (result.verdict, "create Pod/exec in speedtest on the source" in result.message) == ("block", True)
 
 
 def test_search_for_writers_of_a_folder_needs_permission_to_list_all_workloads(clusters: Clusters) -> None:
     clusters.inventory = replace(INVENTORY, shares=("192.0.2.7:/files",))
     clusters.target.denied.add(("list", "DaemonSet"))
-    result = by_id("permissions-suffice").run(clusters.context())
+    result = check_by_id("permissions-suffice").run(clusters.context())
     assert (result.verdict, "list DaemonSet in the cluster on the target" in result.message) == ("block", True)
 
 
@@ -372,4 +378,4 @@ def test_flux_of_the_target_does_not_deploy_an_installed_app(clusters: Clusters,
     ref = Ref("source", "Kustomization", "flux-system", "speedtest")
     clusters.changes["suspend-flux:source/Kustomization/speedtest"] = Change(ref, {"spec.suspend": None}, {"spec.suspend": True})
     clusters.source.put(make_object("Kustomization", "speedtest", "flux-system", spec={"suspend": True}))
-    assert by_id("flux-stays-paused").run(clusters.context()).verdict == verdict
+    assert check_by_id("flux-stays-paused").run(clusters.context()).verdict == verdict

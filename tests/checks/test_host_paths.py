@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.checks import by_id
+from portkey_migrate.registry import check_by_id
 
 from .conftest import APP
 
@@ -17,7 +17,7 @@ def result_for(clusters, path, **settings):
     clusters.source.objects["Deployment", "speedtest", "speedtest"]["spec"]["template"]["spec"]["volumes"] = [{"hostPath": {"path": path}}]
     context = clusters.context()
     context.app = replace(APP, **settings)
-    return by_id("host-paths-exist-on-talos").run(context)
+    return check_by_id("host-paths-exist-on-talos").run(context)
 
 
 @pytest.mark.parametrize(

@@ -6,12 +6,12 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import App, Volume
 from portkey_migrate.model.results import FOR_THE_QUESTION
 from portkey_migrate.plan.entries import LeaveBehindEntry
 from portkey_migrate.ports import CommandResult
+from portkey_migrate.registry import check_by_id
 
 from .conftest import INVENTORY, make_object
 from .test_node_checks import NODE, SERVERS, Home, pod, server
@@ -82,7 +82,7 @@ def context_of(objects, *, leave_behind=None, all_at_once=False, app_leaves=()):
 
 
 def run(context, check="node-disk-has-no-data"):
-    return by_id(check).run(context.refresh())
+    return check_by_id(check).run(context.refresh())
 
 
 def inventory(storage):

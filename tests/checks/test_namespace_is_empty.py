@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.model.results import CheckResult
+from portkey_migrate.registry import check_by_id
 
 from .conftest import Clusters, closed_quota, make_object
 
@@ -22,7 +22,7 @@ def rolled_back(clusters: Clusters) -> Clusters:
 
 
 def run_check(clusters: Clusters) -> CheckResult:
-    return by_id("namespace-is-empty").run(clusters.context())
+    return check_by_id("namespace-is-empty").run(clusters.context())
 
 
 @pytest.mark.parametrize("kind", ["ConfigMap", "VolumeSnapshot", "Certificate"])

@@ -10,16 +10,16 @@ from typing import Any, cast
 
 import pytest
 
-from portkey_migrate.checks import by_id, registry
 from portkey_migrate.cluster.context import Context, PlannedCall
 from portkey_migrate.engine.planned_calls import calls_of
 from portkey_migrate.kinds.lifecycles.node import CONVERSION, DRAIN
+from portkey_migrate.methods import METHODS
 from portkey_migrate.model import App, MachineSettings, Node, NodeInventory, Plan
 from portkey_migrate.nodes.placement import quantity, requests_of
 from portkey_migrate.nodes.vm_privileges import privileges_for
 from portkey_migrate.plan.windows import parse_window
 from portkey_migrate.ports import CommandResult, HttpReply
-from portkey_migrate.recipes import methods
+from portkey_migrate.registry import CHECKS, check_by_id
 from portkey_migrate.steps.usb import MapUsbDevice
 from portkey_migrate.systems.k3s.k3s_service import K3sService
 
@@ -29,15 +29,12 @@ UUID = "0f6c7a52-35f7-4ad2-9d23-000000000104"
 NOW = datetime(2026, 1, 10, 8, tzinfo=UTC)
 SERVERS = ("metal0", "metal1", "metal2")
 GPU = "gpu.intel.com/i915"
-#: tests/talos and tests/first_phase test the others.
-CHECKS = sorted(
-    id_
-    for id_, one in registry().items()
-    if id_ in (*CONVERSION, *DRAIN)
-    and not one.run.__module__.endswith(
-        (".installer", ".names", ".talos", ".registries", ".talos_installation", ".talos_room", ".vms", ".whole_plan")
-    )
-)
+TESTED_ELSEWHERE = (
+    "addresses-have-one-owner", "control-planes-accept-pods", "disk-for-talos-is-certain", "installer-image-exists", "network-fits-talos",
+    "no-name-ends-with-k3s", "plan-can-finish", "talos-configuration-is-valid", "talos-disks-have-room", "talos-etcd-is-healthy",
+    "talos-gets-the-registries", "talos-secrets-fit", "talosctl-has-the-machines-version", "vm-snapshot-exists",
+)  # fmt: skip
+IDS = sorted(id_ for id_ in CHECKS if id_ in (*CONVERSION, *DRAIN) and id_ not in TESTED_ELSEWHERE)
 OF_THE_CLUSTER = ("etcd-snapshot-is-fresh", "k3s-keeps-quorum", "reboots-are-paused")
 AFTER = ("k3s-member-is-removed", "k3s-server-is-back")
 
@@ -123,7 +120,7 @@ class Home:
         systems: Any = {"source": self.source, "target": self.target, "proxmox": self, "hosts": self}
         context = Context("node/metal2", "pm-1a2b-7", Clock(), systems, lambda *_: HttpReply(0, {}, b""), lambda *_: CommandResult(0, "", ""))
         context.node, context.machine = self.node, self.machine
-        context.planned_calls = lambda: calls_of(methods()["convert"], self.node, context) if context.machine else ()
+        context.planned_calls = lambda: calls_of(METHODS["convert"], self.node, context) if context.machine else ()
         return context
 
 
@@ -205,9 +202,9 @@ FAULTS: list[tuple[str, Fault, str]] = [
 ]
 
 
-@pytest.mark.parametrize("id_", CHECKS)
+@pytest.mark.parametrize("id_", IDS)
 def test_check_passes_before_a_conversion(home: Home, id_: str) -> None:
-    result = by_id(id_).run(home.context())
+    result = check_by_id(id_).run(home.context())
     assert (result.verdict, result.fix) == ("ok", ""), result.message
     assert result.message
 
@@ -215,34 +212,34 @@ def test_check_passes_before_a_conversion(home: Home, id_: str) -> None:
 @pytest.mark.parametrize(("id_", "fault", "named"), FAULTS, ids=[f"{id_}-{n}" for n, (id_, *_) in enumerate(FAULTS)])
 def test_check_fails_on_its_fault_and_names_it(home: Home, id_: str, fault: Fault, named: str) -> None:
     fault(home)
-    result = by_id(id_).run(home.context())
+    result = check_by_id(id_).run(home.context())
     assert not result.passes
     assert named in result.message
 
 
 def test_each_check_has_a_fault() -> None:
-    assert {id_ for id_, *_ in FAULTS} == set(CHECKS)
+    assert {id_ for id_, *_ in FAULTS} == set(IDS)
 
 
 def test_machine_cannot_return_to_k3s_after_that_has_ended(home: Home) -> None:
     """Otherwise it would leave Talos, and then find nothing to join."""
     home.source.has_ended = True
-    assert not by_id("k3s-removes-no-member").run(home.context()).passes
+    assert not check_by_id("k3s-removes-no-member").run(home.context()).passes
     home.machine = replace(MACHINE, other_servers=())  # the last server starts K3s again
-    assert by_id("k3s-removes-no-member").run(home.context()).passes
+    assert check_by_id("k3s-removes-no-member").run(home.context()).passes
 
 
 def test_member_without_the_condition_is_known_by_its_name(home: Home) -> None:
     """Old versions of K3s do not write the condition."""
     old = home.source.objects["Node", "", "metal0"]
     old["status"]["conditions"] = [{"type": "Ready", "status": "True"}]
-    assert not by_id("k3s-keeps-quorum").run(home.context()).passes
+    assert not check_by_id("k3s-keeps-quorum").run(home.context()).passes
     old["metadata"]["annotations"] = {"etcd.k3s.cattle.io/node-name": "metal0-1a2b3c4d"}
-    assert by_id("k3s-keeps-quorum").run(home.context()).passes
+    assert check_by_id("k3s-keeps-quorum").run(home.context()).passes
 
 
 def test_kubeconfig_may_name_the_last_server_and_a_tunnel_is_a_warning(home: Home) -> None:
-    check = by_id("k3s-api-is-elsewhere")
+    check = check_by_id("k3s-api-is-elsewhere")
     reach_api_at(home, "localhost", "127.0.0.1")
     result = check.run(home.context())
     assert (result.verdict, result.fix) == ("warn", "set `server: https://192.168.0.12:6443` in the kubeconfig of context k3s")
@@ -254,7 +251,7 @@ def test_kubeconfig_may_name_the_last_server_and_a_tunnel_is_a_warning(home: Hom
 def test_secure_boot_of_a_vm_is_no_obstacle(home: Home) -> None:
     """Talos gets another EFI disk."""
     home.answers.update(vm={**VM, "firmware": "uefi"}, output={"stdout": "uefi 1\nx86_64\n"})
-    assert by_id("machine-firmware-fits").run(home.context()).verdict == "ok"
+    assert check_by_id("machine-firmware-fits").run(home.context()).verdict == "ok"
 
 
 def test_task_checks_every_machine_of_the_plan(home: Home) -> None:
@@ -263,8 +260,8 @@ def test_task_checks_every_machine_of_the_plan(home: Home) -> None:
     context = home.context()
     context.node = context.machine = None
     context.plan = cast("Plan", SimpleNamespace(nodes={"metal0": Node("metal0", 0, "worker"), "metal2": NODE}))
-    assert by_id("vm-can-be-changed").run(context).fix == "qm set 104 --protection 0"
-    assert by_id("k3s-service-can-be-controlled").run(context).message == "machines checked: 2"
+    assert check_by_id("vm-can-be-changed").run(context).fix == "qm set 104 --protection 0"
+    assert check_by_id("k3s-service-can-be-controlled").run(context).message == "machines checked: 2"
 
 
 def test_app_with_a_usb_device_needs_the_privilege_for_its_mapping(home: Home) -> None:
@@ -274,9 +271,9 @@ def test_app_with_a_usb_device_needs_the_privilege_for_its_mapping(home: Home) -
     context.app, context.inventory = App("zigbee", "stateless", (), 0.0, 0.0, usb=("metal2", "stick")), INVENTORY
     context.plan = cast("Plan", SimpleNamespace(nodes={"metal2": NODE}))
     context.planned_calls = lambda: [PlannedCall(*call) for call in MapUsbDevice("metal2", "stick").possible_calls(context)]
-    assert by_id("permissions-suffice").run(context).message == "missing permissions: Mapping.Use in Proxmox"
+    assert check_by_id("permissions-suffice").run(context).message == "missing permissions: Mapping.Use in Proxmox"
     home.answers["privileges"] = {**home.answers["privileges"], "/mapping/usb/stick": ["Mapping.Use"]}
-    assert by_id("permissions-suffice").run(context).verdict == "ok"
+    assert check_by_id("permissions-suffice").run(context).verdict == "ok"
 
 
 # ---- capacity ----
@@ -285,41 +282,41 @@ def test_app_with_a_usb_device_needs_the_privilege_for_its_mapping(home: Home) -
 def test_plan_can_accept_that_an_app_waits(home: Home) -> None:
     home.source.put(pod("ollama", requests={GPU: "1"}))
     home.node = replace(home.node, accept_waiting=("ollama",))
-    result = by_id("pods-fit-on-other-nodes").run(home.context())
+    result = check_by_id("pods-fit-on-other-nodes").run(home.context())
     assert (result.verdict, result.message) == ("warn", f"these Pods will wait, as the plan accepts: ollama/ollama ({GPU})")
     home.source.put(pod("jellyfin", requests={GPU: "1"}))
-    assert not by_id("pods-fit-on-other-nodes").run(home.context()).passes
+    assert not check_by_id("pods-fit-on-other-nodes").run(home.context()).passes
 
 
 def test_pods_have_to_fit_together(home: Home) -> None:
     """Each of them alone would fit."""
     home.source.put(*(pod(f"app{n}", memory="9Gi") for n in range(2)))
-    assert "app1/app1 (memory)" in by_id("pods-fit-on-other-nodes").run(home.context()).message
+    assert "app1/app1 (memory)" in check_by_id("pods-fit-on-other-nodes").run(home.context()).message
 
 
 def test_pods_of_a_daemon_set_need_no_room(home: Home) -> None:
     home.source.put(pod("agent", memory="100Gi", owner="DaemonSet"))
-    assert by_id("pods-fit-on-other-nodes").run(home.context()).verdict == "ok"
+    assert check_by_id("pods-fit-on-other-nodes").run(home.context()).verdict == "ok"
 
 
 def test_tunnel_device_is_on_every_machine(home: Home) -> None:
     """A VPN uses it."""
     home.source.put(pod("zerotier", volumes=[{"hostPath": {"path": "/dev/net/tun"}}]))
-    assert by_id("pods-fit-on-other-nodes").run(home.context()).verdict == "ok"
+    assert check_by_id("pods-fit-on-other-nodes").run(home.context()).verdict == "ok"
 
 
 def test_taint_keeps_pods_without_a_toleration_away(home: Home) -> None:
     for name in ("metal0", "metal1"):
         home.source.objects["Node", "", name]["spec"]["taints"] = [{"key": "gpu", "value": "yes", "effect": "NoSchedule"}]
-    assert "taint gpu" in by_id("pods-fit-on-other-nodes").run(home.context()).message
+    assert "taint gpu" in check_by_id("pods-fit-on-other-nodes").run(home.context()).message
     home.source.put(pod("web", tolerations=[{"key": "gpu", "operator": "Exists"}]))
-    assert by_id("pods-fit-on-other-nodes").run(home.context()).verdict == "ok"
+    assert check_by_id("pods-fit-on-other-nodes").run(home.context()).verdict == "ok"
 
 
 def test_pod_that_has_to_be_restarted_is_named(home: Home) -> None:
     """The operator is asked before its app is down."""
     home.source.put(budget("web"))
-    result = by_id("drained-pods-come-back").run(home.context())
+    result = check_by_id("drained-pods-come-back").run(home.context())
     assert result.verdict == "warn"
     assert "web/web" in result.message
 
@@ -329,12 +326,12 @@ def test_pod_is_restarted_only_in_the_window_of_its_app_unless_the_plan_accepts_
     app = App("web", "stateless", (), 0.0, 0.0, window=parse_window("Sun 14:00-18:00"))
     context = home.context()
     context.plan = cast("Plan", SimpleNamespace(apps={"web": app}, timezone="UTC"))
-    assert by_id("drained-pods-come-back").run(context).passes  # the drain has begun, and is completed
+    assert check_by_id("drained-pods-come-back").run(context).passes  # the drain has begun, and is completed
     context.key = ""
-    refused = by_id("drained-pods-come-back").run(context)
+    refused = check_by_id("drained-pods-come-back").run(context)
     assert (refused.verdict, "web may be down only Sun 14:00-18:00" in refused.message) == ("block", True)
     context.node = replace(NODE, restart_any_time=("web",))
-    assert by_id("drained-pods-come-back").run(context).passes
+    assert check_by_id("drained-pods-come-back").run(context).passes
 
 
 def test_requests_of_a_pod_are_those_of_the_scheduler() -> None:
@@ -356,7 +353,7 @@ def test_quantity_is_read(text: Any, value: float) -> None:
 
 def test_member_is_removed_when_its_node_is_gone_or_k3s_says_so(home: Home) -> None:
     """An unhealthy member does not vote either, but still counts for the quorum."""
-    check = by_id("k3s-member-is-removed")
+    check = check_by_id("k3s-member-is-removed")
     assert check.run(home.context()).verdict == "not-yet"
     for reason, verdict in (("Unhealthy", "not-yet"), ("MemberIsLearner", "not-yet"), ("NotAMember", "ok")):
         home.source.put(server("metal2", voter=False, reason=reason))
@@ -373,7 +370,7 @@ def test_member_is_removed_when_its_node_is_gone_or_k3s_says_so(home: Home) -> N
 def test_machine_does_not_return_while_k3s_removes_its_member(home: Home) -> None:
     """The removal can succeed minutes later, and would stop the server that has returned."""
     pending = home.source.objects["Node", "", "metal2"]
-    removed, none_pending = by_id("k3s-member-is-removed"), by_id("k3s-removes-no-member")
+    removed, none_pending = check_by_id("k3s-member-is-removed"), check_by_id("k3s-removes-no-member")
     assert none_pending.run(home.context()).verdict == "ok"
     pending["metadata"]["annotations"] = {"etcd.k3s.cattle.io/remove": "true"}
     assert [check.run(home.context()).verdict for check in (removed, none_pending)] == ["not-yet", "not-yet"]
@@ -388,7 +385,7 @@ def test_machine_does_not_return_while_k3s_removes_its_member(home: Home) -> Non
 
 
 def test_server_is_back_when_it_is_ready_and_votes(home: Home) -> None:
-    check = by_id("k3s-server-is-back")
+    check = check_by_id("k3s-server-is-back")
     assert check.run(home.context()).verdict == "ok"
     home.source.put(server("metal2", voter=False))
     assert "does not vote" in check.run(home.context()).message
@@ -398,12 +395,12 @@ def test_server_is_back_when_it_is_ready_and_votes(home: Home) -> None:
     assert "not a node" in check.run(home.context()).message
 
 
-@pytest.mark.parametrize("id_", [*CHECKS, *AFTER])
+@pytest.mark.parametrize("id_", [*IDS, *AFTER])
 def test_check_without_a_node_does_not_claim_that_it_is_converted(home: Home, id_: str) -> None:
     """A task runs some of these checks for the whole cluster."""
     context = home.context()
     context.node = context.machine = None
-    assert by_id(id_).run(context).passes == (id_ in OF_THE_CLUSTER)
+    assert check_by_id(id_).run(context).passes == (id_ in OF_THE_CLUSTER)
 
 
 @pytest.mark.parametrize(
@@ -423,6 +420,6 @@ def test_check_without_a_node_does_not_claim_that_it_is_converted(home: Home, id
 def test_iso_has_to_fit_the_board_and_its_processor(home, printed, vm, verdict, text):
     home.answers["output"] = {"stdout": printed}
     home.node = replace(NODE, vm=vm, machine=replace(SETTINGS, iso="local:iso/talos-amd64.iso"))
-    result = by_id("machine-firmware-fits").run(home.context())
+    result = check_by_id("machine-firmware-fits").run(home.context())
     assert result.verdict == verdict
     assert text in result.message + result.fix

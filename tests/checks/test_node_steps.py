@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import steps
+from portkey_migrate import stored_items
 from portkey_migrate.checks import permissions
 from portkey_migrate.cluster.context import Context, PlannedCall
 from portkey_migrate.errors import Blocked, Unreachable
@@ -125,4 +125,4 @@ def test_drain_needs_the_permission_to_evict(home: Home) -> None:
     "step", [Cordon("source", "metal2"), Drain("source", "metal2"), RestartPod("source", "metal2"), JoinThrough("metal2"), CopyK3sEtcdSnapshot()]
 )
 def test_step_is_created_again_from_the_journal(step: Step) -> None:
-    assert steps.from_data(step.data()) == step
+    assert stored_items.step_from_data(step.data()) == step

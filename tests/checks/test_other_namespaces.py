@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.apps.ingress_address import moving_address
 from portkey_migrate.checks.storage import rook_namespace
 from portkey_migrate.cluster.context import Context
@@ -113,7 +113,7 @@ def test_namespace_of_rook_is_that_of_the_secrets_of_the_volume(context):
 
 
 def test_only_a_generator_that_the_plan_names_blocks(context):
-    check = checks.by_id("secret-generator-is-quiet")
+    check = registry.check_by_id("secret-generator-is-quiet")
     assert check.run(context).verdict == "block"
     assert check.run(replace(context, plan=None)).verdict == "ok"
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.discovery.relays import read_relays
 from portkey_migrate.discovery.workloads import read_workloads
 from portkey_migrate.model import Change, Ref, value_at
+from portkey_migrate.registry import check_by_id
 from portkey_migrate.steps.addresses import AdvertiseAddress, KeepNodePorts, ReleaseServiceAddress, ServiceAddressPool, TakeServiceAddress
 from portkey_migrate.steps.relay import MakeRelay
 from tests.assignment.manifests import manifest, service, workload
@@ -93,9 +93,9 @@ def test_address_is_free_once_the_other_cluster_neither_has_nor_wants_it(on_sour
     context = clusters_with(on_source).context(clusters_with(own()).inventory())
     context.changing = Ref("target", "Service", "wiki", "wiki")
     context.clock = Clock()
-    assert by_id("address-is-free").run(context).verdict == "not-yet"
+    assert check_by_id("address-is-free").run(context).verdict == "not-yet"
     context.clock.at = 1.0
-    assert by_id("address-is-free").run(context).verdict == verdict
+    assert check_by_id("address-is-free").run(context).verdict == verdict
 
 
 def test_service_on_talos_gets_what_k3s_had_to_give_up_with_the_address():

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.model import Observation
 from portkey_migrate.model.inventory import SharedDeployer
 from portkey_migrate.model.plan import PlatformNames
+from portkey_migrate.registry import check_by_id
 from portkey_migrate.steps.gitops import ResumeSync
 
 from .conftest import make_object
@@ -30,5 +30,5 @@ def test_commit_warns_if_flux_would_start_a_second_pod_on_a_volume(clusters, str
     clusters.inventory = replace(clusters.inventory, members=members, shares=("nas:/files",), deployed_by=deployers, objects=deployers)
     template = {"spec": {"volumes": [{"name": "files", "nfs": {"server": "nas", "path": "/files"}}]}}
     clusters.target.put(make_object("Deployment", "speedtest", spec={"replicas": replicas, "strategy": {"type": strategy}, "template": template}))
-    result = by_id("flux-can-resume").run(clusters.context())
+    result = check_by_id("flux-can-resume").run(clusters.context())
     assert (result.verdict, "Deployment speedtest has a rolling update" in result.message) == (verdict, verdict == "warn")

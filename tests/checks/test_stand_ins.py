@@ -7,7 +7,6 @@ from functools import partial
 
 import pytest
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.checks.last_server import hosts_of
 from portkey_migrate.cluster.names import MADE_BY
 from portkey_migrate.cluster.relay_names import NOT_A_RELAY, RELAY_LABEL, STAND_IN_FIELD
@@ -19,6 +18,7 @@ from portkey_migrate.model import App, CalledService, Change, Cluster, Member, O
 from portkey_migrate.model.plan import Selector
 from portkey_migrate.model.relays import ACTIVE, BY_RELAYS
 from portkey_migrate.recipes.apps import all_at_once
+from portkey_migrate.registry import check_by_id
 from portkey_migrate.relays.objects import relay_replica_set, to_service
 from portkey_migrate.steps.beside_relays import ExcludeRelays, RestoreBudget
 from portkey_migrate.steps.copied_object import CopyObject
@@ -118,17 +118,17 @@ def foreign_pod():
     ],
 )
 def test_stand_in_that_would_do_harm_is_left_out_and_named(home, on_source, on_target, reason):
-    assert by_id("callers-still-reach-the-app").run(context_of(home)).verdict == "ok"
+    assert check_by_id("callers-still-reach-the-app").run(context_of(home)).verdict == "ok"
     home.source.put(*on_source)
     home.target.put(*on_target)
-    result = by_id("callers-still-reach-the-app").run(context_of(home))
+    result = check_by_id("callers-still-reach-the-app").run(context_of(home))
     assert (result.verdict, reason in result.message, steps_for_shop(home)) == ("warn", True, [])
 
 
 def test_policy_of_a_stand_in_needs_a_program_that_enforces_it(home):
-    assert by_id("target-enforces-policies").run(context_of(home)).verdict == "ok"
+    assert check_by_id("target-enforces-policies").run(context_of(home)).verdict == "ok"
     home.source.put(policy())
-    result = by_id("target-enforces-policies").run(context_of(home))
+    result = check_by_id("target-enforces-policies").run(context_of(home))
     assert (result.verdict, "shop/guard would keep nobody out" in result.message) == ("warn", True)
 
 
@@ -139,14 +139,14 @@ def test_policy_of_a_network_plugin_has_to_admit_the_entrance(home, admitted, ve
     owned = tuple(f"{key.kind}/{key.namespace}/{key.name}" for key in read_assignment(context_of(home)).apps["shop"].owned)
     home.inventory = replace(home.inventory, owned=owned, relays=stand_in(home).relays)
     home.source.objects["CiliumNetworkPolicy.cilium.io", "shop", "guard"] = home.source.objects["CiliumNetworkPolicy", "shop", "guard"]
-    result = by_id("callers-still-reach-the-app").run(context_of(home, "shop"))
+    result = check_by_id("callers-still-reach-the-app").run(context_of(home, "shop"))
     assert (result.verdict, "CiliumNetworkPolicy guard may refuse the entrance" in result.message) == (verdict, verdict == "warn")
 
 
 def test_app_that_an_earlier_release_has_prepared_is_named(home):
     context = context_of(home)
     context.reached, context.recorded = lambda subject, state: (subject, state) == ("app/shop", "prepared"), lambda _: INVENTORY
-    assert "shop (an earlier release has prepared it" in by_id("callers-still-reach-the-app").run(context).message
+    assert "shop (an earlier release has prepared it" in check_by_id("callers-still-reach-the-app").run(context).message
 
 
 def test_way_of_an_earlier_release_to_the_app_is_found(home):
@@ -159,28 +159,28 @@ def test_relays_have_to_fit_on_the_nodes(home):
     def verdict(pods):
         for name in ("metal2", "metal3"):
             home.target.objects["Node", "", name]["status"]["allocatable"] = {"pods": str(pods)}
-        return by_id("relays-fit").run(context_of(home)).verdict
+        return check_by_id("relays-fit").run(context_of(home)).verdict
 
     assert (verdict(2), verdict(1)) == ("ok", "block")  # the entrance, the app, and the relay of shop
 
 
 def test_app_waits_for_the_relays_of_the_others(home):
     create_stand_in(home)
-    assert by_id("stand-ins-are-ready").run(context_of(home)).verdict == "not-yet"
+    assert check_by_id("stand-ins-are-ready").run(context_of(home)).verdict == "not-yet"
     relay = foreign_pod()
     relay["metadata"]["labels"] = {RELAY_LABEL: "shop"}
     home.target.put(relay)
-    assert by_id("stand-ins-are-ready").run(context_of(home)).verdict == "ok"
+    assert check_by_id("stand-ins-are-ready").run(context_of(home)).verdict == "ok"
 
 
 @pytest.mark.parametrize("change", [service(ports=[{"port": 81}]), service(selector={"app": "shop", "tier": "web"}), workload("StatefulSet")])
 def test_outdated_relay_is_refused(home, change):
     create_stand_in(home)
-    assert by_id("stand-in-is-current").run(context_of(home, "shop")).verdict == "ok"
+    assert check_by_id("stand-in-is-current").run(context_of(home, "shop")).verdict == "ok"
     if change["kind"] == "StatefulSet":
         del home.source.objects["Deployment", "shop", "shop"]
     home.source.put(change)
-    result = by_id("stand-in-is-current").run(context_of(home, "shop"))
+    result = check_by_id("stand-in-is-current").run(context_of(home, "shop"))
     assert (result.verdict, "replicaset,secret,networkpolicy pm-relay-shop" in str(result.fix)) == ("block", True)
 
 
@@ -291,7 +291,7 @@ def copied_policy(home):
 
 def test_policy_of_a_stand_in_follows_k3s_with_the_next_preparation(home, copied_policy):
     home.source.put(policy())
-    assert by_id("stand-ins-are-ready").run(context_of(home)).verdict == "warn"
+    assert check_by_id("stand-ins-are-ready").run(context_of(home)).verdict == "warn"
     step = StandInCopy("NetworkPolicy", "shop", "guard")
     assert step.name in steps_for_shop(home)
     assert unflatten(step.desired(Observation(copied_policy), context_of(home)))["spec"] == {
@@ -308,9 +308,9 @@ def test_policy_that_was_adjusted_for_talos_stays(home, copied_policy):
 
 @pytest.mark.usefixtures("copied_policy")
 def test_copy_of_a_deleted_policy_is_refused(home):
-    assert by_id("stand-in-is-current").run(context_of(home, "shop")).verdict == "ok"
+    assert check_by_id("stand-in-is-current").run(context_of(home, "shop")).verdict == "ok"
     del home.source.objects["NetworkPolicy", "shop", "guard"]
-    result = by_id("stand-in-is-current").run(context_of(home, "shop"))
+    result = check_by_id("stand-in-is-current").run(context_of(home, "shop"))
     assert (result.verdict, "--ignore-not-found networkpolicy guard" in str(result.fix)) == ("block", True)
 
 
@@ -318,7 +318,7 @@ def test_callers_that_settings_name_are_listed(home):
     caller = home.source.objects["Deployment", "speedtest", "speedtest"]
     caller["spec"]["template"]["spec"]["containers"][0]["env"] = [{"name": "SHOP", "value": "http://shop.shop.svc"}]
     home.inventory = read_inventory(SHOP, context_of(home, "shop"), "none")
-    assert by_id("callers-still-reach-the-app").run(context_of(home, "shop")).values["callers"] == ["Deployment speedtest/speedtest"]
+    assert check_by_id("callers-still-reach-the-app").run(context_of(home, "shop")).values["callers"] == ["Deployment speedtest/speedtest"]
 
 
 @pytest.mark.parametrize(("selector", "is_refused"), [({"app": "shop"}, True), ({"app": "shop", "tier": "web"}, False)])
@@ -364,7 +364,7 @@ def test_app_without_a_route_is_refused_if_its_callers_would_not_reach_it_on_tal
     home.target.put(from_git)
     context = context_of(home, "shop")
     context.app = replace(SHOP, called=called)
-    result = by_id("relays-are-ready").run(context)
+    result = check_by_id("relays-are-ready").run(context)
     assert (result.verdict, problem in result.message) == ("block" if problem else "not-yet", True)  # the relays have no Pods
 
 
@@ -373,7 +373,7 @@ def test_service_that_began_as_a_stand_in_can_drift_from_git(home):
     home.target.objects["Application", "argocd", "speedtest"]["status"] = {"sync": {"status": "OutOfSync"}, "resources": resources}
     step = StandInCopy("Service", "speedtest", "speedtest")
     home.changes[step.name] = Change(step.ref(context_of(home)), None, {STAND_IN_FIELD: "true"})
-    assert by_id("no-drift-before-release").run(context_of(home)).message == "Argo CD would change Service speedtest"
+    assert check_by_id("no-drift-before-release").run(context_of(home)).message == "Argo CD would change Service speedtest"
 
 
 def test_relay_has_only_the_labels_that_services_and_policies_select(home):

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Cluster, Node, Phase, PhaseItem, Plan
 
@@ -21,7 +21,7 @@ def context(clusters):
 
 
 def verdict(context):
-    return checks.by_id("plan-can-finish").run(context).verdict
+    return registry.check_by_id("plan-can-finish").run(context).verdict
 
 
 def test_only_the_first_conversion_is_blocked_by_an_app_that_cannot_move(context):
@@ -47,4 +47,4 @@ def test_kind_that_cannot_be_listed_blocks_the_end_of_k3s(context):
         raise Blocked("`migrate` may not list HTTPRoute on K3s")
 
     context.unassigned = unread
-    assert checks.by_id("everything-is-assigned").run(context).verdict == "unknown"
+    assert registry.check_by_id("everything-is-assigned").run(context).verdict == "unknown"

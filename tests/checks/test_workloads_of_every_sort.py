@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate import checks, recipes
+from portkey_migrate import methods, registry
 from portkey_migrate.cluster.workloads import ON_NO_NODE, STOPPED_LABEL
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.model import Change, Member, Selector, Volume
@@ -28,7 +28,7 @@ def add_daemon_set(cluster, name="agent", **status):
 
 
 def step_names(inventory, method="singleton"):
-    return [item.name for items in recipes.methods()[method].forward(WHOLE, inventory).values() for item in items if isinstance(item, Step)]
+    return [item.name for items in methods.METHODS[method].forward(WHOLE, inventory).values() for item in items if isinstance(item, Step)]
 
 
 def test_daemon_set_is_a_member(clusters):
@@ -68,7 +68,7 @@ def test_rollback_of_a_daemon_set_waits_only_for_nodes_that_k3s_still_has(cluste
     context = clusters.context()
     context.rolling_back = True
     assert stop.verify(Change(stop.ref(context), {ON_NO_NODE: "true"}, {ON_NO_NODE: None}), context).verdict == verdict
-    assert checks.by_id("app-runs-on-source").run(context).verdict == verdict
+    assert registry.check_by_id("app-runs-on-source").run(context).verdict == verdict
 
 
 def test_copy_for_a_stopped_daemon_set_runs_where_its_pods_will(clusters):
@@ -88,14 +88,14 @@ def test_app_that_is_switched_off_is_not_started_and_not_asked(clusters):
     clusters.inventory = read_inventory(WHOLE, clusters.context(), "none")
     assert [host.path for host in clusters.inventory.hosts] == [""]
     assert "keep-off:target/Deployment/speedtest" in step_names(clusters.inventory)
-    result = checks.by_id("source-is-serving").run(clusters.context())
+    result = registry.check_by_id("source-is-serving").run(clusters.context())
     assert (result.verdict, result.message) == ("warn", "switched off on K3s, and not started on Talos: Deployment speedtest")
 
 
 def test_app_that_was_switched_on_after_its_preparation_is_blocked(clusters):
     """The move would stop it on K3s, and not start it on Talos."""
     clusters.inventory = replace(clusters.inventory, members=(Member("Deployment", "speedtest", 0, "speedtest"),))
-    result = checks.by_id("source-is-serving").run(clusters.context())
+    result = registry.check_by_id("source-is-serving").run(clusters.context())
     assert (result.verdict, result.message) == ("block", "Deployment speedtest was switched on after the app was prepared")
 
 

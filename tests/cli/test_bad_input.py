@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from portkey_migrate.journal import Journal
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.systems.local.real import RealClock, RealIds
 
 Migrate = Callable[..., Any]

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.journals import make
-from portkey_migrate.cli.subjects import kind_names
+from portkey_migrate.cli.subjects import KIND_NAMES
 from portkey_migrate.plan import subject_names
 from portkey_migrate.session import load_plan
 
@@ -47,7 +47,7 @@ def offered(line, folder):
     ("line", "words"),
     [
         ("adv", ["advance"]),
-        ("advance ", list(kind_names())),
+        ("advance ", list(KIND_NAMES)),
         ("rollback a", ["app", "all"]),
         ("advance app ", ["alpha", "beta"]),
         ("status app/b", ["app/beta"]),
@@ -88,4 +88,4 @@ def test_plan_with_faults_gives_the_names_that_are_safe_in_a_shell(folder):
 
 
 def test_names_are_those_of_the_loaded_plan(repo):
-    assert set(subject_names.read(repo, kind_names())) == set(load_plan(repo).subjects())
+    assert set(subject_names.read(repo, KIND_NAMES)) == set(load_plan(repo).subjects())

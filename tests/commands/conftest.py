@@ -14,7 +14,7 @@ from portkey_migrate.engine.blockers import stranded_apps
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.errors import MigrateError, Unreachable
-from portkey_migrate.journal import Journal
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Cluster, Plan, Task
 from portkey_migrate.model.tasks import Commands as OwnCommands

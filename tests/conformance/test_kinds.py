@@ -6,11 +6,13 @@ import subprocess
 import pytest
 
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.discovery.objects import ObjectKey, read_objects
+from portkey_migrate.discovery.objects import read_objects
 from portkey_migrate.errors import NotServed, SendRefused
 from portkey_migrate.model import Change, Observation, Ref
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.steps.copied_object import CopyLabelledSecret, CopyObject
-from portkey_migrate.systems.kube import Kube, catalog, kubectl_commands
+from portkey_migrate.systems.kube import catalog, kubectl_commands
+from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.kube.exported import ExportedKube, export
 from portkey_migrate.systems.local.real import RealClock, RealTransport
 from portkey_migrate.systems.settings import KubeContext

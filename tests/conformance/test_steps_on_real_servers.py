@@ -25,8 +25,8 @@ from portkey_migrate.engine.hooks import Hooks
 from portkey_migrate.engine.rollback_rows import rollback_rows
 from portkey_migrate.engine.transition_runner import TransitionRunner, _batch_of, _joins
 from portkey_migrate.errors import Interrupted
-from portkey_migrate.journal import Journal
 from portkey_migrate.journal.rows import NewRow, Row, Transition
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import App, AppInventory, Plan, Ref
 from portkey_migrate.model import Cluster as Side
@@ -34,9 +34,10 @@ from portkey_migrate.model.kind_names import BARE_KINDS
 from portkey_migrate.recipes import Method
 from portkey_migrate.recipes.apps import stop_and_start
 from portkey_migrate.steps import Step
-from portkey_migrate.steps.items import Item, Recipe, Undo, from_data, to_data
+from portkey_migrate.steps.items import Item, Recipe, Undo
 from portkey_migrate.steps.namespace import CloseNamespace
-from portkey_migrate.systems.kube import Kube
+from portkey_migrate.stored_items import from_data, to_data
+from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.kube.kinds import kind_of, url
 from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTransport
 from portkey_migrate.systems.settings import KubeContext

@@ -8,11 +8,11 @@ import pytest
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.arrival import with_arrival
 from portkey_migrate.discovery.changes import changes_since_prepared
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.discovery.reading import read_assignment
 from portkey_migrate.discovery.secrets import required_secrets
 from portkey_migrate.discovery.workloads import read_workloads
 from portkey_migrate.model import App, AppInventory, Member, Observation
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.model.tasks import ALL_AT_ONCE
 from tests.inventories import all_objects
 

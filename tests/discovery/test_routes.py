@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate import recipes
+from portkey_migrate import methods
 from portkey_migrate.apps.route_addresses import current_address
-from portkey_migrate.checks import by_id
 from portkey_migrate.model import Selector
+from portkey_migrate.registry import check_by_id
 from tests.assignment.manifests import ingress, manifest, service, workload
 from tests.discovery.two_clusters import TwoClusters, balanced
 
@@ -136,7 +136,7 @@ def test_route_in_another_namespace_arrives_after_its_grant_and_its_policy():
     inventory = clusters.inventory()
     assert [name.partition(".")[0] for name in inventory.objects[-3:]] == ["SecurityPolicy", "ReferenceGrant", "HTTPRoute"]
     assert inventory.hosts[0].service_ref("source").namespace == "wiki"
-    assert "namespace:target/web" in [item.name for item in recipes.methods()["stateless"].forward(clusters.app, inventory)["prepared"]]
+    assert "namespace:target/web" in [item.name for item in methods.METHODS["stateless"].forward(clusters.app, inventory)["prepared"]]
 
 
 def test_route_of_traefik_brings_all_that_it_names_also_through_other_objects():
@@ -168,7 +168,7 @@ def test_only_ingresses_of_the_replaced_controller_change_their_class():
         {**ingress("wiki", name, "wiki"), "spec": {**ingress("wiki", name, "wiki")["spec"], "ingressClassName": name}} for name in ("traefik", "vpn")
     ]
     clusters = clusters_with(*routes, *controller("vpn", "192.0.2.11", product="vpn"), target_ingress="ingress-nginx")
-    steps = recipes.methods()["stateless"].forward(clusters.app, clusters.inventory())["prepared"]
+    steps = methods.METHODS["stateless"].forward(clusters.app, clusters.inventory())["prepared"]
     assert [step.ingress_class for step in steps if getattr(step, "object_kind", "") == "Ingress"] == ["nginx", ""]
 
 
@@ -205,4 +205,4 @@ def external_dns(*arguments):
 @pytest.mark.parametrize(("argument", "passes"), [("--txt-owner-id=talos", True), ("--txt-owner-id=k3s", False), ("--registry=noop", False)])
 def test_external_dns_of_talos_must_not_take_over_the_names_of_any_route(argument, passes):
     clusters = clusters_with(gateway_route(hostnames=["a.test"]), external_dns("--txt-owner-id=k3s"), target=[external_dns(argument)])
-    assert by_id("dns-has-one-owner").run(clusters.context(clusters.inventory())).passes == passes
+    assert check_by_id("dns-has-one-owner").run(clusters.context(clusters.inventory())).passes == passes

@@ -3,11 +3,11 @@
 from dataclasses import replace
 
 from portkey_migrate import platforms
-from portkey_migrate.checks import by_id
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.inventory import read_inventory
-from portkey_migrate.discovery.objects import ObjectKey
 from portkey_migrate.model import Cluster, Observation
+from portkey_migrate.model.object_key import ObjectKey
+from portkey_migrate.registry import check_by_id
 from tests.assignment.manifests import manifest, plan
 from tests.inventories import all_objects
 
@@ -54,4 +54,4 @@ class TwoClusters:
         return read_inventory(self.app, self.context(), "none")
 
     def check(self, name):
-        return by_id(name).run(self.context(self.inventory()))
+        return check_by_id(name).run(self.context(self.inventory()))

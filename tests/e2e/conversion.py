@@ -3,9 +3,9 @@
 from dataclasses import asdict
 from json import dumps, loads
 
-from portkey_migrate import checks, recipes
+from portkey_migrate import methods, registry
 from portkey_migrate.cluster.context import Context
-from portkey_migrate.kinds.node import KIND
+from portkey_migrate.kinds.node import NODES
 from portkey_migrate.model import Change, Cluster, Node, Observation, Plan
 from portkey_migrate.steps.talos import ApplyConfig, MakeSecrets
 from portkey_migrate.systems.local.real import RealClock, RealRun
@@ -48,12 +48,12 @@ class Conversion:
         plan = Plan("home", "UTC", Cluster("k3s"), target, {node.name: node}, {}, {}, (), {}, "", str(folder))
         systems = {"source": K3s(machine), "hosts": connect(host, folder, "admin", "sudo"), "talos": connect_talos(talos, plan, folder)}
         self.context = Context(f"node/{node.name}", "pm-1a2b-3", RealClock(), systems, None, RealRun(), plan=plan, node=node)
-        self.context.machine = KIND.restore(loads(dumps(asdict(KIND.discover(node, self.context, "")))))
-        self.recipe = recipes.methods()["convert"].forward(node, self.context.machine)
+        self.context.machine = NODES.restore(loads(dumps(asdict(NODES.discover(node, self.context, "")))))
+        self.recipe = methods.METHODS["convert"].forward(node, self.context.machine)
         (self.step,) = (item for item in self.recipe["installed"] if isinstance(item, ApplyConfig))
 
     def check(self, id_):
-        return checks.by_id(id_).run(self.context.refresh())
+        return registry.check_by_id(id_).run(self.context.refresh())
 
     def start_iso(self, **names):
         """`names`: the name that Talos gives to a disk, by its name on K3s."""

@@ -2,7 +2,7 @@
 
 import pytest
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.checks.talos_room import _used_bytes
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
@@ -64,7 +64,7 @@ def write(host, path, text):
 
 
 def test_registries(context, k3s_host, tmp_path):
-    check = checks.by_id("talos-gets-the-registries").run
+    check = registry.check_by_id("talos-gets-the-registries").run
     assert check(context).verdict == "ok"
     write(k3s_host, "/etc/rancher/k3s/registries.yaml", REGISTRIES)
     result = check(context)
@@ -79,7 +79,7 @@ def test_broken_registries_in_another_place_are_not_quoted(context, k3s_host):
     write(k3s_host, "/etc/rancher/k3s/config.yaml", "private-registry: /etc/mirrors\n")
     write(k3s_host, "/etc/mirrors", "password: 'kept-secret")
     with pytest.raises(Blocked, match="/etc/mirrors") as error:
-        checks.by_id("talos-gets-the-registries").run(context)
+        registry.check_by_id("talos-gets-the-registries").run(context)
     assert "kept-secret" not in f"{error.value} {error.value.why} {error.value.__context__}"
 
 
@@ -94,7 +94,7 @@ def test_time_servers_are_read_from_each_program(context, k3s_host):
 
 def test_processor_is_read(context, k3s_host):
     context.node = context.plan.nodes[k3s_host.machine.name]
-    assert "is amd64" in checks.by_id("machine-firmware-fits").run(context).message
+    assert "is amd64" in registry.check_by_id("machine-firmware-fits").run(context).message
 
 
 def test_folder_is_measured(context, k3s_host):

@@ -7,7 +7,7 @@ from dataclasses import asdict, replace
 import pytest
 import yaml
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.plan import rules
 from portkey_migrate.ports import CommandResult
 from portkey_migrate.steps.talos import MakeSecrets
@@ -40,7 +40,7 @@ def patch(operator, *documents):
 
 
 def validated(operator):
-    return checks.by_id("talos-configuration-is-valid").run(operator.context("metal2"))
+    return registry.check_by_id("talos-configuration-is-valid").run(operator.context("metal2"))
 
 
 def generated(operator, **changes):
@@ -110,7 +110,7 @@ def test_own_configuration_needs_its_secrets(operator):
     """With other secrets, `migrate` could not reach the machine after its disk was erased. The printed commands mend it."""
 
     def secrets_fit():
-        return checks.by_id("talos-secrets-fit").run(operator.context("metal2"))
+        return registry.check_by_id("talos-secrets-fit").run(operator.context("metal2"))
 
     own = run(["talosctl", "gen", "config", "own", "https://192.168.0.99:6443", "--output-types", "controlplane", "--output", "-"], 60)
     (operator.folder / "own.yaml").write_text(own.stdout)
@@ -125,5 +125,5 @@ def test_own_configuration_needs_its_secrets(operator):
 
 def test_cluster_that_exists_needs_its_secrets(operator):
     operator.systems["target"] = object()
-    result = checks.by_id("talos-secrets-fit").run(operator.context("metal3"))
+    result = registry.check_by_id("talos-secrets-fit").run(operator.context("metal3"))
     assert (result.verdict, "the Talos cluster that exists already" in result.message) == ("block", True)

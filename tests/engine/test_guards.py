@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from portkey_migrate import checks, kinds, recipes
+from portkey_migrate import kinds, methods, registry
 from portkey_migrate.engine.execution import Execution
 from portkey_migrate.engine.phases import Phases
 from portkey_migrate.engine.preconditions import Preconditions
@@ -20,8 +20,8 @@ from portkey_migrate.engine.triggers import back, by_hand, finish, forward, phas
 from portkey_migrate.engine.triggers.model import Model
 from portkey_migrate.engine.triggers.rules_ahead import rules_ahead
 from portkey_migrate.errors import Blocked, Refused, Usage
-from portkey_migrate.journal import Journal
 from portkey_migrate.journal.rows import Subject
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import app as app_kind
 from portkey_migrate.kinds.lifecycles import app, node, task
 from portkey_migrate.kinds.lifecycles import phase as phase_lifecycle
@@ -101,19 +101,19 @@ def checks_that_code_runs(repo):
     named = {text for file in files for text in re.findall(r'"([a-z0-9-]+)"', file.read_text())}
     done_when = "".join(line for file in (repo / "phases").glob("*.yaml") for line in file.read_text().splitlines() if line.startswith("done-when"))
     named |= set(re.findall(r"[a-z0-9-]+", done_when))
-    return {id_ for id_, check in checks.registry().items() if id_ in named or check.for_tasks}
+    return {id_ for id_, check in registry.CHECKS.items() if id_ in named or check.for_tasks}
 
 
 def test_every_check_is_run_somewhere(repo):
     on_arrows = {id_ for life in LIFECYCLES.values() for arrow in life.arrows for id_ in arrow.checks}
-    assert set(checks.registry()) == on_arrows | checks_that_code_runs(repo)
+    assert set(registry.CHECKS) == on_arrows | checks_that_code_runs(repo)
 
 
 def test_removal_of_any_guard_would_fail_a_test(repo):
     """A guard is in required_guards.yaml, or its check would run nowhere without its one line in a declaration."""
     declarations = "".join(file.read_text() for file in (repo / "portkey_migrate/kinds/lifecycles").glob("*.py"))
     lines = Counter(re.findall(r'"([a-z0-9-]+)"', declarations))
-    only_there = {id_ for id_ in checks.registry() if lines[id_] == 1} - checks_that_code_runs(repo)
+    only_there = {id_ for id_ in registry.CHECKS if lines[id_] == 1} - checks_that_code_runs(repo)
     unprotected = [
         f"{name}: {arrow.trigger} {arrow.sources[-1]} {arrow.dest or 'stays'}: {guard}"
         for name, life in LIFECYCLES.items()
@@ -125,8 +125,8 @@ def test_removal_of_any_guard_would_fail_a_test(repo):
 
 
 def test_all_lifecycles_are_tested():
-    used = {kinds.lifecycle(kind, method) for kind in kinds.registry() for method in ("", *recipes.methods())}
-    used |= {lifecycle for kind in kinds.registry().values() for lifecycle in (*kind.by_strategy.values(), *kind.by_method.values())}
+    used = {kinds.lifecycle(kind, method) for kind in kinds.KINDS for method in ("", *methods.METHODS)}
+    used |= {lifecycle for kind in kinds.KINDS.values() for lifecycle in (*kind.by_strategy.values(), *kind.by_method.values())}
     assert used == set(LIFECYCLES.values())
 
 
@@ -137,7 +137,7 @@ def test_each_rule_has_a_method_in_the_model_of_its_trigger(name):
         assert [rule.name for rule in arrow.rules if not hasattr(models[arrow.trigger], rule.name.replace("-", "_"))] == []
 
 
-@pytest.mark.parametrize("method", [method for method in recipes.methods().values() if method.kind == "app"], ids=lambda method: method.name)
+@pytest.mark.parametrize("method", [method for method in methods.METHODS.values() if method.kind == "app"], ids=lambda method: method.name)
 def test_method_has_an_arrow_to_each_state_and_no_check_during_its_downtime(method):
     life = kinds.lifecycle_of(method, App("n", method.name, (), 0.0, 0.0))
     for source in life.states[: life.states.index("committed")]:
@@ -179,7 +179,7 @@ def ran(harness, monkeypatch):
 
         return replace(check, run=run, blocks=True, needs_target=False)
 
-    monkeypatch.setattr(checks, "applicable", lambda ids, *_: [noting(checks.registry()[id_]) for id_ in ids])
+    monkeypatch.setattr(registry, "applicable_checks", lambda ids, *_: [noting(registry.CHECKS[id_]) for id_ in ids])
     return ran
 
 
@@ -247,7 +247,7 @@ def test_preflight_reports_every_rule_and_keeps_its_exit_status(harness, ran):
 
 def test_phase_names_each_done_when_check_that_fails(harness, monkeypatch):
     harness.plan = replace(PLAN, phases=(Phase("1-first", "", (), done_when=("same-ceph", "source-is-frozen")),))
-    monkeypatch.setattr(checks, "by_id", lambda id_: replace(checks.registry()[id_], run=lambda _: block("it is not so")))
+    monkeypatch.setattr(registry, "check_by_id", lambda id_: replace(registry.CHECKS[id_], run=lambda _: block("it is not so")))
     error = harness.run(lambda engine: Phases(engine).advance())
     assert (error.what, error.why) == ("phase/1-first: same-ceph: it is not so", "Also: phase/1-first: source-is-frozen: it is not so")
     assert harness.run(lambda engine: engine.subjects.find("phase/1-first").state) == "open"

@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import checks, recipes
+from portkey_migrate import methods, registry
 from portkey_migrate.apps.shared_deployers import waiting_for
 from portkey_migrate.engine.blockers import stranded_apps
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transition_runner import _external_change
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.errors import MigrateError
-from portkey_migrate.journal import Journal
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import app as app_kind
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import App, Change, Cluster, Observation, Plan, Ref
@@ -114,12 +114,12 @@ class Harness:
 
 @pytest.fixture
 def harness(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Harness:
-    built = {**recipes.methods(), "toy": toy_system.TOY}
-    monkeypatch.setattr(recipes, "methods", lambda: built)
+    built = {**methods.METHODS, "toy": toy_system.TOY}
+    monkeypatch.setattr(methods, "METHODS", built)
     # These checks need Kubernetes.
-    monkeypatch.setattr(checks, "applicable", lambda *_: [])
-    by_id, passing = checks.by_id, SimpleNamespace(run=lambda _: ok(""))
-    monkeypatch.setattr(checks, "by_id", lambda id_: passing if id_ == "rollback-is-possible" else by_id(id_))
+    monkeypatch.setattr(registry, "applicable_checks", lambda *_: [])
+    by_id, passing = registry.check_by_id, SimpleNamespace(run=lambda _: ok(""))
+    monkeypatch.setattr(registry, "check_by_id", lambda id_: passing if id_ == "rollback-is-possible" else by_id(id_))
     monkeypatch.setattr(app_kind, "read_inventory", lambda *_: FOUND)
     monkeypatch.setattr(app_kind, "refuse_if_moved_or_gone", lambda *_: None)
     return Harness(tmp_path / "state")
@@ -199,7 +199,7 @@ def test_killed_commit_does_not_resume_gitops_after_a_neighbour_has_returned(har
     monkeypatch.setattr(app_kind, "read_inventory", lambda app, *_: inventories[app.name])
     forward, back = {**dict.fromkeys(toy_system.forward(APP, FOUND), ()), "committed": [step]}, {"prepared": [], "planned": []}
     resuming = replace(toy_system.TOY, name="resuming", forward=lambda *_: forward, back=lambda *_: back)
-    monkeypatch.setitem(recipes.methods(), resuming.name, resuming)
+    monkeypatch.setitem(methods.METHODS, resuming.name, resuming)
     harness.plan = replace(PLAN, apps={"x": APP, "y": replace(APP, name="y", method=resuming.name)})
     harness.sides, ref = ("source", "target"), Ref("target", *deployer.split("/"))
     harness.toy.objects[ref] = ({"spec": paused}, "1", "u2")

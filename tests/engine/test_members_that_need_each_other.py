@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate import recipes
+from portkey_migrate import methods
 from portkey_migrate.model import Member
 from portkey_migrate.model.inventory import Database
 from portkey_migrate.recipes import Method
@@ -40,7 +40,7 @@ def stopped(harness, monkeypatch):
     """An app whose move stops its members and then starts them."""
     stop, start = (scale("source", INVENTORY, up=up) for up in (False, True))
     method = Method("toy", lambda *_: {"prepared": stop, "started": start}, lambda *_: {"prepared": undo(start), "planned": undo(stop)}, 0.0, (), {})
-    monkeypatch.setattr(recipes, "methods", lambda: {"toy": method})
+    monkeypatch.setattr(methods, "METHODS", {"toy": method})
     harness.toy = Cluster(harness.clock, {member.ref("source"): ({"spec": {"replicas": 1}}, "1", member.name) for member in MEMBERS})
     harness.run(advance("prepared"))
     assert harness.toy.running() == []

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from portkey_migrate import stored_items
 from portkey_migrate.engine.postponed_rows import postponed
 from portkey_migrate.engine.rollback_rows import place_of_data
 from portkey_migrate.engine.waivers import before_talos_returns
@@ -21,11 +22,11 @@ OPEN = OpenTo("target", Relay("notes", "notes", {"app": "notes"}, {"app": "notes
 
 @pytest.mark.parametrize(("attempted", "said"), [(1, "data is on K3s"), (2, "started on Talos"), (3, "switchover was attempted")])
 def test_data_may_be_on_talos_from_the_start_of_the_app(attempted, said):
-    rows = [SimpleNamespace(item=items.to_data(step), attempt=int(n < attempted)) for n, step in enumerate((STOP, START, OPEN))]
+    rows = [SimpleNamespace(item=stored_items.to_data(step), attempt=int(n < attempted)) for n, step in enumerate((STOP, START, OPEN))]
     assert said in place_of_data(rows)
 
 
 def test_rollback_without_talos_warns_that_users_can_reach_the_app_there():
     (stop,) = items.undo([START])
-    rows = [postponed(NewRow(stop.name, items.to_data(stop)))]
+    rows = [postponed(NewRow(stop.name, stored_items.to_data(stop)))]
     assert "Keep users from Talos" in before_talos_returns(SimpleNamespace(id="app/notes", name="notes"), rows, None)[-1]

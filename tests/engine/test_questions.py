@@ -11,7 +11,6 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import recipes
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.estimates import about, fill_in, rounded
 from portkey_migrate.engine.outage_events import OutageEvents, resumed_event
@@ -21,12 +20,14 @@ from portkey_migrate.errors import Refused, Unreachable, Usage
 from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.rows import Row, Subject, Transition
+from portkey_migrate.methods import METHODS
 from portkey_migrate.model import Change, Direction, Member, Observation, Ref
 from portkey_migrate.model.results import ok
-from portkey_migrate.recipes import Method, methods
+from portkey_migrate.recipes import Method
 from portkey_migrate.rerouting.ingress_nginx import Route
 from portkey_migrate.steps.ceph import RestorePoint
-from portkey_migrate.steps.items import Confirm, to_data
+from portkey_migrate.steps.items import Confirm
+from portkey_migrate.stored_items import to_data
 from tests.inventories import make_image, make_inventory
 
 NOW = datetime(2026, 11, 24, 14, 6, tzinfo=UTC)
@@ -73,13 +74,13 @@ def _move(id_: int, direction: Direction, begun: float, down: float | None = Non
 
 def test_estimate_is_marked_before_the_first_move() -> None:
     """The recipe contains the estimate."""
-    question = fill_in(QUESTION, [], methods()["handover"])
+    question = fill_in(QUESTION, [], METHODS["handover"])
     assert question == ("Expected: about 1m (estimate). Automatic rollback: about 1m (estimate). Later rollback: about 1m (estimate). Continue?")
 
 
 def test_rollback_is_expected_to_take_as_long_as_the_move() -> None:
     moves = [_move(1, "forward", 0, 10), _move(2, "forward", 15, up=20, reaches="routed")]
-    question = fill_in(QUESTION, moves, methods()["handover"])
+    question = fill_in(QUESTION, moves, METHODS["handover"])
     assert question == "Expected: about 10s. Automatic rollback: about 10s (estimate). Later rollback: about 10s (estimate). Continue?"
 
 
@@ -90,15 +91,15 @@ def test_measured_durations_replace_estimates() -> None:
         _move(3, "forward", 300, 310), _move(4, "forward", 400, up=439, reaches="routed"),
         _move(5, "back", 900, 905, 1029),
     ]  # fmt: skip
-    question = fill_in(QUESTION, moves, methods()["handover"])
+    question = fill_in(QUESTION, moves, METHODS["handover"])
     assert question == "Expected: about 2m 10s. Automatic rollback: about 45s. Later rollback: about 2m 05s. Continue?"
 
 
 @pytest.mark.parametrize(
     ("method", "text"),
     [
-        (methods()["handover"], "keeps all writes until K3s ends or the image changes"),
-        (methods()["singleton"], "is possible until K3s ends"),
+        (METHODS["handover"], "keeps all writes until K3s ends or the image changes"),
+        (METHODS["singleton"], "is possible until K3s ends"),
     ],
 )
 def test_question_promises_only_what_the_method_guarantees(method: Method, text: str) -> None:
@@ -107,7 +108,7 @@ def test_question_promises_only_what_the_method_guarantees(method: Method, text:
 
 def test_question_without_braces_is_unchanged() -> None:
     """The question of a stateless app contains no estimate."""
-    assert fill_in("Switch over?", [], methods()["handover"]) == "Switch over?"
+    assert fill_in("Switch over?", [], METHODS["handover"]) == "Switch over?"
 
 
 @pytest.mark.parametrize(("seconds", "text"), [(1, "5s"), (41, "45s"), (58, "1m"), (60, "1m"), (120, "2m"), (126, "2m 10s")])
@@ -122,7 +123,7 @@ def _preconditions(**answers: bool) -> Preconditions:
         ports=SimpleNamespace(operator=operator),
         plan=SimpleNamespace(name="home"),
         journal=SimpleNamespace(transitions=lambda _: []),
-        method=lambda _: methods()["handover"],
+        method=lambda _: METHODS["handover"],
         switchover_attempted=lambda _: False,
         context=lambda _: None,
     )
@@ -142,7 +143,7 @@ def test_machine_is_rolled_back_only_after_a_confirmation(
     """The Pods on it move to other nodes."""
     for warning in ("lost_writes_warning", "data_lost_with_vm"):
         monkeypatch.setattr(f"portkey_migrate.engine.preconditions.{warning}", lambda _: "")
-    machine, method = Subject("node", "metal2", "drained", 7, "convert"), recipes.methods()["convert"]
+    machine, method = Subject("node", "metal2", "drained", 7, "convert"), METHODS["convert"]
     preconditions = _preconditions(**answers)
     with pytest.raises(error) if error else nullcontext():
         preconditions.ask_before_rollback_of_machine(machine, method)
@@ -164,7 +165,7 @@ def test_rollback_of_everything_names_the_order_and_the_time() -> None:
 def test_rollback_question_shows_writes_since_the_switchover() -> None:
     subject = Subject("app", "vaultwarden", "protected", 7, "handover", outage=180.0)
     written = "at most about 812 KiB"
-    question = rollback_question(subject, written, [], _steps_since_the_snapshot(), methods()["handover"], "2 nodes take Pods, 6 objects stand")
+    question = rollback_question(subject, written, [], _steps_since_the_snapshot(), METHODS["handover"], "2 nodes take Pods, 6 objects stand")
     assert question == (
         "vaultwarden stops on Talos and starts on K3s. Expected downtime: about 1m (estimate). "
         "Written since the switchover (Tue 2026-11-24 14:06 UTC): at most about 812 KiB. The rollback keeps these writes (same volume). "
@@ -174,12 +175,12 @@ def test_rollback_question_shows_writes_since_the_switchover() -> None:
 
 def test_first_rollback_is_expected_to_take_as_long_as_the_move() -> None:
     move = replace(_move(1, "forward", 0), down_from=NOW, down_to=NOW + timedelta(seconds=8))
-    question = rollback_question(Subject("app", "notes", "protected", 7, "copy"), "", [move], [], methods()["copy"], "")
+    question = rollback_question(Subject("app", "notes", "protected", 7, "copy"), "", [move], [], METHODS["copy"], "")
     assert "Expected downtime: about 10s, as in its move." in question
 
 
 def test_rollback_question_of_an_app_without_data_names_no_writes() -> None:
-    question = rollback_question(Subject("app", "usb", "protected", 7, "singleton"), "", [], _steps_since_the_snapshot(), methods()["singleton"], "")
+    question = rollback_question(Subject("app", "usb", "protected", 7, "singleton"), "", [], _steps_since_the_snapshot(), METHODS["singleton"], "")
     assert question == (
         "usb stops on Talos and starts on K3s. Expected downtime: about 30s (estimate). It has no data to keep. No other app goes back with it. "
         "Roll back to K3s?"
@@ -211,7 +212,7 @@ def test_rollback_question_warns_of_an_update(tmp_path: Path, image: str | None,
     moves = [_move(3, "forward", -60), *([] if rolled_back is None else [replace(_move(4, "back", 0), ended=NOW + timedelta(seconds=rolled_back))])]
     check = Row(3, 1, "images-are-equal", {}, result=ok("", value="sha256:old"))
     journal = SimpleNamespace(state=tmp_path, transitions=lambda _: moves, rows=lambda _: [check])
-    subjects: Any = SimpleNamespace(journal=journal, method=lambda _: methods()["handover"])
+    subjects: Any = SimpleNamespace(journal=journal, method=lambda _: METHODS["handover"])
     context = _context()
     context.systems = dict.fromkeys(("source", "target"), SimpleNamespace(read=read))
     context.inventory = replace(FOUND, members=(Member("Deployment", "vaultwarden", 1, "vaultwarden"),))

@@ -11,7 +11,7 @@ import pytest
 from portkey_migrate.engine.phases import Phases
 from portkey_migrate.engine.transitions import Outcome
 from portkey_migrate.errors import MigrateError, Refused, Usage
-from portkey_migrate.journal import Journal
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Need, Node, Phase, PhaseItem
 from portkey_migrate.session import Connections, Session

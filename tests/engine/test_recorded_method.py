@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate import recipes
+from portkey_migrate import methods
 from portkey_migrate.errors import NoMethod, UnknownName
 from tests.engine import test_interrupted_moves as interrupted_moves
 from tests.engine.test_interrupted_moves import Harness, advance, rollback, run_until_done
@@ -21,13 +21,13 @@ def set_method_in_plan(harness: Harness, method: str) -> None:
 def test_unknown_recorded_method_can_only_be_rolled_back(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     """The method in the plan replaces it only after a rollback to the first state."""
     run_until_done(harness, advance("prepared"))
-    objects_before, methods = dict(harness.toy.objects), recipes.methods()
-    monkeypatch.setattr(recipes, "methods", lambda: {"other": methods["toy"]})
+    objects_before, known = dict(harness.toy.objects), methods.METHODS
+    monkeypatch.setattr(methods, "METHODS", {"other": known["toy"]})
     set_method_in_plan(harness, "other")
     assert isinstance(harness.run(advance("committed")), UnknownName)
     assert harness.toy.objects == objects_before
     assert run_until_done(harness, rollback("planned")).state == "planned"
-    monkeypatch.setattr(recipes, "methods", lambda: {**methods, "other": methods["toy"]})
+    monkeypatch.setattr(methods, "METHODS", {**known, "other": known["toy"]})
     assert run_until_done(harness, advance("prepared")).state == "prepared"
     assert harness.plan.method_of("app/x") == "other"
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.engine import reopened_phases
 from portkey_migrate.engine.triggers import without_steps
 from portkey_migrate.engine.triggers.phase import AdvancePhase
@@ -46,7 +46,7 @@ def test_phase_stays_closed_after_the_end_of_k3s(monkeypatch: pytest.MonkeyPatch
 
 def test_conditions_of_a_phase_are_not_checked_again_once_a_later_one_has_begun(monkeypatch: pytest.MonkeyPatch) -> None:
     """K3s then has fewer nodes than the first phase left, for example."""
-    monkeypatch.setattr(checks, "by_id", lambda _: SimpleNamespace(run=lambda _: block("K3s has 1 of 2 nodes", "")))
+    monkeypatch.setattr(registry, "check_by_id", lambda _: SimpleNamespace(run=lambda _: block("K3s has 1 of 2 nodes", "")))
     for second, refused in (("pending", True), ("open", False)):
         subjects = _subjects(first="open", second=second)
         soak = AdvancePhase(PHASE, subjects.find("phase/first"), "soaking", subjects, subjects.plan.phases[0])

@@ -5,7 +5,8 @@ from __future__ import annotations
 from portkey_migrate.engine import rollback_runbook
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.model import Change, Ref
-from portkey_migrate.steps.items import Undo, to_data
+from portkey_migrate.steps.items import Undo
+from portkey_migrate.stored_items import to_data
 from tests.engine.toy_system import Put, ToyClock, ToySystem
 
 

@@ -16,7 +16,8 @@ from portkey_migrate.engine import rollback_runbook
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.model import Change, Ref
 from portkey_migrate.steps.fence import Fence
-from portkey_migrate.steps.items import Undo, to_data
+from portkey_migrate.steps.items import Undo
+from portkey_migrate.stored_items import to_data
 from portkey_migrate.systems.kube.kubectl_commands import commands_for
 
 NAMES = [

@@ -7,7 +7,7 @@ from typing import Any, ClassVar
 
 import pytest
 
-from portkey_migrate import recipes
+from portkey_migrate import methods
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.waiting import RETRY_INTERVAL
 from portkey_migrate.errors import MigrateError, NeedsOperator, Refused, Unreachable
@@ -74,7 +74,7 @@ def back(_: Any, inventory: AppInventory) -> Recipe:
 @pytest.fixture
 def node(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> Harness:
     method = Method("toy", forward, back, 0.0, (), {"moves": "", "back": ""})
-    monkeypatch.setattr(recipes, "methods", lambda: {"toy": method})
+    monkeypatch.setattr(methods, "METHODS", {"toy": method})
     harness.toy = Cluster(harness.clock, harness.toy.objects)
     harness.toy.objects[NODE] = ({"pods": PODS}, "1", "u2")
     return harness
@@ -138,7 +138,7 @@ def test_rollback_waits_for_a_delayed_request_to_an_object_without_a_version(
     """An annotation, which makes the request fail on a cluster, does not exist there."""
     step = PowerOn("vm", 1)
     method = Method("toy", lambda *_: {"prepared": [step]}, lambda *_: {"planned": [Undo(step)]}, 0.0, (), {"moves": "", "back": ""})
-    monkeypatch.setattr(recipes, "methods", lambda: {"toy": method})
+    monkeypatch.setattr(methods, "METHODS", {"toy": method})
     node.toy = Proxmox(node.clock, {VM: ({"value": 0}, "", "u")}, {0: "kill-late"}, delay_in_reads)
     assert node.run(advance("prepared")) is None
     run_until_done(node, rollback("planned"))
@@ -161,7 +161,7 @@ def test_long_step_does_not_wait_long_for_a_cluster_that_does_not_answer(
 ) -> None:
     step = CopyForHours("old", 1)
     method = Method("toy", lambda *_: {"prepared": [step]}, lambda *_: {"planned": [Undo(step)]}, 0.0, (), {"moves": "", "back": ""})
-    monkeypatch.setattr(recipes, "methods", lambda: {"toy": method})
+    monkeypatch.setattr(methods, "METHODS", {"toy": method})
     if undone:
         run_until_done(node, advance("prepared"))
 

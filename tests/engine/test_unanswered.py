@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import recipes
+from portkey_migrate import methods
 from portkey_migrate.errors import Refused, Usage
 from portkey_migrate.recipes import Method
 from portkey_migrate.steps.items import Confirm, Item, Question, Recipe, Undo
@@ -23,7 +23,7 @@ def forward(app: Any, found: Any) -> Recipe:
 
 def test_interrupted_move_waits_until_its_question_can_be_answered(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     """Without a terminal and without `-y`, the command exits with 2 and changes nothing."""
-    monkeypatch.setattr(recipes, "methods", lambda: {"toy": Method("toy", forward, toy_system.back, 0.0, (), {"moves": "", "back": ""})})
+    monkeypatch.setattr(methods, "METHODS", {"toy": Method("toy", forward, toy_system.back, 0.0, (), {"moves": "", "back": ""})})
     run_until_done(harness, advance("prepared"))
     harness.toy.faults = {1: "kill-after"}
     assert harness.run(advance("routed")) is None
@@ -39,7 +39,7 @@ def test_interrupted_move_waits_until_its_question_can_be_answered(harness: Harn
 
 
 def test_answer_no_suggests_the_same_command_and_no_check(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(recipes, "methods", lambda: {"toy": Method("toy", forward, toy_system.back, 0.0, (), {"moves": "", "back": ""})})
+    monkeypatch.setattr(methods, "METHODS", {"toy": Method("toy", forward, toy_system.back, 0.0, (), {"moves": "", "back": ""})})
     monkeypatch.setattr(interrupted_moves.ConfirmingOperator, "confirm", lambda _self, _question: False)
     run_until_done(harness, advance("prepared"))
     refused = harness.run(advance("routed"))
@@ -58,7 +58,7 @@ def test_question_during_an_outage_is_refused_before_the_outage(harness: Harness
         back: list[Item] = [Undo(toy_system.Put("a", 5)), Question("Is the device back?")]
         return {"prepared": back, "planned": [Undo(toy_system.Make("a"))]}
 
-    monkeypatch.setattr(recipes, "methods", lambda: {"toy": Method("toy", asks, asks_again, 0.0, (), {"moves": "", "back": ""})})
+    monkeypatch.setattr(methods, "METHODS", {"toy": Method("toy", asks, asks_again, 0.0, (), {"moves": "", "back": ""})})
     run_until_done(harness, advance("prepared"))
     objects_before = dict(harness.toy.objects)
     with monkeypatch.context() as only_yes:

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from portkey_migrate import recipes
+from portkey_migrate import methods
 from portkey_migrate.engine import preconditions
 from portkey_migrate.engine.unfinished import Unfinished
 from portkey_migrate.errors import UnfinishedMove
@@ -22,7 +22,7 @@ harness = interrupted_moves.harness
 
 def test_outage_does_not_begin_if_another_app_has_gone_down(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     """The two apps move in parallel. What the second one has already changed is undone."""
-    monkeypatch.setattr(recipes, "methods", lambda: {"toy": Method("toy", forward, toy_system.back, 0.0, (), {"moves": "", "back": ""})})
+    monkeypatch.setattr(methods, "METHODS", {"toy": Method("toy", forward, toy_system.back, 0.0, (), {"moves": "", "back": ""})})
     run_until_done(harness, advance("prepared"))
     other = Unfinished(Subject("app", "y", "quiesced", 1), None, datetime(2026, 1, 10, tzinfo=UTC))
     monkeypatch.setattr(preconditions, "unfinished", lambda _journal: [other] if harness.toy.sends > 1 else [])

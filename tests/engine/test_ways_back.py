@@ -6,6 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from portkey_migrate import stored_items
 from portkey_migrate.cloudnative_pg.objects import FENCED
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine import rollback_runbook
@@ -13,7 +14,6 @@ from portkey_migrate.engine.waivers import RollbackNeeds, Waiver
 from portkey_migrate.errors import Refused
 from portkey_migrate.journal.rows import NewRow, Row
 from portkey_migrate.model import Change, Observation
-from portkey_migrate.steps import items
 from portkey_migrate.steps.copy import CopyVolume
 from portkey_migrate.steps.postgres_cluster import AdmitClients, EndInstances, Follow, Promote, StopWrites
 
@@ -45,7 +45,7 @@ def rolling_back(source, target):
 
 
 def rows(*steps):
-    return [NewRow(step.name, items.to_data(step)) for step in steps]
+    return [NewRow(step.name, stored_items.to_data(step)) for step in steps]
 
 
 def waive(waiver, steps, context, done=(), begun=()):
@@ -55,7 +55,9 @@ def waive(waiver, steps, context, done=(), begun=()):
     subjects.started_rows.return_value = []
     subjects.journal.transitions.return_value = [Mock(direction="back")]
     earlier = [(step, now) for step in done] + [(step, None) for step in begun]
-    subjects.journal.rows.return_value = [Row(1, n, step.name, items.to_data(step), attempt=1, done_at=at) for n, (step, at) in enumerate(earlier)]
+    subjects.journal.rows.return_value = [
+        Row(1, n, step.name, stored_items.to_data(step), attempt=1, done_at=at) for n, (step, at) in enumerate(earlier)
+    ]
     return [row.name for row in RollbackNeeds(preconditions, Mock(id="app/shop"), context).waive(waiver, rows(*steps))]
 
 

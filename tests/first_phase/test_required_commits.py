@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from portkey_migrate import checks
+from portkey_migrate import checks, registry
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.model import Plan
@@ -23,7 +23,7 @@ EXPECTED_TEXT = {
     "claims-are-never-pruned": "Prune=false,Delete=false",
     "images-are-by-digest": "@sha256:84fd8a47f58d79a1ad824c27be0a9492750c0fa5216b35c749863093bfa3c3d7",
 }
-CHECKS = [check for check in checks.registry().values() if check.id in EXPECTED_TEXT]
+CHECKS = [check for check in registry.CHECKS.values() if check.id in EXPECTED_TEXT]
 
 
 def test_each_check_is_a_task_that_the_apps_wait_for(shipped: Plan) -> None:
@@ -79,10 +79,10 @@ def test_chart_version_counts_as_frozen_and_a_branch_does_not(portkey: PlannedWo
     spec = store.get("source", "Application", "argocd", "speedtest")["spec"]  # type: ignore[index] # it exists in this world
     chart = {"repoURL": "https://charts.lab", "chart": "speedtest", "targetRevision": "1.2.3"}
     store.patch("source", "Application", "argocd", "speedtest", {"spec": {"sources": [chart, spec["source"]], "source": None}}, INITIAL_WRITER)
-    assert checks.by_id("source-is-frozen").run(portkey.context()).verdict == "ok"
+    assert registry.check_by_id("source-is-frozen").run(portkey.context()).verdict == "ok"
     branch = {"repoURL": "https://git.lab/other.git", "path": "x", "targetRevision": "HEAD"}
     store.patch("source", "Application", "argocd", "speedtest", {"spec": {"sources": [chart, branch]}}, INITIAL_WRITER)
-    result = checks.by_id("source-is-frozen").run(portkey.context())
+    result = registry.check_by_id("source-is-frozen").run(portkey.context())
     assert result.verdict == "block"
     assert "# source: Application speedtest" in result.fix
 
@@ -91,7 +91,7 @@ def test_revision_is_quoted_in_the_command_to_paste(portkey: PlannedWorld) -> No
     """An Application can contain any text as its revision."""
     source = {"repoURL": "https://git.lab/other.git", "path": "x", "targetRevision": "*;$(touch OWNED)\ntouch OWNED"}
     portkey.world.store.patch("source", "Application", "argocd", "speedtest", {"spec": {"source": source}}, INITIAL_WRITER)
-    result = checks.by_id("source-is-frozen").run(portkey.context())
+    result = registry.check_by_id("source-is-frozen").run(portkey.context())
     assert result.fix.splitlines()[0] == r"git tag k3s-frozen -- $'*;$(touch\x20OWNED)\x0atouch\x20OWNED' && git push origin k3s-frozen"
 
 
@@ -99,26 +99,26 @@ def test_application_set_without_a_planned_app_can_be_automated(portkey: Planned
     generators = [{"matrix": {"generators": [{"git": {"repoURL": "r", "revision": "master"}}]}}]
     spec = {"generators": generators, "template": {"spec": {"syncPolicy": {"automated": {"prune": True}}}}}
     portkey.world.store.create("target", "ApplicationSet", {"metadata": {"name": "system", "namespace": "argocd"}, "spec": spec}, INITIAL_WRITER)
-    assert checks.by_id("target-follows-an-allow-list").run(portkey.context()).verdict == "ok"
+    assert registry.check_by_id("target-follows-an-allow-list").run(portkey.context()).verdict == "ok"
 
 
 def test_application_with_automated_sync_is_named(portkey: PlannedWorld) -> None:
     """Its ApplicationSet is correct, but the app would start."""
     scenarios.apply(portkey.world, "target-not-paused", "pairdrop")
-    result = checks.by_id("target-follows-an-allow-list").run(portkey.context())
+    result = registry.check_by_id("target-follows-an-allow-list").run(portkey.context())
     assert (result.verdict, result.fix) == ("block", "argocd app set pairdrop --sync-policy none")
 
 
 def test_checks_of_apps_are_unknown_without_a_plan(portkey: PlannedWorld) -> None:
     view = replace(portkey.context(), plan=None)
     for id_ in ("target-follows-an-allow-list", "images-are-by-digest", "vm-snapshot-exists"):
-        assert checks.by_id(id_).run(view).verdict == "unknown"
+        assert registry.check_by_id(id_).run(view).verdict == "unknown"
 
 
 def test_missing_backups_are_a_warning(portkey: PlannedWorld) -> None:
     for source in list(portkey.world.store.list("source", "ReplicationSource")):
         portkey.world.store.delete("source", "ReplicationSource", source["metadata"]["namespace"], source["metadata"]["name"], INITIAL_WRITER)
-    assert checks.by_id("retain-is-rendered").run(portkey.context()).verdict == "warn"
+    assert registry.check_by_id("retain-is-rendered").run(portkey.context()).verdict == "warn"
 
 
 def test_claim_that_is_not_managed_by_argo_cd_is_ignored(portkey: PlannedWorld) -> None:
@@ -127,4 +127,4 @@ def test_claim_that_is_not_managed_by_argo_cd_is_ignored(portkey: PlannedWorld) 
     portkey.world.store.create(
         "source", "PersistentVolumeClaim", {"metadata": {"name": "data-0", "namespace": "speedtest"}, "spec": spec}, INITIAL_WRITER
     )
-    assert checks.by_id("claims-are-never-pruned").run(portkey.context()).verdict == "ok"
+    assert registry.check_by_id("claims-are-never-pruned").run(portkey.context()).verdict == "ok"

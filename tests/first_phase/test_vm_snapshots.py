@@ -9,13 +9,13 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import checks, recipes, steps
+from portkey_migrate import methods, registry, steps, stored_items
 from portkey_migrate.errors import Blocked, Usage
 from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.pve.vms import Snapshot
 from portkey_migrate.model import Change, Observation, Ref, Task
 from portkey_migrate.model.results import CheckResult
-from portkey_migrate.recipes.tasks.vm_snapshots import METHOD
+from portkey_migrate.recipes.tasks.vm_snapshots import VM_SNAPSHOTS_TASK
 from portkey_migrate.steps.vm import DropOldSnapshot, VmSnapshot
 
 from .conftest import PlannedWorld
@@ -32,7 +32,7 @@ def add_snapshots(lab: PlannedWorld, *vms: int, name: str = "pm-1a2b-4", age: fl
 
 
 def run_checks(lab: PlannedWorld) -> dict[str, CheckResult]:
-    return {id_: checks.by_id(id_).run(lab.context()) for id_ in METHOD.expiry_checks}
+    return {id_: registry.check_by_id(id_).run(lab.context()) for id_ in VM_SNAPSHOTS_TASK.expiry_checks}
 
 
 def verdicts(lab: PlannedWorld) -> list[str]:
@@ -59,7 +59,7 @@ def test_storage_without_snapshots_is_a_warning(portkey: PlannedWorld) -> None:
     """The task takes none there, so the check could never pass."""
     for host in pve(portkey.world).hosts.values():
         host.storages["local-lvm"].type = "lvm"
-    result = checks.by_id("vm-snapshot-exists").run(portkey.context())
+    result = registry.check_by_id("vm-snapshot-exists").run(portkey.context())
     assert (result.verdict, "metal2 (VM 104)" in result.message, result.fix.split()[0]) == ("warn", True, "vzdump")
     assert VmSnapshot(104).desired(Observation(None), portkey.context()) is None
 
@@ -115,7 +115,7 @@ def test_missing_settings_of_proxmox_are_reported(portkey: PlannedWorld) -> None
 
     view = replace(portkey.context(), systems=MissingSettings(portkey.context().systems))
     view.systems.pop("proxmox")  # type: ignore[attr-defined] # it is the dict of this test
-    result = checks.by_id("vm-snapshot-exists").run(view)
+    result = registry.check_by_id("vm-snapshot-exists").run(view)
     assert (result.verdict, result.message, result.fix) == ("unknown", "Proxmox is not set", "proxmox: {url: …}")
 
 
@@ -125,12 +125,14 @@ def test_missing_settings_of_proxmox_are_reported(portkey: PlannedWorld) -> None
 def test_new_snapshots_are_created_before_old_ones_are_deleted() -> None:
     """A rollback deletes the newest one first."""
     task = Task("vm-snapshots", "vm-snapshots", vms=(106, 107))
-    assert [item.name for item in METHOD.forward(task, None)["done"]] == [
+    assert [item.name for item in VM_SNAPSHOTS_TASK.forward(task, None)["done"]] == [
         "snapshot:106", "snapshot:107", "drop-old-snapshot:106", "drop-old-snapshot:107",
     ]  # fmt: skip
-    assert [item.name for item in METHOD.back(task, None)["todo"]] == ["undo-snapshot:107", "undo-snapshot:106"]
-    assert recipes.methods()["vm-snapshots"] is METHOD
-    assert all(steps.from_data(step.data()) == step for step in METHOD.forward(task, None)["done"] if isinstance(step, steps.Step))
+    assert [item.name for item in VM_SNAPSHOTS_TASK.back(task, None)["todo"]] == ["undo-snapshot:107", "undo-snapshot:106"]
+    assert methods.METHODS["vm-snapshots"] is VM_SNAPSHOTS_TASK
+    assert all(
+        stored_items.step_from_data(step.data()) == step for step in VM_SNAPSHOTS_TASK.forward(task, None)["done"] if isinstance(step, steps.Step)
+    )
 
 
 def test_snapshot_of_a_missing_vm_is_not_created(portkey: PlannedWorld) -> None:

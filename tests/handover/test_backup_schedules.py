@@ -5,15 +5,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.model import Observation
+from portkey_migrate.registry import check_by_id
 
 
 def verdict(check, *, schedule="0 3 * * *", ended="2026-01-09T03:01", now="2026-01-09T12:00", retain=None):
     source = {"spec": {"trigger": {"schedule": schedule}, "restic": {"retain": retain}}, "status": {"lastSyncTime": f"{ended}:00Z"}}
     inventory = SimpleNamespace(backups=("notes/notes",))
     context = SimpleNamespace(inventory=inventory, get=lambda _: Observation(source), now=lambda: datetime.fromisoformat(f"{now}Z"))
-    return by_id(check).run(context).verdict
+    return check_by_id(check).run(context).verdict
 
 
 # The 9th of January 2026 is a Friday.

@@ -5,15 +5,16 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import chain
 
+from portkey_migrate.methods import METHODS
 from portkey_migrate.model import App, AppInventory, Change, Ref
-from portkey_migrate.recipes import applicable, methods
+from portkey_migrate.recipes import applicable
 from portkey_migrate.steps import Step
 from portkey_migrate.steps.items import Confirm
 from tests.inventories import with_relay
 
 from .conftest import APP, INVENTORY, VOLUME
 
-METHOD = methods()["copy"]
+METHOD = METHODS["copy"]
 COPIED = replace(with_relay(INVENTORY), backups=(), volumes=(replace(VOLUME, pool="", image="", way="copy"),))
 
 

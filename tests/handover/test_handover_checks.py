@@ -8,19 +8,26 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import kinds, recipes
+from portkey_migrate import kinds, methods
 from portkey_migrate.apps.node_liveness import Report
-from portkey_migrate.checks import by_id, registry
 from portkey_migrate.model import App, Change, Member, Ref
 from portkey_migrate.model.results import CheckResult, ok
 from portkey_migrate.ports import HttpReply
+from portkey_migrate.registry import check_by_id
 from portkey_migrate.steps.copied_object import CopyObject
 
 from .conftest import KEY, NAME, VOLUME, Clusters, attachment, backup, lease, make_object, pod
 
 Fault = Callable[[Clusters], Any]
-MODULES = ("writers", "storage", "backups", "images", "secrets")
-IDS = sorted(id_ for id_, check in registry().items() if check.run.__module__.rpartition(".")[2] in MODULES or id_ == "route-is-closed")
+#: The checks for apps with data. Each needs a line in `FAULTS`.
+IDS = (
+    "backup-is-fresh", "backup-is-real", "backup-keeps-three", "claim-is-bound", "claim-name-is-free", "csi-secrets-are-there",
+    "image-is-on-the-target", "image-names-are-plain", "images-are-equal", "node-is-responsive", "nothing-else-mounts-the-volume",
+    "restic-has-one-writer", "route-is-closed", "same-ceph", "secret-generator-is-quiet", "single-writer", "source-has-single-writer",
+    "source-is-quiet", "source-pods-have-ended", "storage-drivers-are-on-target", "target-backup-is-real", "target-claim-leaves-its-volume",
+    "target-is-quiet", "target-node-is-responsive", "target-repository-is-its-own", "volsync-is-idle", "volume-has-no-writer", "volume-is-in-use",
+    "volume-is-retained", "writer-is-known",
+)  # fmt: skip
 LATER = "2026-01-10T13:30:05.000000Z"
 
 
@@ -193,7 +200,7 @@ def prepare_clusters(clusters: Clusters, id_: str) -> Clusters:
 @pytest.mark.parametrize("id_", IDS)
 def test_check_passes_on_healthy_clusters(clusters: Clusters, id_: str) -> None:
     """The result has a message, and the cluster as data."""
-    result = by_id(id_).run(prepare_clusters(clusters, id_).context())
+    result = check_by_id(id_).run(prepare_clusters(clusters, id_).context())
     assert (result.verdict, result.fix) == ("ok", "") or (id_ == "backup-is-real" and result.verdict == "ok")
     assert result.message
     assert result.values["cluster"] in ("source", "target", "both", "ceph")
@@ -203,11 +210,11 @@ def test_check_passes_on_healthy_clusters(clusters: Clusters, id_: str) -> None:
 def test_check_fails_on_its_fault(clusters: Clusters, id_: str, fault: Fault) -> None:
     """Only a missing image lets the move go on, with a warning."""
     fault(prepare_clusters(clusters, id_))
-    result = by_id(id_).run(clusters.context())
+    result = check_by_id(id_).run(clusters.context())
     if id_ == "image-is-on-the-target":
         assert result.verdict == "warn"
     else:
-        assert (result.passes, by_id(id_).blocks) == (False, True)
+        assert (result.passes, check_by_id(id_).blocks) == (False, True)
     assert result.message
     assert not result.message.endswith(".")
 
@@ -219,13 +226,13 @@ def test_each_check_has_a_fault() -> None:
 @pytest.mark.parametrize("state", ["transferred", "started", "routed"])
 def test_no_guard_runs_during_the_outage(state: str) -> None:
     """It would add seconds. The recipe contains the checks that are needed there."""
-    assert kinds.lifecycle_of(recipes.methods()["handover"], App("n", "handover", (), 0.0, 0.0)).checks_before(state) == ()
+    assert kinds.lifecycle_of(methods.METHODS["handover"], App("n", "handover", (), 0.0, 0.0)).checks_before(state) == ()
 
 
 def test_image_without_a_digest_is_reported_with_the_line_to_commit(clusters: Clusters) -> None:
     """The line contains the digest that runs on the source."""
     _image("ghcr.io/dani-garcia/vaultwarden:1.34.3")(clusters)
-    result = by_id("images-are-equal").run(clusters.context())
+    result = check_by_id("images-are-equal").run(clusters.context())
     digest = clusters.source.get("Pod", "vaultwarden-1")["status"]["containerStatuses"][0]["imageID"].partition("@")[2]
     assert result.fix == f"commit: image: ghcr.io/dani-garcia/vaultwarden:1.34.3@{digest}"
 
@@ -233,7 +240,7 @@ def test_image_without_a_digest_is_reported_with_the_line_to_commit(clusters: Cl
 def test_image_that_is_not_on_the_target_is_a_warning_with_its_size(clusters: Clusters) -> None:
     """The download makes the outage longer."""
     clusters.target.get("Node", "metal2", "")["status"]["images"] = []
-    result = by_id("image-is-on-the-target").run(clusters.context())
+    result = check_by_id("image-is-on-the-target").run(clusters.context())
     assert result.verdict == "warn"
     assert "pulls 96 MB during the outage" in result.message
 
@@ -242,7 +249,7 @@ def test_missing_backup_is_a_warning(clusters: Clusters) -> None:
     """The app still has a restore point."""
     view = clusters.context()
     view.inventory = replace(view.inventory, backups=()) if view.inventory else None
-    assert by_id("backup-is-fresh").run(view).verdict == "warn"
+    assert check_by_id("backup-is-fresh").run(view).verdict == "warn"
 
 
 def test_safety_backup_that_has_not_ended_is_waited_for(clusters: Clusters) -> None:
@@ -251,12 +258,12 @@ def test_safety_backup_that_has_not_ended_is_waited_for(clusters: Clusters) -> N
         Ref("source", "ReplicationSource", NAME, NAME), {}, {"spec.trigger.manual": f"{KEY}-backup"}
     )
     clusters.source.get("ReplicationSource")["spec"]["trigger"]["manual"] = f"{KEY}-backup"
-    assert by_id("backup-is-real").run(clusters.context()).verdict == "not-yet"
+    assert check_by_id("backup-is-real").run(clusters.context()).verdict == "not-yet"
 
 
 def test_address_of_the_writer_is_recorded_before_the_move(clusters: Clusters) -> None:
     """A frozen writer is not listed as a watcher, but writes again when it continues."""
-    result: CheckResult = by_id("writer-is-known").run(clusters.context())
+    result: CheckResult = check_by_id("writer-is-known").run(clusters.context())
     assert result.values["addresses"] == {"csi-vol-1": "192.168.0.11:0/4711"}
     assert result.values["nodes"] == ["metal0"]
 
@@ -266,13 +273,13 @@ def test_own_safety_backup_does_not_count_as_a_foreign_sync(clusters: Clusters) 
     source = clusters.source.get("ReplicationSource")
     source["spec"]["trigger"]["manual"] = f"{KEY}-backup"
     source["status"]["lastSyncStartTime"] = "2026-01-10T13:29:00Z"
-    assert by_id("volsync-is-idle").run(clusters.context()).verdict == "ok"
+    assert check_by_id("volsync-is-idle").run(clusters.context()).verdict == "ok"
 
 
 def test_backup_of_the_target_does_not_depend_on_that_of_the_source(clusters: Clusters) -> None:
     """Its ReplicationSource can be deleted on K3s after the app has moved."""
     prepare_clusters(clusters, "target-backup-is-real").source.remove("ReplicationSource")
-    assert by_id("target-backup-is-real").run(clusters.context()).verdict == "ok"
+    assert check_by_id("target-backup-is-real").run(clusters.context()).verdict == "ok"
 
 
 def _add_cron_job(clusters: Clusters, on_source: str, on_target: str, *runs: tuple[str, str], ran: str = "clean:1") -> None:
@@ -303,12 +310,12 @@ OLD, NEW = ("sha256:" + digit * 64 for digit in "12")
 def test_image_of_a_cron_job_is_that_of_its_newest_run(clusters: Clusters, on_target: str, runs: Any, verdict: str) -> None:
     """Before its first run, no image has worked with the data, and the same reference is enough."""
     _add_cron_job(clusters, "clean:1", on_target, *runs)
-    assert by_id("images-are-equal").run(clusters.context()).verdict == verdict
+    assert check_by_id("images-are-equal").run(clusters.context()).verdict == verdict
 
 
 def test_image_of_a_cron_job_that_has_not_run_since_its_update_is_not_taken_from_an_earlier_run(clusters: Clusters) -> None:
     _add_cron_job(clusters, "clean:2", "clean:2", ("2026-01-09", OLD), ran="clean:1")
-    assert by_id("images-are-equal").run(clusters.context()).verdict == "ok"
+    assert check_by_id("images-are-equal").run(clusters.context()).verdict == "ok"
 
 
 def test_copied_cron_job_gets_the_image_of_its_newest_run(clusters: Clusters) -> None:
@@ -328,7 +335,7 @@ def test_converted_machine_cannot_write_again(clusters: Clusters, state: str, ve
     context = clusters.context()
     plan: Any = type("Plan", (), {"nodes": {"metal0": None}})
     context.plan, context.reached = plan, lambda subject, wanted: (subject, wanted) == ("node/metal0", state)
-    assert by_id("source-pods-have-ended").run(context).verdict == verdict
+    assert check_by_id("source-pods-have-ended").run(context).verdict == verdict
 
 
 def test_rollback_needs_the_machine_with_the_volume(clusters: Clusters) -> None:
@@ -336,6 +343,6 @@ def test_rollback_needs_the_machine_with_the_volume(clusters: Clusters) -> None:
     volume = clusters.source.get("PersistentVolume", VOLUME.volume, "")
     term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["gone"]}]}
     clusters.source.put({**volume, "spec": {**volume["spec"], "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}})
-    result = by_id("rollback-is-possible").run(clusters.context())
+    result = check_by_id("rollback-is-possible").run(clusters.context())
     assert result.verdict == "block"
     assert "is on the disk of gone" in result.message

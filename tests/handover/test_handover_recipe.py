@@ -7,18 +7,20 @@ from itertools import chain
 
 import pytest
 
-from portkey_migrate.checks import registry
+from portkey_migrate.methods import METHODS
 from portkey_migrate.model import Change, Ref
-from portkey_migrate.recipes import applicable, methods
+from portkey_migrate.recipes import applicable
+from portkey_migrate.registry import CHECKS
 from portkey_migrate.steps import Step
-from portkey_migrate.steps.items import Check, Confirm, Item, Undo, from_data, to_data
+from portkey_migrate.steps.items import Check, Confirm, Item, Undo
+from portkey_migrate.stored_items import from_data, to_data
 from tests.inventories import with_relay
 
 from . import conftest
 from .conftest import APP
 
 INVENTORY = with_relay(conftest.INVENTORY)
-METHOD = methods()["handover"]
+METHOD = METHODS["handover"]
 FORWARD = {state: list(items) for state, items in METHOD.forward(APP, INVENTORY).items()}
 BACK = {state: list(items) for state, items in METHOD.back(APP, INVENTORY).items()}
 #: Not undone on purpose: restore points, and the paused sync on the target, because the app can move again.
@@ -153,7 +155,7 @@ def test_each_item_can_be_restored_from_its_record() -> None:
     for item in chain.from_iterable([*FORWARD.values(), *BACK.values()]):
         assert from_data(to_data(item)) == item
         if isinstance(item, Check):
-            assert item.check in registry()
+            assert item.check in CHECKS
 
 
 def test_app_without_a_backup_has_no_backup_steps() -> None:

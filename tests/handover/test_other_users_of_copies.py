@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate import checks, kinds, recipes
+from portkey_migrate import kinds, methods, registry
 from portkey_migrate.cluster.names import MADE_BY
 from portkey_migrate.model import Change, Ref
 from portkey_migrate.model.tasks import ALL_AT_ONCE, ROLLING
@@ -30,14 +30,14 @@ def cron_job(folder, node="metal0", **spec):
 
 def run(clusters, volume, check=CHECK):
     clusters.inventory = replace(clusters.inventory, volumes=(volume,))
-    return checks.by_id(check).run(clusters.context())
+    return registry.check_by_id(check).run(clusters.context())
 
 
 @pytest.mark.parametrize("strategy", [ROLLING, ALL_AT_ONCE])
 def test_other_pod_on_a_copied_claim_is_found_before_the_downtime(clusters, strategy):
     clusters.inventory = replace(clusters.inventory, volumes=(CLAIM,))
     clusters.source.put(pod("a-look", "metal0", selected=False))
-    method, context = recipes.method_for("copy", strategy), clusters.context()
+    method, context = methods.method_for("copy", strategy), clusters.context()
     if strategy == ALL_AT_ONCE:
         del context.systems["target"]
     before = {check.id: check for check in kinds.entry_checks(method, kinds.lifecycle_of(method, replace(APP, method="copy")), "quiesced", context)}
@@ -100,7 +100,7 @@ def test_pod_that_the_move_has_started_may_have_the_image_open(clusters, start):
     clusters.stop_source()
     clusters.target.put(pod("vaultwarden-2", "metal2"))
     clusters.ceph.watchers = [f"{clusters.target.get('Node', 'metal2', '')['status']['addresses'][0]['address']}:0/1"]
-    check = checks.by_id("volume-has-no-writer")
+    check = registry.check_by_id("volume-has-no-writer")
     assert check.run(clusters.context()).verdict == "not-yet"
     clusters.changes[start] = Change(Ref("target", "Deployment", NAME, NAME), {}, {})
     assert check.run(clusters.context()).verdict == "ok"
@@ -109,4 +109,4 @@ def test_pod_that_the_move_has_started_may_have_the_image_open(clusters, start):
 def test_app_without_a_backup_gets_one_warning(clusters):
     clusters.inventory = replace(clusters.inventory, backups=())
     ids = ("backup-is-fresh", "backup-is-real", "backup-keeps-three", "restic-has-one-writer", "volsync-is-idle")
-    assert [checks.by_id(id_).run(clusters.context()).verdict for id_ in ids] == ["warn", *["skip"] * 4]
+    assert [registry.check_by_id(id_).run(clusters.context()).verdict for id_ in ids] == ["warn", *["skip"] * 4]

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.model import CountedLines, Database
 from portkey_migrate.model.results import CheckResult, ok
+from portkey_migrate.registry import check_by_id
 
 from .conftest import NAME, Clusters, pod
 
@@ -38,7 +38,7 @@ def compare(clusters: Clusters, rows: Mapping[str, int], lines: int = 23) -> Che
     databases: Any = Databases(rows, lines)
     context.systems = {**context.systems, "databases": databases}
     context.results = {"rows-are-counted": ok("", rows={**{f"{PLACE} {table}": number for table, number in BEFORE.items()}, "devices": 23})}
-    result = by_id("database-is-complete").run(context)
+    result = check_by_id("database-is-complete").run(context)
     assert set(databases.timeouts) == {300.0}, "a server that has just started reads all tables from its disk"
     return result
 
@@ -79,4 +79,4 @@ def test_empty_database_is_found_beside_a_larger_one(clusters: Clusters) -> None
     context.systems = {**context.systems, "databases": databases}
     before = {f"{NAME}/{server} {table}": 9 for server, tables in rows.items() for table in tables}
     context.results = {"rows-are-counted": ok("", rows=before)}
-    assert by_id("database-is-complete").run(context).verdict == "block"
+    assert check_by_id("database-is-complete").run(context).verdict == "block"

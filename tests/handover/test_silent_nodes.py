@@ -7,11 +7,11 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.cluster.context import RETRY_AFTER
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import Change, Observation, Ref, Volume
 from portkey_migrate.model.results import CheckResult, ok
+from portkey_migrate.registry import check_by_id
 from portkey_migrate.steps.ceph import Blocklist
 from portkey_migrate.steps.workload import Scale
 
@@ -25,7 +25,7 @@ WRITER_IS_KNOWN = ok("open", nodes=["metal0"], addresses={"csi-vol-1": WRITER})
 
 def _run_check(clusters: Clusters, check: str, at: float) -> CheckResult:
     clusters.clock.at = at
-    return by_id(check).run(clusters.context())
+    return check_by_id(check).run(clusters.context())
 
 
 def _verify_scale_down(clusters: Clusters, at: float) -> CheckResult:

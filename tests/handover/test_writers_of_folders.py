@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.checks import by_id
+from portkey_migrate.registry import check_by_id
 
 from .conftest import NAME, Clusters, make_object
 
@@ -48,7 +48,7 @@ def workload(kind: str, name: str, **spec: Any) -> dict[str, Any]:
 def test_running_pods_are_writers_and_ended_ones_are_not(clusters: Clusters, side: str, objects: list[dict[str, Any]], writers: list[str]) -> None:
     clusters.inventory = replace(clusters.inventory, shares=(FOLDER,))
     (clusters.source if side == "source" else clusters.target).put(*objects)
-    result = by_id("folders-have-no-other-writers").run(clusters.context())
+    result = check_by_id("folders-have-no-other-writers").run(clusters.context())
     named = ", ".join(f"{one} on the {side}" for one in writers)
     assert result.message.startswith(f"{named} can also write to {FOLDER}" if writers else f"only the app writes to {FOLDER}")
 
@@ -56,11 +56,11 @@ def test_running_pods_are_writers_and_ended_ones_are_not(clusters: Clusters, sid
 def test_backup_of_the_app_is_no_other_writer(clusters: Clusters) -> None:
     clusters.inventory = replace(clusters.inventory, shares=(FOLDER,), backups=("jobs/files",))
     clusters.source.put(writing_pod("volsync-src-files-x", ("Job", "volsync-src-files")))
-    assert by_id("folders-have-no-other-writers").run(clusters.context()).message.startswith("only the app writes")
+    assert check_by_id("folders-have-no-other-writers").run(clusters.context()).message.startswith("only the app writes")
 
 
 def test_pods_of_the_app_are_no_other_writers(clusters: Clusters) -> None:
     clusters.inventory = replace(clusters.inventory, shares=(FOLDER,))
     running = clusters.source.get("Pod", "vaultwarden-1")
     clusters.source.put({**running, "spec": {**running["spec"], **PODS}, "metadata": {**running["metadata"], "namespace": NAME}})
-    assert by_id("folders-have-no-other-writers").run(clusters.context()).passes
+    assert check_by_id("folders-have-no-other-writers").run(clusters.context()).passes

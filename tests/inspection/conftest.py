@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate import plan as plans
 from portkey_migrate.discovery.objects import ClusterObjects
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.home import Home
@@ -18,6 +17,7 @@ from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.model import Plan
+from portkey_migrate.plan import loader
 from portkey_migrate.session.plan_files import names
 
 #: Answers to what only the owner of a home knows, by a word of the question.
@@ -62,4 +62,4 @@ def load(folder: Path) -> Plan:
     """Load a plan as a version does that has all products."""
     known = names()
     products = {role: tuple({*found, "flux", "none", "traefik", "local-path", "longhorn"}) for role, found in known.products.items()}
-    return plans.load(folder, replace(known, products=products))
+    return loader.load(folder, replace(known, products=products))

@@ -6,17 +6,18 @@ from pathlib import Path
 import pytest
 import yaml
 
-from portkey_migrate import recipes
+from portkey_migrate import methods
 from portkey_migrate.checks.app import app_keeps_no_data
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.assignment import assign
 from portkey_migrate.discovery.inventory import read_inventory
-from portkey_migrate.discovery.objects import ClusterObjects, ObjectKey
+from portkey_migrate.discovery.objects import ClusterObjects
 from portkey_migrate.errors import Blocked
 from portkey_migrate.inspection.contents import Contents
 from portkey_migrate.inspection.home import Home, warnings
 from portkey_migrate.inspection.overview import overview
 from portkey_migrate.model import Observation
+from portkey_migrate.model.object_key import ObjectKey
 from portkey_migrate.session.plan_files import load_plan
 from tests.assignment.manifests import claim, ingress, manifest, service, website, workload
 from tests.inspection.conftest import answer
@@ -87,10 +88,10 @@ class Case:
     def inventory(self, name):
         app = self.plan.apps[name]
         context = Context(f"app/{name}", "", None, {"source": K3s(self.objects)}, None, None, app=app, plan=self.plan)
-        return read_inventory(app, context, recipes.methods()[app.method].guarantee.data)
+        return read_inventory(app, context, methods.METHODS[app.method].guarantee.data)
 
     def steps(self, name):
-        forward = recipes.methods()[self.plan.apps[name].method].forward(self.plan.apps[name], self.inventory(name))
+        forward = methods.METHODS[self.plan.apps[name].method].forward(self.plan.apps[name], self.inventory(name))
         return [item.name for items in forward.values() for item in items if hasattr(item, "desired")]
 
     def ways(self):

@@ -11,9 +11,10 @@ import pyrage
 import pytest
 
 from portkey_migrate.errors import CopyRefused, NewerSchema, NoReply, SendRefused, Usage
-from portkey_migrate.journal import Journal, archive, encryption, restoration
+from portkey_migrate.journal import archive, encryption, restoration
 from portkey_migrate.journal.archive import Archive, Manifest
 from portkey_migrate.journal.encryption import CopyKey
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.rehearsal.lost_computer import PASSPHRASE, lab_key
 from portkey_migrate.session import load_plan
 from portkey_migrate.session.journal_copies import JournalCopies

@@ -6,7 +6,7 @@ from typing import Literal
 
 import pytest
 
-from portkey_migrate import kinds, recipes, steps
+from portkey_migrate import kinds, registry, stored_items
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.journal.rows import text
 from portkey_migrate.model import NodeInventory
@@ -68,15 +68,14 @@ def test_inventories_are_read_back_unchanged():
 @pytest.mark.parametrize("done", ["a-check", ("test", "-e", "a")])
 def test_commands_are_read_back_unchanged(done):
     step = RunCommands("a", run=(("touch", "a"),), undo=(("rm", "a"),), done=done)
-    assert steps.from_data(json.loads(text(step.data()))) == step
+    assert stored_items.step_from_data(json.loads(text(step.data()))) == step
 
 
 def test_annotations_of_all_steps_can_be_resolved():
     """A name that is imported only under TYPE_CHECKING would fail when a move reads the step."""
-    recipes.methods()
-    assert [kind for kind, step in steps.registry().items() if decoder(step).title != step.__name__] == []
+    assert [kind for kind, step in registry.STEPS.items() if decoder(step).title != step.__name__] == []
 
 
 def test_item_with_other_fields_is_an_error_of_the_journal():
     with pytest.raises(UnknownName, match="an item 'confirm' with other fields"):
-        items.from_data({**items.to_data(items.Confirm("Go on?")), "of_another_version": 1})
+        stored_items.from_data({**stored_items.to_data(items.Confirm("Go on?")), "of_another_version": 1})

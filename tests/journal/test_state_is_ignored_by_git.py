@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from portkey_migrate.journal import Journal
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.systems.local.real import RealClock, RealIds
 
 

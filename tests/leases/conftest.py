@@ -11,8 +11,9 @@ from unittest.mock import patch
 
 import pytest
 
-from portkey_migrate.journal import Journal, NewRow
 from portkey_migrate.journal.acceptance import accept
+from portkey_migrate.journal.rows import NewRow
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.api.rights import ADMIN, User

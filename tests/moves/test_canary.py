@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.rehearsal import crash_suite
 from portkey_migrate.rehearsal.rehearse import rehearse
 from tests.lab_operator import REPO, canary, encodings, lab_operator
@@ -54,7 +54,7 @@ def test_scenario_is_refused_by_its_check_and_shows_no_secret(name: str, tmp_pat
     """Errors quote the replies of servers, which can contain secrets. After the refusal, changes are only undone."""
     document = rehearse("app/speedtest", scenario=name, home=REPO, folder=tmp_path)
     assert document["verdict"] == "blocked"
-    assert name in {checks.by_id(id_).scenario for id_ in document["blocked_by"]}
+    assert name in {registry.check_by_id(id_).scenario for id_ in document["blocked_by"]}
     assert crash_suite.refusal_errors(document, crash_suite.checks_by_scenario("stateless")[name], tmp_path / "state", "app/speedtest") == []
     checked, leaking = leaks(tmp_path)
     assert checked > 3

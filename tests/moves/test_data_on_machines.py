@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.inspection.files import files
 from portkey_migrate.inspection.home import warnings
 from portkey_migrate.inspection.installs import wanted
@@ -59,7 +59,7 @@ def test_downtime_is_refused_while_the_apps_still_run(world, tmp_path):
 
 def test_verdict_sees_the_loss_if_no_check_prevents_it(world, tmp_path, monkeypatch):
     for name in ("node-disk-has-no-data", "data-on-machines-is-in-the-plan"):
-        monkeypatch.setitem(checks._REGISTRY, name, replace(checks.by_id(name), run=passes))
+        monkeypatch.setitem(registry.CHECKS, name, replace(registry.check_by_id(name), run=passes))
     document = rehearse("node/solo", seed=1, world=world, home=plan(tmp_path, shared=True), to="installed", folder=tmp_path / "run")
     assert document["reasons"] == [
         "solo runs Talos, and the data of claim notes/notes was only on that machine",

@@ -6,7 +6,7 @@ import os
 import pytest
 
 from portkey_migrate.rehearsal import processes, run
-from portkey_migrate.systems.kube import Kube
+from portkey_migrate.systems.kube.api import Kube
 from tests.lab_operator import REPO
 from tests.moves.plans import attic_with_a_copy
 

@@ -5,7 +5,7 @@ from datetime import datetime
 import pytest
 
 from portkey_migrate.engine.transition_runner import SERVER_TIMEOUT
-from portkey_migrate.journal import ReadOnlyJournal
+from portkey_migrate.journal.queries import ReadOnlyJournal
 from tests.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork")

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.machines import nodes
@@ -261,7 +261,7 @@ def test_rollback_uses_the_plan_of_the_move_while_the_plan_has_a_typo(tmp_path, 
 
 def test_ingress_address_returns_while_talos_is_off(tmp_path, monkeypatch):
     """The address moves after only one app here, to keep the test short."""
-    monkeypatch.setitem(checks._REGISTRY, "k3s-serves-nothing", replace(checks.by_id("k3s-serves-nothing"), run=lambda _: ok()))
+    monkeypatch.setitem(registry.CHECKS, "k3s-serves-nothing", replace(registry.check_by_id("k3s-serves-nothing"), run=lambda _: ok()))
     with moved(tmp_path, "speedtest") as move:
 
         def task(verb, *options):

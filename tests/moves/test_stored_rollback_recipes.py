@@ -5,8 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate import recipes
-from portkey_migrate.journal import ReadOnlyJournal, trust
+from portkey_migrate import methods
+from portkey_migrate.journal import trust
+from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.model.results import block
 from portkey_migrate.session.leases import Leases
 from portkey_migrate.steps.items import Check
@@ -39,7 +40,7 @@ def test_upgrade_stores_all_that_a_rollback_needs(tmp_path, monkeypatch):
     """A later version has no method `handover` at all. The rollback still runs its checks, and asks its question."""
     with replay.operator_at(CEPH, tmp_path, monkeypatch) as operator:
         run(operator, "advance", "task", "users-are-informed")  # it has nothing to do, except for the upgrade
-        monkeypatch.delitem(recipes.methods(), "handover")
+        monkeypatch.delitem(methods.METHODS, "handover")
         plan = operator.home / "phases" / "apps.yaml"
         plan.write_text(plan.read_text().replace("handover", "database"))
         operator.wait(outcomes.SOAK)
@@ -54,11 +55,11 @@ def test_upgrade_stores_all_that_a_rollback_needs(tmp_path, monkeypatch):
 def test_new_move_is_rolled_back_without_todays_recipe(tmp_path, monkeypatch):
     with replay.operator_at(NO_DATA, tmp_path, monkeypatch) as operator:
         run(operator, "rollback", "app", "speedtest", "--to", "planned")
-        method = recipes.methods()["stateless"]
+        method = methods.METHODS["stateless"]
         with_check = replace(method, rollback_checks=("clusters-are-different",), back=lambda *given: _with_check(method.back(*given)))
-        monkeypatch.setitem(recipes.methods(), "stateless", with_check)
+        monkeypatch.setitem(methods.METHODS, "stateless", with_check)
         run(operator, "advance", "app", "speedtest", "--to", "protected")
-        monkeypatch.setitem(recipes.methods(), "stateless", replace(method, back=gone, rollback_checks=("no-such-check",)))
+        monkeypatch.setitem(methods.METHODS, "stateless", replace(method, back=gone, rollback_checks=("no-such-check",)))
         assert "clusters-are-different" in run(operator, "rollback", "app", "speedtest", "--to", "planned").err
         assert outcomes.reasons_against(operator, NO_DATA) == []
 
@@ -122,9 +123,9 @@ def test_move_keeps_the_rollback_of_the_version_that_made_its_steps(tmp_path, mo
     """The later version no longer has one of the steps. It continues the move, and its own recipe would leave that object behind."""
     with replay.operator_at(NO_DATA, tmp_path, monkeypatch) as operator:
         run(operator, "advance", "app", "speedtest")
-        method = recipes.methods()["stateless"]
+        method = methods.METHODS["stateless"]
         later = replace(method, forward=_without_namespace(method.forward), back=_without_namespace(method.back))
-        monkeypatch.setitem(recipes.methods(), "stateless", later)
+        monkeypatch.setitem(methods.METHODS, "stateless", later)
         operator.wait(outcomes.SOAK)
         run(operator, "advance", "app", "speedtest")
         assert operator.states()["app/speedtest"] == "committed"

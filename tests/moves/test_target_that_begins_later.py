@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
-from portkey_migrate.journal import Journal
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.lab.connection.kubeconfig import kubeconfig
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds import catalog as worlds

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from sqlmodel import update
 
+from portkey_migrate import stored_items
 from portkey_migrate.engine.transition_runner import TransitionRunner
 from portkey_migrate.journal import tables, writer
 from portkey_migrate.journal.commit import Commits
@@ -19,7 +20,7 @@ from portkey_migrate.lab.storage.records import count
 from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.model import Change, Observation
-from portkey_migrate.steps import Step, gitops, items
+from portkey_migrate.steps import Step, gitops
 from portkey_migrate.steps.items import Undo, step_of
 from portkey_migrate.systems.kube import operation
 from portkey_migrate.systems.kube.api import Kube
@@ -80,7 +81,7 @@ def overwrite_recorded_change(patch: pytest.MonkeyPatch) -> None:
     original = writer.Journal.done
 
     def done(self: writer.Journal, row: Row, change: Change | None, *arguments: Any) -> Row:
-        if change is not None and row.change not in (None, change) and not step_of(items.from_data(row.item)).repeats:
+        if change is not None and row.change not in (None, change) and not step_of(stored_items.from_data(row.item)).repeats:
             values = {"change": change_text(change), "undo": undo_text((change.inverse,))}
             self._commits.hold(update(Rows).filter_by(transition=row.transition, n=row.n), values)
         return original(self, row, change, *arguments)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from portkey_migrate import checks, recipes
+from portkey_migrate import methods, registry
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.model.results import CheckResult, ok
 from portkey_migrate.steps.items import Item, Recipe
@@ -62,7 +62,7 @@ def always_passing(*check_ids: str) -> Patch:
 
     def apply(patch: pytest.MonkeyPatch) -> None:
         for check_id in check_ids:
-            patch.setitem(checks._REGISTRY, check_id, replace(checks.by_id(check_id), run=_pass))
+            patch.setitem(registry.CHECKS, check_id, replace(registry.check_by_id(check_id), run=_pass))
 
     return apply
 
@@ -84,14 +84,14 @@ def change_rollback(change: Callable[[str, Sequence[Item]], Sequence[Item]], met
 
 def _change_items(direction: str, change: Callable[[str, Sequence[Item]], Sequence[Item]], method: str) -> Patch:
     def apply(patch: pytest.MonkeyPatch) -> None:
-        original = recipes.methods()[method]
+        original = methods.METHODS[method]
         original_items = getattr(original, direction)
 
         def changed_items(subject: object, found: object) -> Recipe:
             return {state: list(change(state, items)) for state, items in original_items(subject, found).items()}
 
         changed = replace(original, forward=changed_items) if direction == "forward" else replace(original, back=changed_items)
-        patch.setitem(recipes.methods(), method, changed)
+        patch.setitem(methods.METHODS, method, changed)
 
     return apply
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate import recipes
+from portkey_migrate import methods, recipes
 from portkey_migrate.model import STOPPED_NODE, Change, Node, NodeInventory, Ref, Task
 from portkey_migrate.model.hardware import Disk, Hardware
 from portkey_migrate.steps import Step
@@ -21,7 +21,7 @@ def machine(servers: int) -> NodeInventory:
 
 
 def names(servers: int, state: str) -> list[str]:
-    return [item.name for item in recipes.methods()["convert"].forward(NODE, machine(servers))[state]]
+    return [item.name for item in methods.METHODS["convert"].forward(NODE, machine(servers))[state]]
 
 
 def test_one_of_three_servers_is_off_before_its_node_is_deleted() -> None:
@@ -43,13 +43,13 @@ def test_last_server_is_stopped_and_stays_a_member() -> None:
 
 @pytest.mark.parametrize(("servers", "typed"), [(3, False), (2, False), (1, True)])
 def test_only_the_end_of_k3s_has_to_be_typed(servers: int, typed: bool) -> None:  # noqa: FBT001 (a parameter of the test)
-    questions = [item for item in recipes.methods()["convert"].forward(NODE, machine(servers))["drained"] if isinstance(item, Confirm)]
+    questions = [item for item in methods.METHODS["convert"].forward(NODE, machine(servers))["drained"] if isinstance(item, Confirm)]
     assert [question.typed for question in questions] == [typed]
 
 
 def items_without_proxmox(install_disk: str) -> list[Item]:
     attic = Node("attic", 0, "controlplane", mac="aa:bb:cc:dd:ee:ff", install_disk=install_disk)
-    return [item for state in recipes.methods()["convert"].forward(attic, machine(3)).values() for item in state]
+    return [item for state in methods.METHODS["convert"].forward(attic, machine(3)).values() for item in state]
 
 
 def test_machine_without_proxmox_is_switched_by_the_operator() -> None:
@@ -69,9 +69,9 @@ def test_k3s_is_only_overwritten_after_a_typed_confirmation() -> None:
 
 def test_server_joins_through_another_one_before_it_starts() -> None:
     """Its old database belongs to a member that etcd has removed. An agent has none."""
-    back = [item.name for item in recipes.methods()["convert"].back(NODE, machine(3))["k3s"]]
+    back = [item.name for item in methods.METHODS["convert"].back(NODE, machine(3))["k3s"]]
     assert back.index("leave-etcd:metal2") < back.index("join-through:metal2") < back.index("start-k3s:metal2")
-    agent = [item.name for item in recipes.methods()["convert"].back(NODE, NodeInventory("metal2", "192.0.2.1"))["k3s"]]
+    agent = [item.name for item in methods.METHODS["convert"].back(NODE, NodeInventory("metal2", "192.0.2.1"))["k3s"]]
     assert "join-through:metal2" not in agent
 
 
@@ -80,7 +80,7 @@ def test_machine_without_proxmox_is_started_from_its_k3s_disk_again(method: str)
     """Also if it never got Talos. K3s cannot be started on a machine that is off, or runs the Talos ISO."""
     attic = Node("attic", 0, "controlplane", mac="aa:bb:cc:dd:ee:ff", install_disk="/dev/sdb")
     stopped = {name: Change(Ref("hosts", "K3s", "", "attic"), None, {}) for name in ("disable-k3s:attic", "stop-k3s:attic")}
-    back = recipes.methods()[method].back(attic, machine(3))["k3s"]
+    back = methods.METHODS[method].back(attic, machine(3))["k3s"]
     names = [item.name for item in recipes.applicable(back, stopped, switchover_attempted=False)]
     assert names.index("question") < next(n for n, name in enumerate(names) if name.startswith("start-"))
     not_stopped = recipes.applicable(back, {"disable-k3s:attic": stopped["disable-k3s:attic"]}, switchover_attempted=False)
@@ -107,14 +107,14 @@ NEEDED_BY_ITEM = {
 }
 
 
-@pytest.mark.parametrize("method", [method for method in recipes.methods().values() if method.kind == "node"], ids=lambda method: method.name)
+@pytest.mark.parametrize("method", [method for method in methods.METHODS.values() if method.kind == "node"], ids=lambda method: method.name)
 def test_rollback_of_a_machine_has_the_checks_that_its_items_need(method) -> None:
     items = [item.name for items in method.back(NODE, machine(3)).values() for item in items]
     assert set(method.rollback_checks) == {id_ for item in items for id_ in NEEDED_BY_ITEM.get(item, ())}
 
 
 def test_disks_of_k3s_are_freed_only_after_everything_has_moved() -> None:
-    first, *_ = recipes.methods()["free-k3s-disks"].forward(Task("free-k3s-disks", "free-k3s-disks"), None)["done"]
+    first, *_ = methods.METHODS["free-k3s-disks"].forward(Task("free-k3s-disks", "free-k3s-disks"), None)["done"]
     assert first.name == "everything-has-moved"
 
 
@@ -130,7 +130,7 @@ def test_disks_of_k3s_are_freed_only_after_everything_has_moved() -> None:
 )
 def test_rollback_from_a_second_disk_asks_for_the_boot_order(method, disk, names_order, names_command):
     inventory = NodeInventory("attic", "192.168.0.13", hardware=disk and Hardware(disks=(disk,), erased=(disk.name,)))
-    back = recipes.methods()[method].back(Node("attic", 0, "controlplane", install_disk="/dev/sdb"), inventory)["k3s"]
+    back = methods.METHODS[method].back(Node("attic", 0, "controlplane", install_disk="/dev/sdb"), inventory)["k3s"]
     (question,) = [item.question for item in back if isinstance(item, Question)]
     assert ("first in the boot order" in question) == names_order
     assert ("wipefs" in question) == ("wipefs --all /dev/disk/by-id/ata-1" in question) == names_command

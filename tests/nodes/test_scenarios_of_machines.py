@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.rehearsal.migration_suite import FOUND_BY, node_scenarios, scenario_errors
 
@@ -33,7 +33,7 @@ def test_end_of_a_scenario(name: str, verdict: str, blocked_by: list[str], reaso
 
 
 def test_each_scenario_of_a_machine_is_found_or_is_harmless() -> None:
-    found = {check.scenario for check in checks.registry().values()} | {*FOUND_BY}
+    found = {check.scenario for check in registry.CHECKS.values()} | {*FOUND_BY}
     without = [name for name in node_scenarios() if name not in found and not scenarios.registry()[name].passes]
     assert without == []
     assert len(node_scenarios()) >= 20

@@ -10,12 +10,13 @@ import pytest
 from portkey_migrate import kinds
 from portkey_migrate.errors import PlanInvalid
 from portkey_migrate.model import NEW_NODE, Plan
-from portkey_migrate.plan import Names, load
+from portkey_migrate.plan.loader import load
+from portkey_migrate.plan.names import Names
 from portkey_migrate.session.plan_files import names
 
 REPOSITORY = Path(__file__).parents[2]
 STATES: Mapping[str, tuple[str, ...]] = {
-    **{name: kind.lifecycle("").states for name, kind in kinds.registry().items()},
+    **{name: kind.lifecycle("").states for name, kind in kinds.KINDS.items()},
     "new-node": kinds.lifecycle("node", NEW_NODE).states,
 }
 

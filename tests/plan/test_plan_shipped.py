@@ -10,7 +10,12 @@ import pytest
 
 from portkey_migrate.errors import NoPlan
 from portkey_migrate.model import Plan
-from portkey_migrate.plan import Names, find_home, jsonschema, lint, load, schema
+from portkey_migrate.plan import jsonschema
+from portkey_migrate.plan.home import find_home
+from portkey_migrate.plan.jsonschema import schema
+from portkey_migrate.plan.loader import load
+from portkey_migrate.plan.names import Names
+from portkey_migrate.plan.rules import lint
 
 Files = Mapping[str, str | bytes | None]
 Write = Callable[[Files], Path]

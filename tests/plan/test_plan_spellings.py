@@ -4,7 +4,8 @@ import re
 
 import pytest
 
-from portkey_migrate.plan import load, windows
+from portkey_migrate.plan import windows
+from portkey_migrate.plan.loader import load
 from portkey_migrate.session import recorded_plan
 from portkey_migrate.session.plan_files import names
 

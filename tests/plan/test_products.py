@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate import platforms, session
+from portkey_migrate import session
 from portkey_migrate.errors import PlanInvalid
+from portkey_migrate.platforms import product as platforms_product
 
 from .conftest import FILES, Write
 
 
 def test_cluster_without_names_has_the_default_products(write: Write) -> None:
     plan = session.load_plan(write({}))
-    assert plan.platforms == {"source": platforms.DEFAULTS, "target": platforms.DEFAULTS}
+    assert plan.platforms == {"source": platforms_product.DEFAULTS, "target": platforms_product.DEFAULTS}
 
 
 @pytest.mark.parametrize(
@@ -31,4 +32,4 @@ def test_unknown_product_is_a_fault(write: Write, product: str, fault: str) -> N
 
 def test_storage_of_a_cluster_is_accepted_and_has_no_effect(write: Write) -> None:
     migration = FILES["migration.yaml"].replace("source: {kind: k3s}", "source: {kind: k3s, volumes: org.democratic-csi.local-hostpath}")
-    assert session.load_plan(write({"migration.yaml": migration})).platforms["source"] == platforms.DEFAULTS
+    assert session.load_plan(write({"migration.yaml": migration})).platforms["source"] == platforms_product.DEFAULTS

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.model import Change, MachineSettings, Node, NodeInventory, Ref
 from portkey_migrate.ports import CommandResult
+from portkey_migrate.registry import check_by_id
 from portkey_migrate.steps.efi_disk import AttachNewEfiDisk
 from portkey_migrate.steps.machine import AttachNewDisk, DetachDisk, PowerOff, prepare_for_talos
 from portkey_migrate.steps.vm import VmSnapshot
@@ -67,12 +67,12 @@ def test_k3s_disk_that_was_attached_again_is_found(context: Context) -> None:
         change, _ = change_of(step, context)
         send(context, change, step.name)
         context.changes = {**context.changes, step.name: change}
-    assert by_id("k3s-disk-is-detached").run(context).verdict == "ok"
+    assert check_by_id("k3s-disk-is-detached").run(context).verdict == "ok"
     attached = Change(Ref("proxmox", "VMConfig", "", "104"), {"config.scsi7": None}, {"config.scsi7": INVENTORY.volume})
     context.systems["proxmox"].send(attached, context.get(attached.ref), "by hand")
-    result = by_id("k3s-disk-is-detached").run(context)
+    result = check_by_id("k3s-disk-is-detached").run(context)
     assert (result.verdict, result.fix) == ("block", "qm set 104 --delete scsi7")
-    assert by_id("k3s-disk-is-kept").run(context).passes
+    assert check_by_id("k3s-disk-is-kept").run(context).passes
 
 
 def test_undo_does_not_destroy_the_efi_disk_of_k3s(host: Host, context: Context) -> None:

@@ -8,13 +8,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate import recipes
+from portkey_migrate import methods, recipes, stored_items
 from portkey_migrate.engine.postponed_rows import needs_talos, waits_for_talos
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.model import App, Volume
 from portkey_migrate.model.relays import BY_RELAYS, Relay, RelayPort
 from portkey_migrate.model.ways import COPY
-from portkey_migrate.steps import Step, items
+from portkey_migrate.steps import Step
 from portkey_migrate.steps.beside_relays import EndBridge
 from portkey_migrate.steps.items import Undo, step_of
 from portkey_migrate.steps.relay import ActivateRelay, CloseTo, OpenTo, StandByRelay
@@ -33,7 +33,7 @@ def recipe(method, relays=RELAYS):
         replace(make_inventory("shop", *METHODS[method]), traffic=BY_RELAYS, relays=relays, owned=("Service/shop/web",)),
         App("shop", method, (), 60.0, 0.0),
     )
-    forward, back = (part(app, inventory) for part in (recipes.methods()[method].forward, recipes.methods()[method].back))
+    forward, back = (part(app, inventory) for part in (methods.METHODS[method].forward, methods.METHODS[method].back))
     return list(chain.from_iterable(part for state, part in forward.items() if state != "prepared")), back["prepared"]
 
 
@@ -41,7 +41,7 @@ def states(sequence, state=PREPARED):
     """What is open, is active and runs after each item."""
     found = [state]
     for item in (item for item in sequence if isinstance(item, (Step, Undo))):
-        step, (what, _, where) = step_of(item), items.effect_of(item).partition(":")
+        step, (what, _, where) = step_of(item), stored_items.effect_of(item).partition(":")
         if isinstance(step, (OpenTo, ActivateRelay)):
             fact = "open" if isinstance(step, OpenTo) else "active", step.side, step.relay.name
             holds = isinstance(step, (CloseTo, StandByRelay)) == isinstance(item, Undo)
@@ -67,7 +67,7 @@ def all_states(method):
 
 
 def row_of(item):
-    return NewRow(item.name, items.to_data(item))
+    return NewRow(item.name, stored_items.to_data(item))
 
 
 def assert_no_circle(state):
@@ -124,7 +124,7 @@ def test_both_clusters_serve_an_app_without_data_after_any_step():
 def test_an_app_without_data_stops_only_while_its_service_selects_the_relays():
     forward, _ = recipe("stateless")
     for side, sequence in (("source", forward), *(("target", back) for start, back in rollbacks("stateless") if ("open", "target", "web") in start)):
-        events = [items.effect_of(item) or item.name.partition("/")[0] for item in sequence]
+        events = [stored_items.effect_of(item) or item.name.partition("/")[0] for item in sequence]
         wanted = [f"select-only-relays:{side}", f"stops:{side}", f"restore-selector:{side}"]
         assert [event for event in events if event in wanted] == wanted
 
@@ -150,7 +150,7 @@ def seconds_unlisted(sequence, side):
         elif isinstance(step, OpenTo) and isinstance(step, CloseTo) != is_undo:
             seconds += [now - left.pop((side, "relay"))] if step.side != side and (side, "relay") in left else []
             continue  # closing does not wait
-        elif items.effect_of(item) == f"stops:{side}":
+        elif stored_items.effect_of(item) == f"stops:{side}":
             seconds.append(now - left[side, "app"])
         now += getattr(step, "settle", 0.0)
     return seconds
@@ -190,4 +190,4 @@ def test_an_automatic_rollback_keeps_what_users_of_talos_wrote_before_the_switch
     """The routes and Services of Talos lead to the app as soon as it is ready there."""
     started = [back for start, back in rollbacks("copy") if ("runs", "target") in start and not any(fact[:2] == ("open", "target") for fact in start)]
     assert started
-    assert all("copies:source" in map(items.effect_of, back) for back in started)
+    assert all("copies:source" in map(stored_items.effect_of, back) for back in started)

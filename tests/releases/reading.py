@@ -3,11 +3,10 @@
 import json
 from dataclasses import asdict
 
-from portkey_migrate import checks, kinds
+from portkey_migrate import kinds, registry, stored_items
 from portkey_migrate.cli import main
 from portkey_migrate.journal import read, seal
 from portkey_migrate.model.stored_values import decode
-from portkey_migrate.steps import items
 from portkey_migrate.systems.talos.configuration import Setup
 from tests.releases import replay
 
@@ -42,14 +41,14 @@ def check_reading(point, tmp_path, monkeypatch, capsys):
     assert len(documents["history"]["entries"]) == len(entries) > 0
     for entry in entries:
         for record in entry.check_records:
-            assert checks.by_id(record.check)
+            assert registry.check_by_id(record.check)
             assert record.result.verdict
         if entry.move is None:
             continue
         inventory = kinds.by_name(entry.subject.partition("/")[0]).restore(entry.move.transition.found)
         assert is_part_of(entry.move.transition.found, asdict(inventory) if inventory else {})
         for row in entry.move.rows:
-            item = items.from_data(row.item)
+            item = stored_items.from_data(row.item)
             assert item.name == row.name.partition("#")[0]
             assert all(change.ref.system for change in (*row.undo, *filter(None, [row.change])))
             assert (row.result is None) == (row.done_at is None)

@@ -7,15 +7,14 @@ this file marks the rows as done, and only the steps for the cluster get a chang
 from contextlib import closing
 from dataclasses import asdict, replace
 
-from portkey_migrate import kinds, platforms, recipes, session
+from portkey_migrate import kinds, methods, platforms, session, stored_items
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.inventory import read_inventory
 from portkey_migrate.engine.rollback_recipes import RollbackRecipe, row_names
-from portkey_migrate.journal import Journal
 from portkey_migrate.journal.rows import NewRow
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.model import Change, Observation
 from portkey_migrate.model.results import ok
-from portkey_migrate.steps import items
 from portkey_migrate.steps.postgres_cluster import OfCluster
 from tests.assignment.manifests import manifest, website
 from tests.discovery.test_routes import controller
@@ -48,7 +47,7 @@ def objects_on_k3s():
 def write_journal(home, state):
     """Pauses after each attempt with the kind of its step, and after each transition with the state that it has reached."""
     plan = session.load_plan(home)
-    app, method = plan.apps[APP], recipes.methods()["copy"]
+    app, method = plan.apps[APP], methods.METHODS["copy"]
     systems = {"source": Manifests(objects_on_k3s()), "target": Manifests(controller("traefik", "192.0.2.20"))}
     context = Context(SUBJECT, "", None, systems, None, None, app, plan=plan, products=platforms.names(plan.platforms))
     inventory = read_inventory(app, context, "copied")
@@ -57,7 +56,7 @@ def write_journal(home, state):
     with closing(Journal.open(state, world="lab:1", clock=TickingClock(), ids=FixedIds())) as journal:
         journal.seed(plan, kinds.lifecycle)
         for reached, part in method.forward(app, inventory).items():
-            rows = [NewRow(name, items.to_data(item)) for name, item in zip(row_names(part), part, strict=True)]
+            rows = [NewRow(name, stored_items.to_data(item)) for name, item in zip(row_names(part), part, strict=True)]
             transition = journal.begin(SUBJECT, leaves=journal.subject(SUBJECT).state, reaches=reached, rows=rows, **recorded)
             yield from _complete_rows(journal, transition, replace(context, key=transition.key, inventory=inventory))
             journal.end_transition(transition.id, state=reached, outcome="done")
@@ -66,7 +65,7 @@ def write_journal(home, state):
 
 def _complete_rows(journal, transition, context):
     for row in journal.rows(transition.id):
-        step, attempted = items.from_data(row.item), row
+        step, attempted = stored_items.from_data(row.item), row
         if isinstance(step, OfCluster):
             ref = step.ref(context)
             observed = context.get(ref) if ref.system in context.systems else Observation(None)

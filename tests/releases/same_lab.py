@@ -11,11 +11,10 @@ from portkey_migrate.lab.objects.store import Store
 from portkey_migrate.lab.world import Simulation
 
 try:
-    from portkey_migrate.lab.scenarios import changes
-    from portkey_migrate.lab.worlds import catalog as worlds
+    from portkey_migrate.lab.scenarios import changes as scenarios_changes
+    from portkey_migrate.lab.worlds import catalog
 except ImportError:  # earlier releases have these functions in the packages themselves
-    from portkey_migrate.lab import scenarios as changes
-    from portkey_migrate.lab import worlds
+    from portkey_migrate.lab import scenarios
 
 SEED = 1
 #: In a recorded request, these stand for the folder of the lab's socket and for the folder with the plan, the journal and the operator's home.
@@ -42,14 +41,14 @@ def make_world(world, plan):
         return new
 
     Store.create = create_with_uid
-    return worlds.make(str(plan / world) if world.endswith(".yaml") else world, SEED)
+    return catalog.makemake(str(plan / world) if world.endswith(".yaml") else world, SEED)
 
 
 def give_addresses(world, own_addresses):
     """Commits to Git, for both clusters, that the Service of each of these apps is a load balancer."""
     for app, address in own_addresses:
         for side in ("source", "target"):
-            changes.commit_change(world, side, app, partial(_with_address, address))
+            scenarios.commit_changemit_change(world, side, app, partial(_with_address, address))
 
 
 def _with_address(address, manifest):

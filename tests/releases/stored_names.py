@@ -4,7 +4,7 @@ import typing
 from contextlib import suppress
 from dataclasses import MISSING, fields, is_dataclass, make_dataclass
 
-from portkey_migrate import checks, kinds, platforms, recipes, steps
+from portkey_migrate import kinds, methods, platforms, registry
 from portkey_migrate.model import AppInventory, NodeInventory
 from portkey_migrate.model.inventory import CopiedObjects  # every release since d6c8758a has it there
 from portkey_migrate.systems.talos.configuration import Setup
@@ -14,9 +14,9 @@ def stored_names():
     """By what is stored, such as `step scale`: its fields or states."""
     return {
         **{what: sorted(field.name for field in fields(record)) for what, record in records().items()},
-        **{f"check {id_}": [] for id_ in checks.registry()},
-        **{f"product {name}": [] for products in platforms.registry().values() for name in products},
-        **{f"method {name}": list(kinds.lifecycle(method.kind, name).states) for name, method in recipes.methods().items()},
+        **{f"check {id_}": [] for id_ in registry.CHECKS},
+        **{f"product {name}": [] for products in platforms.PRODUCTS.values() for name in products},
+        **{f"method {name}": list(kinds.lifecycle(method.kind, name).states) for name, method in methods.METHODS.items()},
         "kind phase": list(kinds.lifecycle("phase", "").states),
     }
 
@@ -27,17 +27,16 @@ def earlier_names():
     from portkey_migrate.model.tasks import ALL_AT_ONCE
 
     storage = {f"product {name}": [] for name in ("ceph-rbd", "local-path", "longhorn", "nfs")}
-    at_once = {f"method {name}-at-once": recipes.method_for(name, ALL_AT_ONCE) for name in recipes.methods()}
+    at_once = {f"method {name}-at-once": methods.method_for(name, ALL_AT_ONCE) for name in methods.METHODS}
     strategy = {what: list(kinds.lifecycle(method.kind, method.name, ALL_AT_ONCE).states) for what, method in at_once.items()}
     return storage | strategy | {f"check {id_}": [] for id_ in (*aliases.CHECKS, *aliases.CONDITIONS_OF_THE_ENGINE)}
 
 
 def records():
     """The dataclasses that are built from stored JSON."""
-    platforms.registry()  # the file of a product can define steps
     inventories = {part.__name__: part for inventory in (AppInventory, NodeInventory, CopiedObjects) for part in _parts(inventory)}
     return {
-        **{f"step {kind}": step for kind, step in steps.registry().items() if _is_of_the_product(step)},
+        **{f"step {kind}": step for kind, step in registry.STEPS.items() if _is_of_the_product(step)},
         **{f"inventory {name}": part for name, part in inventories.items()},
         **{f"change {part.__name__}": part for record in _records_in_changes() for part in _parts(record)},
     }

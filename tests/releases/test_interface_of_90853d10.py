@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from portkey_migrate import checks, errors, recipes
+from portkey_migrate import errors, methods, registry
 from portkey_migrate.cli import main
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.lab import faults
@@ -58,7 +58,7 @@ def test_seen_runs_the_check_of_today():
 def test_each_check_can_be_named_in_a_task_and_in_done_when(tmp_path):
     names = [name for name in OFFERED["checks"] if name not in aliases.CHECKS_THAT_ARE_TASKS]
     plan = plan_with(tmp_path, do=[{"task": name, "seen": name} for name in names], **{"done-when": names})
-    assert {task.text for task in plan.tasks.values()} == set(plan.phases[0].done_when) <= set(checks.registry())
+    assert {task.text for task in plan.tasks.values()} == set(plan.phases[0].done_when) <= set(registry.CHECKS)
 
 
 def test_check_that_became_a_task_runs_that_task(tmp_path):
@@ -68,7 +68,7 @@ def test_check_that_became_a_task_runs_that_task(tmp_path):
 
 def test_each_task_is_built_in_or_waits_for_its_commands(tmp_path, capsys):
     plan = plan_with(tmp_path, do=[{"task": name} for name in OFFERED["tasks"]])
-    waiting = {name for name, task in plan.tasks.items() if task.method not in recipes.methods()}
+    waiting = {name for name, task in plan.tasks.items() if task.method not in methods.METHODS}
     assert main(["lint", "-C", str(tmp_path), "-o", "json"]) == 0
     assert waiting == aliases.TASKS_WITHOUT_COMMANDS == set(json.loads(capsys.readouterr().out)["tasks_without_commands"])
     assert plan.tasks["k3s-reboots-held"].method == "pause-k3s-reboots"

@@ -4,8 +4,10 @@ from contextlib import closing
 
 import pytest
 
+from portkey_migrate import stored_items
 from portkey_migrate.engine import rollback_recipes
-from portkey_migrate.journal import Journal, formats
+from portkey_migrate.journal import formats
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.steps import items
 from portkey_migrate.steps.postgres_cluster import OfCluster
 from portkey_migrate.systems.local.real import RealClock, RealIds
@@ -37,7 +39,7 @@ def test_restored_steps_have_their_arguments_and_know_which_side_has_the_data(po
         recipe = rollback_recipes.decode(journal.rollback_recipe(SUBJECT))
     for stored in (*(row.item for row in rows), *(formats.converted("item", item) for part in recipe.back.values() for item in part)):
         if "step" in stored:
-            assert is_part_of(stored["step"], items.step_of(items.from_data(stored)).data())
+            assert is_part_of(stored["step"], items.step_of(stored_items.from_data(stored)).data())
     changes = {row.name: row.change for row in rows if row.change}
     needed = [step.kind for step in recipe.items["prepared"] if isinstance(step, OfCluster) and step.rolls_back(changes)]
     assert needed == STEPS_OF_A_ROLLBACK[point.name]

@@ -5,7 +5,7 @@ from dataclasses import make_dataclass
 
 import pytest
 
-from portkey_migrate import kinds, steps
+from portkey_migrate import kinds, stored_items
 from portkey_migrate.errors import UnknownName
 from portkey_migrate.steps.namespace import MakeNamespace
 from tests.releases.record_names import COMMAND, record_additions, record_files, unrecorded
@@ -53,4 +53,4 @@ def test_inventory_with_other_fields_is_an_error_of_the_journal(kind):
 def test_step_with_other_arguments_is_an_error_of_the_journal():
     stored = MakeNamespace("notes").data()
     with pytest.raises(UnknownName, match="with other arguments"):
-        steps.from_data({**stored, "args": {**stored["args"], "of_another_version": 1}})
+        stored_items.step_from_data({**stored, "args": {**stored["args"], "of_another_version": 1}})

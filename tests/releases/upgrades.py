@@ -4,7 +4,8 @@ import shutil
 import sqlite3
 from contextlib import closing
 
-from portkey_migrate.journal import Journal, formats, read, seal, trust
+from portkey_migrate.journal import formats, read, seal, trust
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.releases.replay import Point
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import checks, recipes
+from portkey_migrate import methods, registry
 from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.read import Move, Past, Snapshot
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition
@@ -27,7 +27,7 @@ KINDS = {kind: {"first": [life.first], "prepared": [life.prepared], "done": life
     (kind, lifecycle(kind, "")) for kind in ("app", "node", "phase", "task")
 )}  # fmt: skip
 ON_TALOS = ("routed", "protected", "committed")
-GUARANTEES = {name: asdict(method.guarantee) for name, method in recipes.methods().items()}
+GUARANTEES = {name: asdict(method.guarantee) for name, method in methods.METHODS.items()}
 
 
 def _ago(seconds: float) -> datetime:
@@ -235,7 +235,7 @@ def _entry_checks(at: float) -> list[CheckRecord]:
         ("backup-is-fresh", "3h 00m old, limit 12h 00m", {"ended": _ago(10_800).isoformat()}),
     )
     return [
-        CheckRecord("app/vaultwarden", check, CheckResult("ok", values, why), _ago(at), 7, data={"effect": checks.by_id(check).confirms})
+        CheckRecord("app/vaultwarden", check, CheckResult("ok", values, why), _ago(at), 7, data={"effect": registry.check_by_id(check).confirms})
         for check, why, values in results
     ]
 

@@ -9,14 +9,14 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate import recipes
+from portkey_migrate import methods
 from portkey_migrate.journal.rows import NewRow, Row, Subject
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import AppInventory, Change, Ref
 from portkey_migrate.model.results import CheckResult, ok
 from portkey_migrate.session import load_plan
-from portkey_migrate.steps.items import to_data
+from portkey_migrate.stored_items import to_data
 from tests.inventories import make_image, make_inventory
 from tests.journal.conftest import FixedIds, TickingClock
 
@@ -80,7 +80,7 @@ class Migration:
     def move_in_one_transition(self, subject: str) -> None:
         """Only the switchover, because the complete recipes of 20 apps take minutes to write."""
         name = subject.partition("/")[2]
-        items = recipes.methods()["stateless"].forward(self.plan.apps[name], _inventory(name, "stateless"))["routed"]
+        items = methods.METHODS["stateless"].forward(self.plan.apps[name], _inventory(name, "stateless"))["routed"]
         move = self.journal.begin(
             subject, leaves="planned", reaches="committed", direction="forward", method=self.plan.apps[name].method,
             rows=[NewRow(item.name, to_data(item)) for item in items[-2:]], plan_hash=self.plan.hash, found={},
@@ -97,7 +97,7 @@ class Migration:
     def advance(self, app: str, to: str, *, stop_at: str = "", slow: Mapping[str, float] | None = None) -> None:
         """Moves an app. `stop_at`: the row that is sent and has no reply yet. `slow`: seconds that a row takes."""
         entry = self.plan.apps[app]
-        recipe = recipes.methods()[entry.method].forward(entry, _inventory(app, entry.method))
+        recipe = methods.METHODS[entry.method].forward(entry, _inventory(app, entry.method))
         leaves = self.journal.subject(f"app/{app}").state
         states = lifecycle("app", "").states
         for reaches, items in recipe.items():
@@ -110,7 +110,7 @@ class Migration:
     def roll_back(self, app: str, why: str, *, by_itself: bool = True) -> None:
         """Rolls an app back to `prepared`."""
         entry = self.plan.apps[app]
-        items = recipes.methods()[entry.method].back(entry, _inventory(app, entry.method))["prepared"]
+        items = methods.METHODS[entry.method].back(entry, _inventory(app, entry.method))["prepared"]
         first = next(one.id for one in self.journal.transitions(f"app/{app}") if one.leaves == "prepared")
         state = self.journal.subject(f"app/{app}").state
         self._run(app, state, "prepared", items, stop_at="", slow={}, direction="back", of=first, by_itself=by_itself, why=why)
@@ -120,7 +120,7 @@ class Migration:
         entry = self.plan.apps[app]
         move = self.journal.begin(
             f"app/{app}", leaves=leaves, reaches=reaches, method=entry.method, rows=[NewRow(item.name, to_data(item)) for item in items],
-            plan_hash=self.plan.hash, found={}, guarantee=asdict(recipes.methods()[entry.method].guarantee), **{"direction": "forward", **more},
+            plan_hash=self.plan.hash, found={}, guarantee=asdict(methods.METHODS[entry.method].guarantee), **{"direction": "forward", **more},
         )  # fmt: skip
         for row in self.journal.rows(move.id):
             effect = str(row.item.get("effect", ""))

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import Any
 
+from portkey_migrate.methods import METHODS
 from portkey_migrate.model import App
-from portkey_migrate.recipes import methods
 from portkey_migrate.recipes.apps import stateless
-from portkey_migrate.steps.items import to_data
+from portkey_migrate.stored_items import to_data
 from tests.inventories import make_image, make_inventory
 
 _IMAGES = ("csi-vol-2f1c7d90", "csi-vol-1")
 _APPS = (
-    (methods()["handover"], make_inventory("vaultwarden", *(make_image("vaultwarden", image) for image in _IMAGES), backup=True)),
-    (stateless.METHOD, make_inventory("speedtest")),
+    (METHODS["handover"], make_inventory("vaultwarden", *(make_image("vaultwarden", image) for image in _IMAGES), backup=True)),
+    (stateless.STATELESS, make_inventory("speedtest")),
 )
 _ITEMS = {
     item.name: to_data(item)

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import kinds, recipes
+from portkey_migrate import kinds, methods
 from portkey_migrate.engine.preview import preview
 from portkey_migrate.errors import Locked, NotVerified, PlanInvalid, RolledBack
 from portkey_migrate.journal.read import HistoryEntry, Move
@@ -35,7 +35,7 @@ __all__ = ["clusters"]
 @pytest.mark.parametrize("width", [80, 120])
 def test_plan_screen_marks_the_switchover(clusters: Clusters, width: int) -> None:
     """From there on, new writes go to Talos. The engine computes the lines from the recipe of a prepared app."""
-    method = recipes.methods()[APP.method]
+    method = methods.METHODS[APP.method]
     clusters.inventory = replace(INVENTORY, platforms={side: {"gitops": "argocd", "ingress": "ingress-nginx"} for side in ("source", "target")})
     clusters.source.objects["Application", "argocd", "speedtest"]["spec"]["syncPolicy"] = {"automated": {"selfHeal": True}}
     clusters.target.put(

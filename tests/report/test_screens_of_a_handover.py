@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.apps.pod_problems import LogExcerpt
 from portkey_migrate.engine import entry_checks
 from portkey_migrate.errors import Blocked, NeedsOperator, NotVerified, RolledBack
@@ -163,7 +163,7 @@ def test_progress_shows_the_downtime_and_the_reasons_of_waits() -> None:
 
 def _record(subject: str, check: str, why: str = "", fix: str = "") -> CheckRecord:
     verdict: Any = "block" if why else "ok"
-    data = entry_checks.recorded_data(checks.by_id(check))
+    data = entry_checks.recorded_data(registry.check_by_id(check))
     return CheckRecord(subject, check, CheckResult(verdict, {}, why, fix), datetime(2026, 11, 24, 14, 2, tzinfo=UTC), data=data)
 
 

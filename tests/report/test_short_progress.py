@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from portkey_migrate import recipes, steps
+from portkey_migrate import methods, registry
 from portkey_migrate.engine.estimates import fill_in
 from portkey_migrate.model import Member, Volume
 from portkey_migrate.model.inventory import Database
@@ -23,8 +23,9 @@ from portkey_migrate.report.terminal import Terminal
 from portkey_migrate.report.wrapping import fold
 from portkey_migrate.session import load_plan
 from portkey_migrate.steps.copy import CopyVolume
-from portkey_migrate.steps.items import Check, Confirm, effect_of
+from portkey_migrate.steps.items import Check, Confirm
 from portkey_migrate.steps.workload import scale
+from portkey_migrate.stored_items import effect_of
 from tests.inventories import make_image, make_inventory, with_relay
 from tests.lab_operator import REPO
 from tests.report.golden_files import check_golden
@@ -64,7 +65,7 @@ def guard(name, subject=APP, verdict="ok", why=""):
 
 def screen_of(name, direction, states):
     """The lines that stay on a terminal of 80 columns."""
-    method, progress, lines, is_down = recipes.methods()[name], ShortProgress(UTC, 80), [], False
+    method, progress, lines, is_down = methods.METHODS[name], ShortProgress(UTC, 80), [], False
     recipe = getattr(method, direction)(load_plan(REPO).apps["vaultwarden"], large_app(name))
     outage = {"subject": APP, "since": NOW, "budget": 180.0}
     for state in (state for state in states if state in recipe):
@@ -105,7 +106,7 @@ def test_picture_of_the_demo_fits_two_screens():
 
 def test_every_step_has_its_place_among_the_activities():
     """A new step needs a title in report/activities.py, or the empty one if it is a part of another activity."""
-    own = {kind for kind, step in steps.registry().items() if step.__module__.startswith("portkey_migrate.")}
+    own = {kind for kind, step in registry.STEPS.items() if step.__module__.startswith("portkey_migrate.")}
     assert own == set(activities.TITLES)
 
 

@@ -8,15 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.cli import journal_status, main
 from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import CheckRecord, NewRow
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
+from portkey_migrate.methods import METHODS
 from portkey_migrate.model import App, Change, Cluster, Node, Phase, PhaseItem, Plan, Ref, Task
 from portkey_migrate.model.results import ok
-from portkey_migrate.recipes import methods
 from portkey_migrate.report import formats, serving, status_page
 from portkey_migrate.report.terminal import Terminal
 from tests.journal.conftest import FixedIds, TickingClock
@@ -38,8 +38,8 @@ RESULTS = {
 }
 
 
-GUARANTEE = asdict(methods()["handover"].guarantee)
-RECORDED_EFFECT = {"effect": checks.by_id("vm-snapshot-exists").confirms}
+GUARANTEE = asdict(METHODS["handover"].guarantee)
+RECORDED_EFFECT = {"effect": registry.check_by_id("vm-snapshot-exists").confirms}
 
 
 def _plan() -> Plan:

@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.ports import HttpReply
-from portkey_migrate.systems.kube import Kube
+from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.settings import KubeContext
 
 PEM = Path(__file__).parent / "loopback.pem"

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.apps.node_liveness import app_pods, nodes_responded
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.cluster.names import FENCE, FENCE_ON, MADE_BY, MARK
@@ -343,15 +343,15 @@ def test_downtime_is_estimated_from_the_pass_and_the_start(home: Home, monkeypat
     change = home.start(TIMED)
     home.answer(**{**DONE, "seconds": seconds})
     context = replace(home.context(), results={TIMED.name: home.verify(TIMED, change)}, rollback_seconds=180.0)
-    result = checks.by_id("downtime-fits-the-limit").run(context)
+    result = registry.check_by_id("downtime-fits-the-limit").run(context)
     assert (result.verdict, text in result.message) == (verdict, True), result.message
     home.pod("source")["status"]["phase"] = "Succeeded"
-    assert "would have to read all files again" in checks.by_id("downtime-fits-the-limit").run(context).message
+    assert "would have to read all files again" in registry.check_by_id("downtime-fits-the-limit").run(context).message
 
 
 def test_no_warning_says_that_images_are_missing_which_the_copy_pulls(home: Home) -> None:
     """A Node lists an image only some time after it was pulled."""
-    assert checks.by_id("image-is-on-the-target").run(home.context()).message.startswith("the copy of its volumes pulls")
+    assert registry.check_by_id("image-is-on-the-target").run(home.context()).message.startswith("the copy of its volumes pulls")
 
 
 def test_refused_connection_is_shown_only_when_the_receiver_should_listen(home: Home) -> None:

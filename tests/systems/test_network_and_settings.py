@@ -17,7 +17,7 @@ import pytest
 
 from portkey_migrate.errors import MigrateError, NoKubeconfig, Unreachable, Usage
 from portkey_migrate.model import Ref
-from portkey_migrate.systems.kube import Kube
+from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.local.http_get import fetch
 from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTasks, RealTransport
 from portkey_migrate.systems.settings import KubeContext, load_settings

@@ -15,12 +15,12 @@ from portkey_migrate.engine.clusters import Clusters
 from portkey_migrate.engine.subjects import Subjects
 from portkey_migrate.engine.transitions import Outcome, Transitions
 from portkey_migrate.errors import Blocked, MigrateError, NoKubeconfig, NoTarget, RolledBack, Unreachable
-from portkey_migrate.journal import Journal
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds import lifecycle
 from portkey_migrate.model import Cluster, Node, Plan, Task
 from portkey_migrate.ports import Attended, CommandResult, Ports
 from portkey_migrate.recipes.tasks.bootstrap import BOOTSTRAP
-from portkey_migrate.systems import kube
+from portkey_migrate.systems.kube import api
 from portkey_migrate.systems.settings import KubeContext, load_settings
 from tests.engine.test_clusters import K3S, KUBERNETES, TALOS, Api, Operator
 from tests.engine.test_interrupted_moves import Ids
@@ -137,7 +137,7 @@ def computer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Computer:
         def list(self, kind: str, namespace: str = "") -> Any:
             return self.api.list(kind, namespace)
 
-    monkeypatch.setattr(kube, "Kube", Kube)
+    monkeypatch.setattr(api, "Kube", Kube)
     folder = tmp_path / ".config" / "portkey-migrate"
     folder.mkdir(parents=True)
     file = tmp_path / "k3s.yaml"

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 import trustme
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.systems.local.real import RealTransport
 from portkey_migrate.systems.registry import Image, Registry, parse
 
@@ -62,7 +62,7 @@ def result(home, server, image, patch=None):
     file.write_text(json.dumps(patch or {}))
     machine = replace(context.node.machine, installer=f"127.0.0.1:{server.server_port}/{image}", patches=(str(file),))
     context.node = replace(context.node, machine=machine)
-    return checks.by_id("installer-image-exists").run(context)
+    return registry.check_by_id("installer-image-exists").run(context)
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.model import Change
 from portkey_migrate.ports import CommandResult
 from portkey_migrate.steps.k3s_address import TakeOverK3sAddress
@@ -73,4 +73,4 @@ def test_control_planes_that_have_not_discovered_each_other_give_a_warning(home,
     home.systems["talos"]._talosctl._run = lambda argv, *_: CommandResult(0, members if argv[2] == "members" else "", "")
     context = home.context()
     context.plan = replace(context.plan, target=replace(context.plan.target, facts={"takes_over_vip": ADDRESS}))
-    assert checks.by_id("talos-accepts-k3s-address").run(context).verdict == verdict
+    assert registry.check_by_id("talos-accepts-k3s-address").run(context).verdict == verdict

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.errors import Unreachable
 from portkey_migrate.model import App, Change, Ref
 from portkey_migrate.model.results import CheckResult
@@ -61,7 +61,7 @@ class Api:
 
 
 def run(home: Home, check: str, node: str = "") -> CheckResult:
-    return checks.by_id(check).run(home.context(node))
+    return registry.check_by_id(check).run(home.context(node))
 
 
 def verdict(home: Home, check: str, node: str = "") -> str:
@@ -348,7 +348,7 @@ def leave(cluster: Home, node: str, *apps: str) -> tuple[str, str]:
     assert context.plan is not None
     context.plan = replace(context.plan, apps=dict.fromkeys(apps, context.plan.apps.get("", None)))  # type: ignore[arg-type]  # only names are read
     context.reached = lambda subject, _: subject.removeprefix("app/") in apps
-    result = checks.by_id("talos-keeps-quorum").run(context)
+    result = registry.check_by_id("talos-keeps-quorum").run(context)
     return result.verdict, result.message
 
 
@@ -399,7 +399,7 @@ def test_target_is_unused_until_another_node_or_an_app_is_on_it(cluster: Home) -
     def result() -> CheckResult:
         context = cluster.context()
         context.changes = {"bootstrap-etcd": bootstrap}
-        return checks.by_id("target-is-unused").run(context)
+        return registry.check_by_id("target-is-unused").run(context)
 
     assert result().message == "these are on the new cluster: metal1, metal3"
     cluster.systems["target"].nodes = ["metal2"]

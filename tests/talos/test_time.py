@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.checks import by_id
 from portkey_migrate.model import NodeInventory
 from portkey_migrate.model.hardware import Hardware
+from portkey_migrate.registry import check_by_id
 from portkey_migrate.steps.talos import ApplyConfig
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.documents import documents
@@ -34,7 +34,7 @@ def context_with(home, hardware, patch):
     ],
 )
 def test_machine_without_the_time(home, hardware, patch, passes):
-    check, context = by_id("talos-gets-the-time"), context_with(home, hardware, patch)
+    check, context = check_by_id("talos-gets-the-time"), context_with(home, hardware, patch)
     assert check.id in ApplyConfig("metal2").required_checks
     assert check.run(context).verdict == "ok"
     home.machine("metal2").has_time = False

@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from portkey_migrate.cli import options, printing, run_command, subjects
-from portkey_migrate.cli.subjects import kind_names
+from portkey_migrate.cli.subjects import KIND_NAMES
 from portkey_migrate.kinds.lifecycles.state_machines import Lifecycle
 from portkey_migrate.report.diagram import Diagram, StateDiagram
 from portkey_migrate.report.mermaid import state_diagram
@@ -24,8 +24,8 @@ def command(subject: tuple[str, ...], **values: Any) -> int:
     """
     shared = run_command.shared_options(values)
     wanted = subjects.parse(subject, kind_alone=True)
-    if wanted is None or wanted in kind_names():
-        printing.result(Diagram(tuple(_diagram_of_kind(kind) for kind in ([wanted] if wanted else kind_names()))), shared.output)
+    if wanted is None or wanted in KIND_NAMES:
+        printing.result(Diagram(tuple(_diagram_of_kind(kind) for kind in ([wanted] if wanted else KIND_NAMES))), shared.output)
         return 0
     diagram = _diagram_of_subject(shared, str(run_command.known_subject(shared, wanted)))
     run_command.warn_unverified(shared.state_folder)
@@ -56,10 +56,10 @@ def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> Stat
 
 def _lifecycle_of(kind: str, method_name: str, strategy: str, name: str) -> Lifecycle:
     """The states and the checks of one method. All of its kind if this version does not know the method."""
-    from portkey_migrate import kinds, recipes
+    from portkey_migrate import kinds, methods
     from portkey_migrate.model import App, Entry, Node, Task
 
-    method = recipes.method_for(method_name, strategy)
+    method = methods.method_for(method_name, strategy)
     if method is None:
         return kinds.lifecycle(kind, method_name)
     entries: dict[str, Entry] = {"app": App(name, method_name, (), 0.0, 0.0), "node": Node(name, 100, "controlplane")}

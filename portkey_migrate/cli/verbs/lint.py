@@ -24,14 +24,14 @@ ONLY_WARNINGS = 4
 @options.folders
 def command(strict: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
     """Checks the plan in phases/ and lists faults and warnings as file:line:column. It connects to no cluster."""
-    from portkey_migrate import plan as plans
     from portkey_migrate import session
     from portkey_migrate.model import products
+    from portkey_migrate.plan import rules
 
     shared = run_command.shared_options(values)
     run_command.warn_unverified(shared.state_folder)
     plan = session.load_plan(shared.plan_folder)
-    warnings = [*plans.lint(plan), *_changed_methods(plan, shared)]
+    warnings = [*rules.lint(plan), *_changed_methods(plan, shared)]
     without_commands = [name for name, task in plan.tasks.items() if task.method in aliases.TASKS_WITHOUT_COMMANDS]
     printing.result(Faults(plan.name, len(plan.subjects()), warnings, without_commands, products(plan.platforms)), shared.output)
     return ONLY_WARNINGS if strict and warnings else 0

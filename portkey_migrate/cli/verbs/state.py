@@ -44,7 +44,7 @@ def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, **valu
     """
     from portkey_migrate import session
     from portkey_migrate.engine.transitions import Outcome
-    from portkey_migrate.journal import Journal
+    from portkey_migrate.journal.writer import Journal
     from portkey_migrate.report.outcome import OutcomePage
     from portkey_migrate.session import backup as backups
     from portkey_migrate.session.connections import environment
@@ -83,7 +83,8 @@ def restore(file: Path | None, newest: bool, repository: str, newest_data: tuple
     The copy comes from the clusters, or from FILE. The clusters show what was done after it. No app is changed. A folder without a plan also
     gets the plan.
     """
-    from portkey_migrate.journal import Journal, restoration
+    from portkey_migrate.journal import restoration
+    from portkey_migrate.journal.writer import Journal
     from portkey_migrate.session.restore import Request, Restore
     from portkey_migrate.session.restored_apps import compare_with_clusters
 

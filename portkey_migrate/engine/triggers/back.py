@@ -7,7 +7,7 @@ from dataclasses import asdict, dataclass, field
 from functools import partial
 from typing import ClassVar, NoReturn
 
-from portkey_migrate import kinds
+from portkey_migrate import kinds, stored_items
 from portkey_migrate.cluster.computed_once import computed_once
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine.deleted_machines import data_lost_with_vm
@@ -22,7 +22,6 @@ from portkey_migrate.errors import MigrateError, Refused
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
 from portkey_migrate.kinds.lifecycles.state_machines import RESUME_ROLLBACK
 from portkey_migrate.kinds.lifecycles.triggers import ABORT, COMPLETE, CONTINUE, ROLLBACK, WAIVE
-from portkey_migrate.steps import items
 
 
 @dataclass
@@ -48,7 +47,9 @@ class _Back(Model):
         refuse_rollback_that_skips(self.subjects, self.subject, [self.to_state])
 
     def operator_can_answer(self) -> None:
-        self.preconditions.refuse_without_operator(self.subject, self.to_state, [items.from_data(row.item) for row in self.rows()[0]], "rollback")
+        self.preconditions.refuse_without_operator(
+            self.subject, self.to_state, [stored_items.from_data(row.item) for row in self.rows()[0]], "rollback"
+        )
 
     def report_left_out(self) -> None:
         if self.left_out:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import asdict, dataclass, field, replace
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.cluster.computed_once import computed_once
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.discovery.by_hand import refuse_unless_gone
@@ -61,7 +61,7 @@ class Adopt(_ByHand):
 
     def runs_only_on_talos(self) -> None:
         context = self._context
-        self._records = entry_checks.run_checks(context, self.subject.id, [checks.by_id("talos-serves-the-app")], self.execution.say)
+        self._records = entry_checks.run_checks(context, self.subject.id, [registry.check_by_id("talos-serves-the-app")], self.execution.say)
         if (failure := entry_checks.failure_of(self.subject.id, self._records)) is not None:
             failure.hint = f"migrate adopt {self.subject.id}"
             raise failure

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.engine import entry_checks
 from portkey_migrate.engine.triggers.forward import Advance
 from portkey_migrate.engine.triggers.model import Model
 from portkey_migrate.engine.unfinished import unfinished
 from portkey_migrate.errors import Refused
-from portkey_migrate.journal import Journal
 from portkey_migrate.journal.rows import CheckRecord, Statement, Subject
+from portkey_migrate.journal.writer import Journal
 from portkey_migrate.kinds.lifecycles.triggers import FINISH
 from portkey_migrate.recipes.tasks import finish
 from portkey_migrate.text.quoting import listed
@@ -55,7 +55,7 @@ class Finish(Advance):
     def k3s_is_not_needed(self) -> None:
         context = self.context
         ids = finish.checks_before(finish.refs_of(context.copies), k3s_answers="source" in context.sides)
-        self._records = entry_checks.run_checks(context, self.subject.id, [checks.by_id(id_) for id_ in ids], self.execution.say)
+        self._records = entry_checks.run_checks(context, self.subject.id, [registry.check_by_id(id_) for id_ in ids], self.execution.say)
         if (failure := entry_checks.failure_of(self.subject.id, self._records)) is not None:
             failure.hint = "migrate finish"
             raise failure

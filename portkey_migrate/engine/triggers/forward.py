@@ -7,7 +7,7 @@ from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import NoReturn
 
-from portkey_migrate import kinds
+from portkey_migrate import kinds, stored_items
 from portkey_migrate.checks import CheckDefinition
 from portkey_migrate.cluster.computed_once import computed_once
 from portkey_migrate.cluster.context import Context
@@ -136,7 +136,7 @@ class Advance(_Forward):
     def record(self) -> None:
         subject, method, inventory = self.subject, self.method, self.context.subject_inventory
         part = with_stand_ins(self._recipe[self.dest], self.context)
-        rows = [NewRow(name, items.to_data(item)) for name, item in zip(row_names(part), part, strict=True)]
+        rows = [NewRow(name, stored_items.to_data(item)) for name, item in zip(row_names(part), part, strict=True)]
         self.transition = self.subjects.journal.begin(
             subject.id,
             leaves=subject.state,
@@ -166,7 +166,7 @@ class Resume(_Forward):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        self._recorded = [(row, items.from_data(row.item)) for row in self.rows]
+        self._recorded = [(row, stored_items.from_data(row.item)) for row in self.rows]
         confirmed = max((row.n for row, item in self._recorded if isinstance(item, items.Confirm)), default=-1)
         self._downtime_began = any(row.attempt for row in self.rows if row.n > confirmed)
         self.context = self.subjects.context(self.subject, self.transition)

@@ -8,7 +8,7 @@ from datetime import datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
-from portkey_migrate import checks
+from portkey_migrate import registry
 from portkey_migrate.engine.triggers.model import Model
 from portkey_migrate.errors import Blocked, NoMethod, Refused
 from portkey_migrate.kinds.lifecycles.phase import PENDING, SOAKING
@@ -44,7 +44,7 @@ class AdvancePhase(Model):
     def _run_done_when(self, id_: str) -> None:
         if id_ in aliases.CHECKS_THAT_ARE_TASKS:
             raise NoMethod(f"{self.phase.id}: {id_} is a task", why=f"move it from `done-when` to `do`, as `task: {id_}`", hint="migrate plan")
-        result = checks.by_id(id_).run(self.subjects.phase_context(self.phase.id).refresh())
+        result = registry.check_by_id(id_).run(self.subjects.phase_context(self.phase.id).refresh())
         if not result.passes:
             raise Blocked(f"{self.phase.id}: {id_}: {result.message}", why=result.fix, hint="migrate advance", check=id_, result=result)
 

@@ -9,18 +9,19 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
+from portkey_migrate import stored_items
 from portkey_migrate.engine.triggers.back import Rollback, _Back
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Transition
 from portkey_migrate.kinds.lifecycles.state_machines import back
-from portkey_migrate.steps import Step, items
+from portkey_migrate.steps import Step
 from portkey_migrate.steps.items import Item
 
 RESTORE = "restore"
 
 
 def new_rows(recipe: Sequence[Item]) -> list[NewRow]:
-    return [NewRow(item.name, items.to_data(item)) for item in recipe]
+    return [NewRow(item.name, stored_items.to_data(item)) for item in recipe]
 
 
 @dataclass
@@ -78,7 +79,7 @@ class ReturnMachine(Rollback):
         return [row for row in rows if not self._needs_talos(row)], first
 
     def _needs_talos(self, row: NewRow) -> bool:
-        item = items.from_data(row.item)
+        item = stored_items.from_data(row.item)
         return isinstance(item, Step) and item.ref(self._context).system in ("target", "talos")
 
     def nobody_needs_it(self) -> None:

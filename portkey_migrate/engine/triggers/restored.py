@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from portkey_migrate import stored_items
 from portkey_migrate.engine.copies_back import without_copies
 from portkey_migrate.engine.triggers.back import Continue
 from portkey_migrate.engine.triggers.forward import Advance
 from portkey_migrate.journal.rows import NewRow, Transition
 from portkey_migrate.kinds.lifecycles.state_machines import Rule
-from portkey_migrate.steps import Step, items
+from portkey_migrate.steps import Step
 
 
 @dataclass
@@ -61,4 +62,4 @@ class RecordRollback(Continue):
 def without_copy_back_steps(rows: Sequence[NewRow]) -> list[NewRow]:
     """The rows of a rollback for an app whose newest data is on K3s. Before K3s is opened, only undos and checks are left: no step writes data."""
     opens = next((n for n, row in enumerate(rows) if row.item.get("effect") == "allows-starts:source"), 0)
-    return without_copies([row for n, row in enumerate(rows) if n >= opens or not isinstance(items.from_data(row.item), Step)], [])
+    return without_copies([row for n, row in enumerate(rows) if n >= opens or not isinstance(stored_items.from_data(row.item), Step)], [])

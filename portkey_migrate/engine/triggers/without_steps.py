@@ -12,8 +12,8 @@ from portkey_migrate.kinds.lifecycles.triggers import REOPEN, RESET, RESOLVE
 from portkey_migrate.kinds.node import last_server
 
 if TYPE_CHECKING:
-    from portkey_migrate.journal import Journal
     from portkey_migrate.journal.rows import Row
+    from portkey_migrate.journal.writer import Journal
 
 
 @dataclass

@@ -11,8 +11,8 @@ from portkey_migrate.cluster.names import ARGOCD, AUTOMATED
 from portkey_migrate.errors import NotServed
 from portkey_migrate.model import AppInventory, Fields, Ref, value_at
 from portkey_migrate.model.inventory import SharedDeployer
-from portkey_migrate.platforms import GitOps, clusters_of, listing
 from portkey_migrate.platforms.gitops.copied import copy_objects, kind_in, objects_to_copy, refuse_unlisted_kinds
+from portkey_migrate.platforms.product import GitOps, chosen_name, listing
 from portkey_migrate.steps.copied_backup import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.steps.gitops import TRACKED_BY, PauseSync, ResumeSync, StageBackup, StagedSync
 from portkey_migrate.steps.items import Check, Item
@@ -30,7 +30,7 @@ class ArgoCd(GitOps):
     def objects(self, inventory: AppInventory, context: Context) -> tuple[str, ...]:
         """What no Application of the app deploys, and what other apps need too: the rollback of a sync would take that from them."""
         refuse_unlisted_kinds(inventory, context)
-        if not isinstance(clusters_of(inventory.platforms)[0].gitops, ArgoCd):
+        if chosen_name(inventory.platforms, "source", "gitops") != self.name:
             return ()  # Git has the app for the target
         lists = [set(_deployed(_application(application, context))) for application in inventory.applications]
         # An Application that has not listed its objects can deploy any of them.

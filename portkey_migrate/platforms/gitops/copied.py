@@ -8,7 +8,7 @@ from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Ref, value_at
 from portkey_migrate.model.kind_names import is_kubernetes_group
-from portkey_migrate.platforms import clusters_of
+from portkey_migrate.platforms.ingress.known import ingress_of
 from portkey_migrate.steps.copied_object import CopyLabelledSecret, CopyObject
 from portkey_migrate.steps.items import Item
 from portkey_migrate.steps.object_rules import in_order, is_unknown, is_untouched_account, rule_of
@@ -42,14 +42,14 @@ def refuse_unlisted_kinds(inventory: AppInventory, context: Context) -> None:
 
 def changing_class(inventory: AppInventory) -> list[Ref]:
     """The Ingresses that get the class of another controller, because the plan names that one for Talos."""
-    source, target = (cluster.ingress.ingress_class for cluster in clusters_of(inventory.platforms))
+    source, target = ingress_of(inventory.platforms, "source").ingress_class, ingress_of(inventory.platforms, "target").ingress_class
     hosts = inventory.hosts if source and target and source != target else ()
     return list(dict.fromkeys(host.ref("source") for host in hosts if host.kind == "Ingress" and not host.served_by))
 
 
 def copy_objects(inventory: AppInventory) -> list[Item]:
     """One step for each of `inventory.objects`."""
-    changing, new_class = changing_class(inventory), clusters_of(inventory.platforms)[1].ingress.ingress_class
+    changing, new_class = changing_class(inventory), ingress_of(inventory.platforms, "target").ingress_class
     steps: list[Item] = []
     for kind, namespace, name in (text.split("/", 2) for text in inventory.objects):
         if kind == "Secret":

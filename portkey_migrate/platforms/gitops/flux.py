@@ -14,9 +14,10 @@ from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, Ref, value_at
 from portkey_migrate.model.inventory import SharedDeployer
 from portkey_migrate.model.kind_names import kind_name
-from portkey_migrate.platforms import clusters_of, listing
 from portkey_migrate.platforms.gitops.copied import changing_class, kind_in, objects_to_copy
 from portkey_migrate.platforms.gitops.none import NoGitOps
+from portkey_migrate.platforms.ingress.known import ingress_of
+from portkey_migrate.platforms.product import listing
 from portkey_migrate.steps.copied_object import pins_images
 from portkey_migrate.steps.flux import KeepClaim, ResumeFlux, SuspendFlux
 from portkey_migrate.steps.items import Check, Confirm, Item
@@ -41,7 +42,7 @@ class Flux(NoGitOps):
 
     def objects(self, inventory: AppInventory, context: Context) -> tuple[str, ...]:
         """Those of the app, and at last the objects of Flux. Talos has a Kustomization of its own in place of one that deploys Kustomizations."""
-        source, target = (cluster.ingress for cluster in clusters_of(inventory.platforms))
+        source, target = ingress_of(inventory.platforms, "source"), ingress_of(inventory.platforms, "target")
         if inventory.deployed_by and changing_class(inventory):
             raise Blocked(f"Git contains routes for {source.name}, and Flux would apply them on the target, which has {target.name}")
         _refuse_node_folders(inventory)

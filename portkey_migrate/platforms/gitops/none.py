@@ -5,8 +5,9 @@ from __future__ import annotations
 from portkey_migrate.cluster.context import Context
 from portkey_migrate.errors import Blocked
 from portkey_migrate.model import AppInventory, value_at
-from portkey_migrate.platforms import GitOps, clusters_of
 from portkey_migrate.platforms.gitops.copied import changing_class, copy_objects, objects_to_copy, refuse_unlisted_kinds
+from portkey_migrate.platforms.ingress.known import ingress_of
+from portkey_migrate.platforms.product import GitOps
 from portkey_migrate.steps.copied_backup import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.steps.items import Item
 
@@ -42,7 +43,7 @@ class NoGitOps(GitOps):
 
 def _refuse_other_ingress(inventory: AppInventory, context: Context) -> None:
     """An Ingress can be given another class, if it uses nothing that only one controller understands."""
-    source, target = (cluster.ingress for cluster in clusters_of(inventory.platforms))
+    source, target = ingress_of(inventory.platforms, "source"), ingress_of(inventory.platforms, "target")
     for ingress in changing_class(inventory):
         annotations = value_at(context.get(ingress).object, "metadata.annotations") or {}
         if own := sorted(key for key in annotations if key.startswith(_OF_A_CONTROLLER)):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.platforms import Ingress
+from portkey_migrate.platforms.product import Ingress
 
 
 class NoIngress(Ingress):

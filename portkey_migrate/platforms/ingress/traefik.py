@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from portkey_migrate.cluster.context import Context, PlannedCall
 from portkey_migrate.model import Ref
-from portkey_migrate.platforms import Ingress
+from portkey_migrate.platforms.product import Ingress
 
 
 class Traefik(Ingress):

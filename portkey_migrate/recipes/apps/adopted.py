@@ -52,7 +52,7 @@ def _relays(inventory: AppInventory) -> list[Step]:
     return [*objects, *(OpenTo("target", relay) for relay in inventory.relays), *(ActivateRelay("source", relay) for relay in inventory.relays)]
 
 
-OF_A_COMMAND = Method(
+ADOPTION = Method(
     ADOPTED,
     forward,
     back,

@@ -104,7 +104,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
     }
 
 
-METHOD = Method(
+STATELESS = Method(
     name="stateless",
     forward=forward,
     back=back,

@@ -11,7 +11,7 @@ def _method(name: str, guarantee: Guarantee, seconds: float, *, moves: str, roll
     return Method(name, forward, back, seconds, OUTAGE_STATES, words, guarantee=guarantee, rollback_checks=SOURCE_HAS_ENDED, next=APP_NEXT)
 
 
-METHODS = (
+STOPPING_METHODS = (
     _method(
         "copy",
         Guarantee(data="copied", writes="kept"),

@@ -108,7 +108,7 @@ def leave_talos(node: Node) -> list[Item]:
     return [Cordon("target", node.name), *look_for_data(node), RestartPod("target", node.name), Drain("target", node.name), LeaveEtcd(node.name)]
 
 
-METHOD = Method(
+CONVERT = Method(
     name="convert",
     forward=forward,
     back=back,

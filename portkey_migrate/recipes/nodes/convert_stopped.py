@@ -30,7 +30,7 @@ def back(node: Node, machine: NodeInventory) -> Recipe:
     return {"k3s": [*look_for_data(node), *start_k3s_disk(node, machine), StartAllOfK3s(name), Undo(DisableK3s(name))]}
 
 
-METHOD = Method(
+CONVERT_STOPPED = Method(
     name=STOPPED_NODE,
     forward=forward,
     back=back,

@@ -23,7 +23,7 @@ def back(node: Node, machine: NodeInventory) -> Recipe:
     return {"absent": [*leave_talos(node), Undo(PowerOn(node.vm)), DeleteNode("target", node.name), Undo(CreateVm(node.vm))]}
 
 
-METHOD = Method(
+CREATE = Method(
     name=NEW_NODE,
     forward=forward,
     back=back,

@@ -68,4 +68,4 @@ EXPORT = Method(
     expiry_checks=("k3s-objects-are-exported",),
     expires_with_rollback=True,
 )
-METHODS = (BEGIN, EXPORT)
+ALL_AT_ONCE_TASKS = (BEGIN, EXPORT)

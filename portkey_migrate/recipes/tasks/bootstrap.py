@@ -43,7 +43,7 @@ def back(task: Task, inventory: None) -> Recipe:
     return {"todo": undo([FetchKubeconfig(), PinTarget()])}
 
 
-METHOD = Method(
+BOOTSTRAP_TASK = Method(
     BOOTSTRAP,
     forward,
     back,

@@ -16,7 +16,7 @@ def back(task: Task, inventory: None) -> Recipe:
     return {"todo": []}
 
 
-METHOD = Method(
+DOWNLOAD_CHARTS_TASK = Method(
     "download-charts",
     forward,
     back,

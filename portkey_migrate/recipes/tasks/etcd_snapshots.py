@@ -27,7 +27,7 @@ def _back(task: Task, inventory: None) -> Recipe:
     return {"todo": [], "done": []}
 
 
-METHODS = tuple(
+ETCD_SNAPSHOT_TASKS = tuple(
     Method(
         name,
         forward,

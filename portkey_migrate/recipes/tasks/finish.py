@@ -53,7 +53,7 @@ def steps_for(ref: Ref) -> Sequence[Step]:
     return [(RemoveFromK3s if ref.system == "source" else RemoveTemporary)(ref.kind, ref.namespace, ref.name)]
 
 
-OF_A_COMMAND = Method(
+FINISH_TASK = Method(
     FINISH,
     forward,
     lambda *_: {"todo": []},

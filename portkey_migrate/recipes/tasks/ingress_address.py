@@ -27,7 +27,7 @@ def back(task: Task, inventory: None) -> Recipe:
     return {"todo": undo([PauseIngressSync(), AddressPool(), ReleaseAddress(), TakeAddress()])}
 
 
-METHOD = Method(
+INGRESS_ADDRESS_TASK = Method(
     MOVE_INGRESS_ADDRESS,
     forward,
     back,

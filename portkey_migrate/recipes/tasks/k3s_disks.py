@@ -35,7 +35,7 @@ def back(task: Task, temporary: CopiedObjects | None) -> Recipe:
     return {"todo": []}
 
 
-METHOD = Method(
+FREE_DISKS_TASK = Method(
     FREE_K3S_DISKS,
     forward,
     back,

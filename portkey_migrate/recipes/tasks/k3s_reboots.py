@@ -21,7 +21,7 @@ def back(task: Task, inventory: None) -> Recipe:
     return {"todo": undo(_steps(task))}
 
 
-METHOD = Method(
+PAUSE_REBOOTS_TASK = Method(
     "pause-k3s-reboots",
     forward,
     back,

@@ -16,7 +16,7 @@ def back(task: Task, inventory: None) -> Recipe:
     return {"todo": [Question("Do all host names lead to the ingress on K3s again?")]}
 
 
-METHOD = Method(
+NAMES_TASK = Method(
     "names-lead-to-talos", forward, back, 0.0, (),
     {"moves": "names the DNS records to change, asks, and looks them up", "back": "asks whether DNS leads to K3s again", "data": "none"},
     kind="task",

@@ -27,4 +27,4 @@ _WORDS = {
     "back": "the copies stay",
     "stays": "the copies stay on Talos, because its components use them, until its last machine is rolled back",
 }
-METHODS = tuple(Method(name, forward, back, 0.0, (), _WORDS, kind="task") for name in seed.METHODS)
+SEED_TASKS = tuple(Method(name, forward, back, 0.0, (), _WORDS, kind="task") for name in seed.METHODS)

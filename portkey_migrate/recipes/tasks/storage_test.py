@@ -44,7 +44,7 @@ def _policies(storage_class: str) -> list[DeleteVolumeWithClaim]:
     return [DeleteVolumeWithClaim(name) for name in object_names(storage_class) if name.startswith(("written", "restored"))]
 
 
-METHODS = tuple(
+STORAGE_TEST_TASKS = tuple(
     Method(
         name,
         forward,

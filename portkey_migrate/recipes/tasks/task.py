@@ -39,4 +39,4 @@ CHECK = Method("check", _check, _nothing, 0.0, (), {}, kind="task")
 RUN = Method(
     "run", _run, _undo, 0.0, (), {"moves": "runs your own commands", "stays": "what its commands have installed stays"}, kind="task", rolls_back=False
 )
-METHODS = (ASK, CHECK, RUN)
+OWN_TASKS = (ASK, CHECK, RUN)

@@ -23,7 +23,7 @@ def back(task: Task, inventory: None) -> Recipe:
     return {"todo": undos, "done": undos}
 
 
-METHOD = Method(
+VM_SNAPSHOTS_TASK = Method(
     "vm-snapshots",
     forward,
     back,

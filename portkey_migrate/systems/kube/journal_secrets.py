@@ -19,7 +19,7 @@ from portkey_migrate.systems.kube.http_client import MERGE_PATCH, RequestFailed
 from portkey_migrate.systems.kube.kinds import url
 
 if TYPE_CHECKING:
-    from portkey_migrate.systems.kube import Kube
+    from portkey_migrate.systems.kube.api import Kube
 
 PART_SIZE = 1000 * 1024  # bytes; a Secret holds 1024 KiB
 _FURTHER_PARTS = 7  # a role has to name each Secret

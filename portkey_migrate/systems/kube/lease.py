@@ -22,7 +22,7 @@ from portkey_migrate.systems.kube.kinds import url
 
 if TYPE_CHECKING:
     from portkey_migrate.ports import Clock
-    from portkey_migrate.systems.kube import Kube
+    from portkey_migrate.systems.kube.api import Kube
 
 DURATION = 45  # seconds after its last renewal in which a Lease is held
 _TIMEOUT = 5.0

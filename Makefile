@@ -32,7 +32,7 @@ help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 demo: $(READY) ## Move two apps to Talos, back to K3s and to Talos again, in the lab
-	@$(BIN)/python -m portkey_migrate.rehearsal.demo
+	@$(BIN)/python -m docs.generators.demo
 
 # mypy uses one processor, so the linters run beside the tests.
 test: $(READY) ## Linters and tests; run this before each commit
@@ -66,22 +66,22 @@ bench: servers ## Benchmarks: start-up time, journal, large plans, downtime, rel
 	@$(BIN)/python -m benchmarks.many_apps
 
 picture: $(READY) ## Update the picture in the README from the output of the demo
-	@$(BIN)/python -m portkey_migrate.rehearsal.demo > .venv/demo.txt
-	@$(BIN)/python docs/picture.py .venv/demo.txt docs/demo.svg
+	@$(BIN)/python -m docs.generators.demo > .venv/demo.txt
+	@$(BIN)/python docs/generators/picture.py .venv/demo.txt docs/demo.svg
 
 docs: $(READY) ## Update the generated pages in docs/
-	@$(BIN)/python -m portkey_migrate.checks.page > .venv/page.md && cp .venv/page.md docs/checks.md
-	@$(BIN)/python -m portkey_migrate.cli.reference_page > .venv/page.md && cp .venv/page.md docs/commands.md
-	@$(BIN)/python -m portkey_migrate.cli.supported_page > .venv/page.md && cp .venv/page.md docs/supported.md
-	@$(BIN)/python -m portkey_migrate.cli.state_machines_page > .venv/page.md && cp .venv/page.md docs/state-machines.md
-	@$(BIN)/python -m portkey_migrate.plan.jsonschema > .venv/page.md && cp .venv/page.md docs/plan.schema.json
+	@$(BIN)/python -m docs.generators.checks_page > .venv/page.md && cp .venv/page.md docs/checks.md
+	@$(BIN)/python -m docs.generators.reference_page > .venv/page.md && cp .venv/page.md docs/commands.md
+	@$(BIN)/python -m docs.generators.supported_page > .venv/page.md && cp .venv/page.md docs/supported.md
+	@$(BIN)/python -m docs.generators.state_machines_page > .venv/page.md && cp .venv/page.md docs/state-machines.md
+	@$(BIN)/python -m portkey_migrate.core.plan.jsonschema > .venv/page.md && cp .venv/page.md docs/plan.schema.json
 
 lock: $(READY) ## Update requirements.lock from pyproject.toml
 	@$(BIN)/python -m pip install --quiet uv
 	@$(BIN)/uv pip compile pyproject.toml --group dev --universal --python-version 3.11 --generate-hashes --upgrade \
 		--no-emit-index-url --no-header --no-annotate --quiet --output-file requirements.lock
 	@$(BIN)/uv pip compile --group pyproject.toml:browser --universal --python-version 3.11 --generate-hashes --upgrade \
-		--no-emit-index-url --no-header --no-annotate --quiet --output-file tests/browser/requirements.lock
+		--no-emit-index-url --no-header --no-annotate --quiet --output-file tests/servers/browser/requirements.lock
 
 clean: ## Delete .venv, caches and build files, but never state/
 	rm -rf .venv .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis dist build
@@ -91,27 +91,27 @@ clean: ## Delete .venv, caches and build files, but never state/
 
 # Apps and whole homes move in labs with faults, crashes and other operators.
 suite-moves: $(READY)
-	@$(PYTEST) --dist worksteal tests/moves $(PYTEST_ARGS)
+	@$(PYTEST) --dist worksteal tests/long/moves $(PYTEST_ARGS)
 
 # Each app moves 50 times, each time with other latencies and faults.
 suite-rehearsals: $(READY)
-	@$(BIN)/python -m portkey_migrate.rehearsal.seed_suite $(ARGS)
+	@$(BIN)/python -m tests.long.seed_suite $(ARGS)
 
 # The whole plan runs: each machine becomes a Talos node, and can come back.
 suite-migration: $(READY)
-	@$(BIN)/python -m portkey_migrate.rehearsal.migration_suite $(ARGS)
+	@$(BIN)/python -m tests.long.migration_suite $(ARGS)
 
 # The tool is killed at each point, and meets each rollback, each scenario and each delayed duplicate.
 suite-crash: $(READY)
-	@$(BIN)/python -m portkey_migrate.rehearsal.crash_suite $(ARGS)
+	@$(BIN)/python -m tests.long.crash_suite $(ARGS)
 
 # Faults are put into the tool, and the lab has to detect each of them.
 suite-mutation: $(READY)
-	@$(PYTEST) --dist loadgroup tests/mutation $(PYTEST_ARGS)
+	@$(PYTEST) --dist loadgroup tests/long/mutation $(PYTEST_ARGS)
 
 # Two processes copy a volume with 100,000 files and 2 GB, and are killed meanwhile.
 suite-volumes: $(READY)
-	@$(PYTEST) tests/large_volume $(PYTEST_ARGS)
+	@$(PYTEST) tests/long/large_volume $(PYTEST_ARGS)
 
 # ---- the suites of `e2e` ----
 
@@ -121,11 +121,11 @@ suite-clusters: $(READY)
 
 # The lab is compared with a real API server. This needs Go and micromamba.
 suite-conformance: servers
-	@$(PYTEST) --dist loadgroup tests/conformance $(PYTEST_ARGS)
+	@$(PYTEST) --dist loadgroup tests/servers/conformance $(PYTEST_ARGS)
 
 # Chromium shows the status page. Notifications, exports and undo commands use the real programs.
 suite-services: .venv/.browser-ready
-	@$(PYTEST) --dist loadfile tests/browser tests/services $(PYTEST_ARGS)
+	@$(PYTEST) --dist loadfile tests/servers/browser tests/servers/services $(PYTEST_ARGS)
 
 # ---- the installation ----
 
@@ -139,6 +139,6 @@ $(READY): pyproject.toml requirements.lock
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation --editable .
 	@touch $@
 
-.venv/.browser-ready: $(READY) tests/browser/requirements.lock
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes --requirement tests/browser/requirements.lock
+.venv/.browser-ready: $(READY) tests/servers/browser/requirements.lock
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes --requirement tests/servers/browser/requirements.lock
 	@touch $@

@@ -14,7 +14,7 @@ class CommitHook(BuildHookInterface):
         if version == "editable":
             return  # it reads the checkout at each start
         package, written = Path(self.root, "portkey_migrate"), Path(self._folder.name, "commit.txt")
-        written.write_text(runpy.run_path(str(package / "commit.py"))["installed_commit"](str(package)) + "\n")
+        written.write_text(runpy.run_path(str(package / "core" / "commit.py"))["installed_commit"](str(package)) + "\n")
         build_data["force_include"][str(written)] = "portkey_migrate/commit.txt"
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:

@@ -11,11 +11,11 @@ import sys
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
+from portkey_migrate.core.model import App, Change, Cluster, Phase, PhaseItem, Plan, Ref
+from portkey_migrate.core.model.results import ok
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.kinds import lifecycle
-from portkey_migrate.model import App, Change, Cluster, Phase, PhaseItem, Plan, Ref
-from portkey_migrate.model.results import ok
+from portkey_migrate.moves.kinds_init import lifecycle
 
 STEPS = 12
 START = datetime(2026, 11, 24, 12, 0, tzinfo=UTC)

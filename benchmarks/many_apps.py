@@ -26,8 +26,8 @@ from typing import NamedTuple
 
 from benchmarks import large_cluster
 from benchmarks.measured import MIGRATE, REPO, print_results
-from tests.conformance.cluster import Cluster, Supervisor
 from tests.e2e.programs import find_servers
+from tests.servers.conformance.cluster import Cluster, Supervisor
 
 FEW, MANY = 50, 500
 MAX_RATIO, MAX_MIB = 12.0, 500.0

@@ -20,8 +20,8 @@ from datetime import datetime
 from pathlib import Path
 
 from benchmarks.measured import REPO, empty_folder, print_results
+from portkey_migrate.commands.rehearsal import processes, run
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.rehearsal import processes, run
 
 APP, ROUNDS, MAX_RATIO = "vaultwarden", 5, 13.0
 BODY = json.dumps({"metadata": {"name": APP, "annotations": {f"example.com/{n}": "x" * 60 for n in range(20)}}}).encode()

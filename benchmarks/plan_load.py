@@ -9,8 +9,8 @@ from pathlib import Path
 import yaml
 
 from benchmarks.measured import empty_folder, print_results
-from portkey_migrate.plan.loader import load
-from portkey_migrate.plan.names import Names
+from portkey_migrate.core.plan.loader import load
+from portkey_migrate.core.plan.names import Names
 
 APPS, ROUNDS, MAX_RATIO = 1000, 7, 1.4
 _APP = """\

@@ -23,8 +23,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from benchmarks.measured import empty_folder, print_results
-from portkey_migrate.relays import haproxy
 from portkey_migrate.systems.kube import certificates
+from portkey_migrate.traffic.relays import haproxy
 
 APP, CLIENT, PORT = "10.0.0.1", "10.0.0.2", 8080
 MEBIBYTES, ROUNDS, CONNECTIONS = 256, 5, 100

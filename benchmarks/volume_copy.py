@@ -24,8 +24,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks.measured import empty_folder, print_results
-from tests.volume_copy.processes import Copy
-from tests.volume_copy.volumes import change, mounted
+from tests.data.volume_copy.processes import Copy
+from tests.data.volume_copy.volumes import change, mounted
 
 #: In a move, a file that has not changed for ten minutes is not read again. The benchmark does not wait so long after it has created its files.
 AT_REST = 1.0

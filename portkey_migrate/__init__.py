@@ -3,7 +3,7 @@
 All modules are internal. The interface is the command `migrate`.
 """
 
-from portkey_migrate.commit import installed_commit
+from portkey_migrate.core.commit import installed_commit
 
 RELEASE = "0.1.0"
 #: Every commit of the main branch is a release, so the number alone does not tell them apart.

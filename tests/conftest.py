@@ -20,7 +20,7 @@ from typing import Any, SupportsIndex
 import pytest
 from hypothesis import settings
 
-pytest.register_assert_rewrite("tests.report.golden_files")  # so that a failure shows the difference
+pytest.register_assert_rewrite("tests.commands.report.golden_files")  # so that a failure shows the difference
 
 # Each run uses the same random values, so that a failure can be repeated.
 settings.register_profile("reproducible", derandomize=True, deadline=None, database=None, print_blob=False)
@@ -144,7 +144,7 @@ def pytest_collection_finish() -> None:
 # ---- suites that run only on request ----
 
 #: `make test-lab` and `make e2e` run them.
-ON_REQUEST = ("browser", "conformance", "e2e", "large_volume", "moves", "mutation", "services")
+ON_REQUEST = ("e2e", "long", "servers")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from portkey_migrate.model import AppInventory, Host, Member, Volume
-from portkey_migrate.model.kind_names import BARE_KINDS, kind_name_of
-from portkey_migrate.model.relays import BY_RELAYS, Relay, RelayPort
+from portkey_migrate.core.model import AppInventory, Host, Member, Volume
+from portkey_migrate.core.model.kind_names import BARE_KINDS, kind_name_of
+from portkey_migrate.core.model.relays import BY_RELAYS, Relay, RelayPort
 
 
 def make_inventory(

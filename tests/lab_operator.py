@@ -9,11 +9,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.cli import journal_status
+from portkey_migrate.commands.cli import journal_status
+from portkey_migrate.commands.rehearsal import processes
+from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
 from portkey_migrate.journal.read import history, load
 from portkey_migrate.lab.worlds import catalog as worlds
-from portkey_migrate.rehearsal import processes
-from portkey_migrate.rehearsal.processes import CommandResult, Lab
 
 REPO = Path(__file__).parents[1]
 

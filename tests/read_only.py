@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.model import Change, Observation
+from portkey_migrate.core.model import Change, Observation
 
 
 class ReadOnlySystem:

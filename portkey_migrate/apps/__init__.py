@@ -1,1 +1,1 @@
-"""What checks and steps find out about an app: its calls, images, neighbours, fence and Pods."""
+"""What an app consists of, and the steps and checks for its workloads, its objects and its GitOps engine."""

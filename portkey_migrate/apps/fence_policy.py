@@ -7,10 +7,10 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.cluster.names import CLOSED_FENCE, MADE_BY, OPEN_FENCE, fence_label, fence_policy_name
-from portkey_migrate.cluster.operators import REPLICA_LABEL
-from portkey_migrate.cluster.workloads import WORKLOADS
-from portkey_migrate.model import AppInventory, Fields, Member
+from portkey_migrate.core.cluster.cluster_operators import REPLICA_LABEL
+from portkey_migrate.core.cluster.names import CLOSED_FENCE, MADE_BY, OPEN_FENCE, fence_label, fence_policy_name
+from portkey_migrate.core.cluster.workloads import WORKLOADS
+from portkey_migrate.core.model import AppInventory, Fields, Member
 
 POLICY, BINDING = "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"
 SELECTED_NAMESPACES = "spec.matchResources.namespaceSelector.matchExpressions"

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from portkey_migrate.cluster.context import Context, is_ready
-from portkey_migrate.cluster.workloads import containers_of, pod_spec
-from portkey_migrate.model import Ref, value_at
+from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
+from portkey_migrate.core.model import Ref, value_at
 
 
 def digest(reference: str) -> str:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import sqlite3
 from pathlib import Path
 
-from portkey_migrate.errors import NotAJournal
+from portkey_migrate.core.errors import NotAJournal
+from portkey_migrate.core.ports import Clock, Ids
 from portkey_migrate.journal import file
 from portkey_migrate.journal.lock import Flock, Holder, locked_error
 from portkey_migrate.journal.read import holder_of, reading
 from portkey_migrate.journal.seal import Seal
-from portkey_migrate.ports import Clock, Ids
 
 
 def accept(state: Path, clock: Clock, ids: Ids) -> None:

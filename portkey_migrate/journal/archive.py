@@ -17,7 +17,7 @@ from dataclasses import asdict, dataclass, fields
 from pathlib import PurePosixPath
 from typing import Final
 
-from portkey_migrate.errors import CopyRefused, NewerSchema
+from portkey_migrate.core.errors import CopyRefused, NewerSchema
 
 FORMAT: Final = 1
 STATE, PLAN, CREDENTIALS, SETTINGS = "state", "plan", "credentials", "settings.yaml"

@@ -15,7 +15,7 @@ from pathlib import Path
 from threading import RLock
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
-from portkey_migrate.errors import JournalUnusable, JournalUnwritable
+from portkey_migrate.core.errors import JournalUnusable, JournalUnwritable
 from portkey_migrate.journal import lock
 from portkey_migrate.journal.connection import connected
 from portkey_migrate.journal.file import write_error

@@ -8,10 +8,10 @@ from contextlib import AbstractContextManager
 
 from sqlalchemy import Connection
 
+from portkey_migrate.core.model import Ref
 from portkey_migrate.journal import statements
 from portkey_migrate.journal.commit import Commits, Question
 from portkey_migrate.journal.queries import Queries, T
-from portkey_migrate.model import Ref
 
 
 class CreatedObjects(Queries):

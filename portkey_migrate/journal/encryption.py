@@ -13,9 +13,9 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
-from portkey_migrate.errors import CopyRefused, Usage
+from portkey_migrate.core.errors import CopyRefused, Usage
+from portkey_migrate.core.text import shell_word
 from portkey_migrate.journal import state_files
-from portkey_migrate.text.quoting import shell_word
 
 KEY_FILE: Final = "journal-key.json"  # in the folder of the credentials
 SHORTEST_PASSPHRASE: Final = 12  # characters; whoever can read Secrets can try passphrases without limit

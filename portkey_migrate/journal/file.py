@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
-from portkey_migrate.errors import (
+from portkey_migrate.core.errors import (
     JournalUnusable,
     JournalUnwritable,
     MigrateError,

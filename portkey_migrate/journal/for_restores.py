@@ -7,8 +7,8 @@ from collections.abc import Sequence
 
 from portkey_migrate.journal import statements
 from portkey_migrate.journal.created_objects import CreatedObjects
-from portkey_migrate.journal.forecasts import Forecast
-from portkey_migrate.journal.restoration import MARGIN
+from portkey_migrate.journal.journal_forecasts import Forecast
+from portkey_migrate.journal.journal_restoration import MARGIN
 from portkey_migrate.journal.rows import Position
 
 

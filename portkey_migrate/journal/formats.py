@@ -10,7 +10,7 @@ import json
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Final, Literal
 
-from portkey_migrate.errors import NewerSchema
+from portkey_migrate.core.errors import NewerSchema
 
 if TYPE_CHECKING:
     import sqlite3  # `migrate --version` imports this module
@@ -24,13 +24,13 @@ Part = Literal["inventory", "item", "change", "result", "recipe"]
 
 
 def _convert_format_1(db: sqlite3.Connection) -> None:
-    from portkey_migrate.journal import format_1  # imported here, because only a journal of that format needs it
+    from portkey_migrate.journal.earlier_releases import format_1  # imported here, because only a journal of that format needs it
 
     format_1.convert(db)
 
 
 def _add_rollback_recipes(db: sqlite3.Connection) -> None:
-    """The table is filled by `engine/rollback_recipes.py`, which needs the plan."""
+    """The table is filled by `moves/rollback/stored_recipes.py`, which needs the plan."""
     db.execute(
         "CREATE TABLE rollback_recipes (transition INTEGER NOT NULL, recipe TEXT NOT NULL, PRIMARY KEY (transition),"
         " CONSTRAINT recipe_is_json CHECK (recipe IS NULL OR json_valid(recipe)),"

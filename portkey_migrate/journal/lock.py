@@ -18,7 +18,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Final
 
-from portkey_migrate.errors import Locked
+from portkey_migrate.core.errors import Locked
 from portkey_migrate.journal import state_files
 
 NAME: Final = "lock"

@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 
 from sqlalchemy import Connection, Executable, Select
 
+from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.journal import file, formats, statements
 from portkey_migrate.journal.commit import Question
 from portkey_migrate.journal.connection import connected
@@ -18,7 +19,6 @@ from portkey_migrate.journal.read import reading, reading_as_stored
 from portkey_migrate.journal.rows import CheckRecord, Pin, Position, R, Row, Subject, Transition, from_cells, text
 from portkey_migrate.journal.tables import schema
 from portkey_migrate.journal.to_undo import transitions_to_undo
-from portkey_migrate.model.results import CheckResult
 
 T = TypeVar("T")
 

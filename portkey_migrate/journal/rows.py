@@ -15,12 +15,12 @@ from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, TypeVar
 
+from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
 from portkey_migrate.journal.formats import converted, decoded, stamped
-from portkey_migrate.model.results import CheckResult
-from portkey_migrate.model.tasks import ALL_AT_ONCE, ROLLING
 
 if TYPE_CHECKING:
-    from portkey_migrate.model import Change, Direction
+    from portkey_migrate.core.model import Change, Direction
 
 Outcome = Literal["done", "rolled-back", "blocked", "parked"]
 Decoders = Mapping[str, Callable[[Any], Any]]  # by column: the function that turns a cell into the value of its field
@@ -80,7 +80,7 @@ def _change_data(change: Change) -> dict[str, Any]:
 
 
 def _change(stored: Mapping[str, Any]) -> Change:
-    from portkey_migrate.model import Change, Ref
+    from portkey_migrate.core.model import Change, Ref
 
     data = converted("change", stored)
     return Change(Ref(*data["ref"]), data["before"], data["after"], data.get("along", {}), data.get("uid", ""))
@@ -89,7 +89,7 @@ def _change(stored: Mapping[str, Any]) -> Change:
 def _result(stored: str) -> CheckResult:
     data = decoded("result", stored)
     if "watch" in data:
-        from portkey_migrate.model import Ref
+        from portkey_migrate.core.model import Ref
 
         data["watch"] = Ref(*data["watch"])
     return CheckResult(**data)

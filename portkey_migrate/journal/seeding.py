@@ -7,10 +7,10 @@ from typing import Any, Final
 
 from sqlalchemy import Connection
 
+from portkey_migrate.core.model import Plan, products
+from portkey_migrate.core.model.tasks import FINISH_TASK
 from portkey_migrate.journal import statements
 from portkey_migrate.journal.rows import text
-from portkey_migrate.model import Plan, products
-from portkey_migrate.model.tasks import FINISH_TASK
 
 NOT_IN_PLAN: Final = -1  # a subject that is no longer in the plan keeps its rows and can be rolled back
 

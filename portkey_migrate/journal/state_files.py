@@ -10,7 +10,7 @@ import os
 import stat
 from pathlib import Path
 
-from portkey_migrate.errors import UnsafeFile
+from portkey_migrate.core.errors import UnsafeFile
 
 #: How the names of the files in state/ begin.
 _OWN_FILES = (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from portkey_migrate.errors import UnknownName
+from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.journal.rows import Transition
 
 #: `Transition.why` of the restore of K3s from VM snapshots, and of the transition with which each subject then returns to its state of that time.

@@ -15,7 +15,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from portkey_migrate.errors import NotAJournal, UntrustedJournal
+from portkey_migrate.core.errors import NotAJournal, UntrustedJournal
 from portkey_migrate.journal import state_files
 
 SEAL: Final = "seal"  # the row in `meta` that holds the number of commits and the HMAC

@@ -18,13 +18,17 @@ from typing import Literal, Self
 from sqlalchemy import Connection
 
 from portkey_migrate import __version__
-from portkey_migrate.cluster.names import key_prefix
-from portkey_migrate.errors import JournalUnusable, Locked, MigrateError, WrongCluster
-from portkey_migrate.journal import file, key, runbooks, state_files, statements, trust
+from portkey_migrate.core.cluster.names import key_prefix
+from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, WrongCluster
+from portkey_migrate.core.model import Change, Direction, Plan
+from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.ports import Clock, Ids
+from portkey_migrate.journal import file, journal_key, journal_runbooks, state_files, statements, trust
 from portkey_migrate.journal.commit import Commits, require_one_row
-from portkey_migrate.journal.creation import create
+from portkey_migrate.journal.earlier_releases.upgrade import upgrade
 from portkey_migrate.journal.for_restores import ForRestores
 from portkey_migrate.journal.formats import stamped
+from portkey_migrate.journal.journal_creation import create
 from portkey_migrate.journal.lock import Flock, Holder, is_held, locked_error
 from portkey_migrate.journal.outages import outages
 from portkey_migrate.journal.queries import rollback_recipe, row, subject
@@ -45,10 +49,6 @@ from portkey_migrate.journal.rows import (
 )
 from portkey_migrate.journal.seal import verified_seal
 from portkey_migrate.journal.seeding import Lifecycles, Seeding
-from portkey_migrate.journal.upgrade import upgrade
-from portkey_migrate.model import Change, Direction, Plan
-from portkey_migrate.model.results import CheckResult
-from portkey_migrate.ports import Clock, Ids
 
 
 class Journal(ForRestores):
@@ -155,7 +155,7 @@ class Journal(ForRestores):
 
     def secret_key(self) -> bytes:
         """The journal's key for HMACs of Secret values."""
-        return key.load(self.state, self._meta["key"])
+        return journal_key.load(self.state, self._meta["key"])
 
     def folder_id(self) -> str:
         """Tells this copy of the journal from others. A lab has one folder, which crash tests copy."""
@@ -418,17 +418,17 @@ class Journal(ForRestores):
         if self._pages.get(subject_id) == page:
             return
         try:
-            runbooks.write(self.state, subject_id, self._commits.seal.signed(page) if self._commits.seal else page)
+            journal_runbooks.write(self.state, subject_id, self._commits.seal.signed(page) if self._commits.seal else page)
         except OSError as fault:
-            raise file.write_error(runbooks.page_of(self.state, subject_id), fault) from None
+            raise file.write_error(journal_runbooks.page_of(self.state, subject_id), fault) from None
         self._pages[subject_id] = page
 
     def remove_runbook(self, subject_id: str) -> None:
         self._pages.pop(subject_id, None)
         try:
-            runbooks.remove(self.state, subject_id)
+            journal_runbooks.remove(self.state, subject_id)
         except OSError as fault:
-            raise file.write_error(runbooks.page_of(self.state, subject_id), fault) from None
+            raise file.write_error(journal_runbooks.page_of(self.state, subject_id), fault) from None
 
     def subjects_with_unsigned_runbook(self) -> list[Subject]:
         """Those whose runbook this journal's key has not signed: it is from before `migrate trust`, or another program has changed it."""
@@ -436,7 +436,7 @@ class Journal(ForRestores):
         if seal is None or not folder.is_dir():
             return []
         unsigned = {page for page in folder.glob("*.md") if not seal.has_signed(state_files.read(page).decode(errors="replace"))}
-        return [subject for subject in self.subjects() if runbooks.page_of(self.state, subject.id) in unsigned] if unsigned else []
+        return [subject for subject in self.subjects() if journal_runbooks.page_of(self.state, subject.id) in unsigned] if unsigned else []
 
     # ---- internal ----
 

@@ -13,10 +13,10 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.errors import Blocked, Conflict, NoReply, SendRefused, UnknownName, Unreachable
-from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.ports import CommandResult, RunCommand
-from portkey_migrate.text.quoting import PLAIN_NAME_RULE, is_plain
+from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused, UnknownName, Unreachable
+from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.core.ports import CommandResult, RunCommand
+from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain
 
 CONNECT = "5"  # seconds to reach a monitor; the default is 300
 _TIMEOUT = 45.0  # a command can wait 30 s for the lock of a dead client

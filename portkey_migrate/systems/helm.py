@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
-from portkey_migrate.model.tasks import Words
+from portkey_migrate.core.model.tasks import Words
 
 #: The status of a release whose last installation has ended without an error.
 DEPLOYED = "deployed"

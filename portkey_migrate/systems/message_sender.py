@@ -19,7 +19,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 from urllib.parse import unquote, urlsplit, urlunsplit
 
-from portkey_migrate.errors import MigrateError
+from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.systems.local.real import RealRun
 from portkey_migrate.systems.settings import resolve_secret
 

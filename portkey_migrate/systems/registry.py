@@ -10,9 +10,9 @@ from http import HTTPStatus
 from typing import Any, NamedTuple
 from urllib.parse import urlencode
 
-from portkey_migrate.errors import UnknownName, Unreachable
-from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.ports import HttpReply, Transport
+from portkey_migrate.core.errors import UnknownName, Unreachable
+from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.core.ports import HttpReply, Transport
 
 REGISTRY = "registry"
 _TIMEOUT = 30.0  # seconds; the Image Factory builds an image when it is first asked for, and goes on if the client leaves

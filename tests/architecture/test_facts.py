@@ -69,7 +69,7 @@ def test_each_fact_has_evidence(fact: tuple[str, str]) -> None:
         assert "](https://" in source
     for test in re.findall(r"^- Tested: `(.+)`", FACTS[fact], re.MULTILINE):
         name, _, function = test.partition("::")
-        assert name.startswith(("tests/lab/contract/", "tests/conformance/"))
+        assert name.startswith(("tests/lab/contract/", "tests/servers/conformance/"))
         body = (REPOSITORY / name).read_text(encoding="utf-8")
         assert not function or function in {node.name for node in ast.parse(body).body if isinstance(node, ast.FunctionDef)}
 

@@ -81,7 +81,7 @@ def test_help_and_version_import_only_click_and_no_verb(working_folder: Path, ar
     modules = imported_modules(arguments, working_folder)
     assert third_party_libraries(modules) == {"click"}
     assert own_packages(modules) & {"report", *SLOW_PACKAGES} == set()
-    assert not [name for name in modules if name.startswith("portkey_migrate.cli.verbs.")]
+    assert not [name for name in modules if name.startswith("portkey_migrate.commands.cli.verbs.")]
 
 
 @pytest.mark.world("subprocess")
@@ -106,7 +106,7 @@ def test_completion_of_a_verb_imports_only_click(working_folder: Path) -> None:
     modules = imported_modules([], working_folder, _MIGRATE_COMPLETE="bash_complete", COMP_WORDS="migrate adv", COMP_CWORD="1")
     assert third_party_libraries(modules) == {"click"}
     assert own_packages(modules) & SLOW_PACKAGES == set()
-    assert not [name for name in modules if name.startswith("portkey_migrate.cli.verbs.")]
+    assert not [name for name in modules if name.startswith("portkey_migrate.commands.cli.verbs.")]
 
 
 @pytest.mark.world("subprocess")

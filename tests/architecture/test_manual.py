@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate import errors
+from portkey_migrate.core import errors
 
 REPOSITORY = Path(__file__).parents[2]
 PAGES = sorted(

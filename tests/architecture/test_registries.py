@@ -7,10 +7,12 @@ from dataclasses import is_dataclass
 
 import pytest
 
-from portkey_migrate import errors, registry
+from portkey_migrate.commands.report.drawing import formats
+from portkey_migrate.commands.report.drawing.terminal import Terminal
+from portkey_migrate.commands.report.status import status_page
+from portkey_migrate.core import errors
 from portkey_migrate.lab.scenarios import catalog as scenarios
-from portkey_migrate.report import formats, status_page
-from portkey_migrate.report.terminal import Terminal
+from portkey_migrate.moves import registry
 
 #: 1 is an unexpected error.
 EXIT_STATUSES = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 130}

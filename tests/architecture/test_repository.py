@@ -40,7 +40,7 @@ def test_no_file_contains_a_path_of_one_machine(repo: Path, tracked: list[Path])
     assert found == []
 
 
-@pytest.mark.parametrize(("file", "least"), [("requirements.lock", 20), ("tests/browser/requirements.lock", 2)])
+@pytest.mark.parametrize(("file", "least"), [("requirements.lock", 20), ("tests/servers/browser/requirements.lock", 2)])
 def test_lock_file_has_hashes_and_no_index(repo: Path, file: str, least: int) -> None:
     """`make` installs with `--require-hashes` from the index that pip is configured for."""
     text = (repo / file).read_text()

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.rehearsal import sampling
+from portkey_migrate.commands.rehearsal import sampling
 from tests.e2e.case import Case
 from tests.e2e.operating import install_wheel
 from tests.e2e.site import hardware, policies, traefik

@@ -3,13 +3,13 @@
 from dataclasses import asdict
 from json import dumps, loads
 
-from portkey_migrate import methods, registry
-from portkey_migrate.cluster.context import Context
-from portkey_migrate.kinds.node import NODES
-from portkey_migrate.model import Change, Cluster, Node, Observation, Plan
-from portkey_migrate.steps.talos import ApplyConfig, MakeSecrets
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model import Change, Cluster, Node, Observation, Plan
+from portkey_migrate.machines.talos.steps import ApplyConfig, MakeSecrets
+from portkey_migrate.moves import methods, registry
+from portkey_migrate.moves.kinds_node import NODES
 from portkey_migrate.systems.local.real import RealClock, RealRun
-from portkey_migrate.systems.talos import Talos
+from portkey_migrate.systems.talos.api import Talos
 from tests.e2e.site.talos_root import VERSION
 from tests.e2e.site.waiting import wait_for
 from tests.e2e.test_k3s_host import connect

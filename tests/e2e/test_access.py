@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from portkey_migrate.relays import haproxy
+from portkey_migrate.traffic.relays import haproxy
 from tests.e2e.case import CASES
 from tests.e2e.journey import Journey, Stage, commands
 from tests.e2e.judge.outsiders import Outsider, open_ports

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.errors import Unreachable
-from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.ports import CommandResult
-from portkey_migrate.volumes.database_scripts import command
-from portkey_migrate.volumes.databases import DUMP, SYSTEM, Databases
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.core.ports import CommandResult
+from portkey_migrate.data.databases.database_scripts import command
+from portkey_migrate.data.databases.servers import DUMP, SYSTEM, Databases
 from tests.e2e.site.waiting import wait_for
 
 NOBODY = 65534

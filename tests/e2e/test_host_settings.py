@@ -2,11 +2,11 @@
 
 import pytest
 
-from portkey_migrate import registry
-from portkey_migrate.checks.talos_room import _used_bytes
-from portkey_migrate.cluster.context import Context
-from portkey_migrate.errors import Blocked
-from portkey_migrate.model import Cluster, MachineSettings, Node, Observation, Plan, Volume
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Cluster, MachineSettings, Node, Observation, Plan, Volume
+from portkey_migrate.machines.talos.checks_talos_room import _used_bytes
+from portkey_migrate.moves import registry
 from portkey_migrate.systems.k3s import hardware
 from portkey_migrate.systems.local.real import RealClock, RealRun
 from tests.e2e.test_k3s_host import connect, name_of

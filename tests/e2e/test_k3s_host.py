@@ -2,8 +2,8 @@
 
 import pytest
 
-from portkey_migrate.errors import SendRefused
-from portkey_migrate.model import Change, Observation, Ref
+from portkey_migrate.core.errors import SendRefused
+from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.systems.k3s.hosts import Hosts, over_ssh
 from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
 from portkey_migrate.systems.local.real import RealRun

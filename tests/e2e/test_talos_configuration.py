@@ -7,13 +7,13 @@ from dataclasses import asdict, replace
 import pytest
 import yaml
 
-from portkey_migrate import registry
-from portkey_migrate.plan import rules
-from portkey_migrate.ports import CommandResult
-from portkey_migrate.steps.talos import MakeSecrets
+from portkey_migrate.core.plan import rules
+from portkey_migrate.core.ports import CommandResult
+from portkey_migrate.machines.talos.steps import MakeSecrets
+from portkey_migrate.moves import registry
 from portkey_migrate.systems.talos.configuration import Setup
 from tests.e2e import programs
-from tests.talos.conftest import Home
+from tests.machines.talos.conftest import Home
 
 pytestmark = pytest.mark.world("subprocess")
 

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from portkey_migrate.errors import Conflict, SendRefused
-from portkey_migrate.model import Change, MachineSettings, Observation, Ref
-from portkey_migrate.steps.items import Confirm, Question
-from portkey_migrate.steps.k3s_address import TakeOverK3sAddress
-from portkey_migrate.steps.talos import MakeSecrets
+from portkey_migrate.core.errors import Conflict, SendRefused
+from portkey_migrate.core.items import Confirm, Question
+from portkey_migrate.core.model import Change, MachineSettings, Observation, Ref
+from portkey_migrate.machines.k3s.virtual_address import TakeOverK3sAddress
+from portkey_migrate.machines.talos.steps import MakeSecrets
 from tests.e2e import programs
 from tests.e2e.conversion import FACTS, PI_HOLE, Conversion, K3s, connect_talos
 from tests.e2e.site import hardware

@@ -4,8 +4,8 @@ from copy import deepcopy
 
 import pytest
 
-from portkey_migrate.model import MachineSettings
-from portkey_migrate.steps.talos import MakeSecrets
+from portkey_migrate.core.model import MachineSettings
+from portkey_migrate.machines.talos.steps import MakeSecrets
 from portkey_migrate.systems.local.real import RealRun
 from tests.e2e.conversion import Conversion
 from tests.e2e.site import hardware, talos_root

@@ -7,8 +7,8 @@ from contextlib import closing
 import pytest
 from sqlmodel import func, select
 
+from portkey_migrate.core.model import Ref
 from portkey_migrate.journal.queries import ReadOnlyJournal
-from portkey_migrate.model import Ref
 
 from .conftest import CHANGE
 from .test_two_operators import start_process

@@ -10,19 +10,19 @@ from types import SimpleNamespace
 import pyrage
 import pytest
 
-from portkey_migrate.errors import CopyRefused, NewerSchema, NoReply, SendRefused, Usage
-from portkey_migrate.journal import archive, encryption, restoration
+from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
+from portkey_migrate.commands.session.session import load_plan
+from portkey_migrate.core.errors import CopyRefused, NewerSchema, NoReply, SendRefused, Usage
+from portkey_migrate.journal import archive, encryption, journal_restoration
 from portkey_migrate.journal.archive import Archive, Manifest
 from portkey_migrate.journal.encryption import CopyKey
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.rehearsal.lost_computer import PASSPHRASE, lab_key
-from portkey_migrate.session import load_plan
-from portkey_migrate.session.journal_copies import JournalCopies
 from portkey_migrate.systems.kube import journal_secrets
 from portkey_migrate.systems.kube.http_client import ApiReply, RequestFailed
 from portkey_migrate.systems.kube.journal_secrets import JournalSecrets, StoredCopy
 from portkey_migrate.systems.local.real import RealClock, RealIds
 from portkey_migrate.systems.settings import Settings
+from tests.long.lost_computer import PASSPHRASE, lab_key
 
 FIXTURE = Path(__file__).parents[1] / "releases" / "copy_format_1"
 MANIFEST = Manifest("home", "a" * 32, "real", (0, 5, 2), {"source": "uid"}, "", "2026-01-01T00:00:00+00:00", "ada")
@@ -163,7 +163,7 @@ def test_copy_of_format_1_opens_with_the_original_values_of_its_downtime(tmp_pat
     (tmp_path / "key").mkdir()
     (tmp_path / "key" / encryption.KEY_FILE).write_bytes(copy.below(archive.CREDENTIALS)[encryption.KEY_FILE])
     assert CopyKey.load(tmp_path / "key") == KEY
-    restoration.install(tmp_path / "state", copy.below(archive.STATE), 7, RealClock(), RealIds())
+    journal_restoration.install(tmp_path / "state", copy.below(archive.STATE), 7, RealClock(), RealIds())
     with Journal.open(tmp_path / "state", world=copy.manifest.world, clock=RealClock(), ids=RealIds()) as journal:
         stop = journal.forecast("app/vaultwarden").steps["quiesced"]["scale-to-0:source/vaultwarden"]
         assert (stop.change.before, stop.undo[0].after) == ({"spec.replicas": 1},) * 2

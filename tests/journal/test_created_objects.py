@@ -7,9 +7,9 @@ from collections.abc import Callable
 
 import pytest
 
+from portkey_migrate.core.model import Ref
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.model import Ref
 
 Begin = Callable[..., Transition]
 FENCE = Ref("target", "ResourceQuota", "a", "pm-fence")

@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
+from portkey_migrate.core.model import Ref
 from portkey_migrate.journal.rows import NewRow
-from portkey_migrate.model import Ref
 from tests.journal.conftest import CHANGE
 
 

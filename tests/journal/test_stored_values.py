@@ -11,11 +11,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from portkey_migrate.core.model import Change, Ref
+from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.journal import rows
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, change_text, result_text, undo_text, when
 from portkey_migrate.journal.tables import Table, schema
-from portkey_migrate.model import Change, Ref
-from portkey_migrate.model.results import CheckResult, ok
 
 TEXTS = st.text(max_size=12)
 VALUES = st.recursive(

@@ -15,14 +15,14 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.errors import JournalUnusable, JournalUnwritable, Locked, NotAJournal, UntrustedJournal
+from portkey_migrate.core.errors import JournalUnusable, JournalUnwritable, Locked, NotAJournal, UntrustedJournal
+from portkey_migrate.core.model.results import ok
 from portkey_migrate.journal import read, seal, trust
 from portkey_migrate.journal.acceptance import accept
 from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.kinds import lifecycle
-from portkey_migrate.model.results import ok
+from portkey_migrate.moves.kinds_init import lifecycle
 from portkey_migrate.systems.local.real import RealIds
 
 from .conftest import CHANGE, FixedIds, TickingClock, plan_of

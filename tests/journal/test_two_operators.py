@@ -14,12 +14,12 @@ from pathlib import Path
 import pytest
 
 import portkey_migrate
-from portkey_migrate.errors import Locked
+from portkey_migrate.core.errors import Locked
 from portkey_migrate.journal import lock
 from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.kinds import lifecycle
+from portkey_migrate.moves.kinds_init import lifecycle
 
 from .conftest import CHANGE, FixedIds, plan_of
 

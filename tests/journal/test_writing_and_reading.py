@@ -12,15 +12,15 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.errors import JournalUnusable, UnknownName, WrongCluster
+from portkey_migrate.core.errors import JournalUnusable, UnknownName, WrongCluster
+from portkey_migrate.core.model import Node
+from portkey_migrate.core.model.results import block as failed
+from portkey_migrate.core.model.results import ok
 from portkey_migrate.journal.queries import Queries, ReadOnlyJournal
 from portkey_migrate.journal.read import comparable_text, history, load
 from portkey_migrate.journal.rows import CheckRecord, NewRow, Row, Transition
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.kinds import lifecycle
-from portkey_migrate.model import Node
-from portkey_migrate.model.results import block as failed
-from portkey_migrate.model.results import ok
+from portkey_migrate.moves.kinds_init import lifecycle
 
 from .conftest import CHANGE, STATES, TickingClock, plan_of
 

@@ -4,8 +4,8 @@ import json
 
 import click
 
-from portkey_migrate.cli.root import root
-from portkey_migrate.plan import jsonschema
+from portkey_migrate.commands.cli.root import root
+from portkey_migrate.core.plan import jsonschema
 
 
 def command_lines(command=root, words="migrate"):

@@ -1,8 +1,8 @@
 """Takes a migration that a release has begun to its end, or back to its beginning, and lets the lab judge the whole of it."""
 
+from portkey_migrate.commands.rehearsal import subjects
+from portkey_migrate.commands.rehearsal.run import ROLLED_BACK, SETTLE_SECONDS
 from portkey_migrate.journal.read import load
-from portkey_migrate.rehearsal import subjects
-from portkey_migrate.rehearsal.run import ROLLED_BACK, SETTLE_SECONDS
 from tests.releases.stories import SOAK
 
 MAX_COMMANDS = 6

@@ -107,7 +107,7 @@ def record(story, plan, work):
     """Runs in a process that imports `portkey_migrate` from the exported commit."""
     import same_lab
 
-    from portkey_migrate.rehearsal import processes
+    from portkey_migrate.commands.rehearsal import processes
 
     recorder = Recorder(work)
     recorder.out.mkdir()

@@ -7,18 +7,20 @@ this file marks the rows as done, and only the steps for the cluster get a chang
 from contextlib import closing
 from dataclasses import asdict, replace
 
-from portkey_migrate import kinds, methods, platforms, session, stored_items
-from portkey_migrate.cluster.context import Context
-from portkey_migrate.discovery.inventory import read_inventory
-from portkey_migrate.engine.rollback_recipes import RollbackRecipe, row_names
+from portkey_migrate.apps.platform import platforms
+from portkey_migrate.commands.session import session
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model import Change, Observation
+from portkey_migrate.core.model.results import ok
+from portkey_migrate.data.cloudnative_pg.replication import OfCluster
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.model import Change, Observation
-from portkey_migrate.model.results import ok
-from portkey_migrate.steps.postgres_cluster import OfCluster
-from tests.assignment.manifests import manifest, website
-from tests.discovery.test_routes import controller
-from tests.discovery.two_clusters import Manifests
+from portkey_migrate.moves import kinds_init, methods, stored_items
+from portkey_migrate.moves.inventory import read_inventory
+from portkey_migrate.moves.rollback.stored_recipes import RollbackRecipe, row_names
+from tests.apps.assignment.manifests import manifest, website
+from tests.apps.discovery.test_routes import controller
+from tests.apps.discovery.two_clusters import Manifests
 from tests.journal.conftest import FixedIds, TickingClock
 
 APP, SUBJECT = "orders", "app/orders"
@@ -54,7 +56,7 @@ def write_journal(home, state):
     recorded = {"direction": "forward", "method": method.name, "plan_hash": plan.hash, "found": asdict(inventory)}
     recorded |= {"guarantee": asdict(method.guarantee), "recipe": RollbackRecipe.of(method, app, inventory).data()}
     with closing(Journal.open(state, world="lab:1", clock=TickingClock(), ids=FixedIds())) as journal:
-        journal.seed(plan, kinds.lifecycle)
+        journal.seed(plan, kinds_init.lifecycle)
         for reached, part in method.forward(app, inventory).items():
             rows = [NewRow(name, stored_items.to_data(item)) for name, item in zip(row_names(part), part, strict=True)]
             transition = journal.begin(SUBJECT, leaves=journal.subject(SUBJECT).state, reaches=reached, rows=rows, **recorded)

@@ -11,13 +11,13 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.journal import acceptance, seal, trust
 from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.calls import Call
 from portkey_migrate.lab.connection import kubeconfig
 from portkey_migrate.lab.machines import person
 from portkey_migrate.lab.world import Simulation
-from portkey_migrate.rehearsal import processes
 from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.lab_operator import LabOperator
 from tests.releases import same_lab

@@ -7,9 +7,10 @@ import signal
 
 import pytest
 
-from portkey_migrate.cli import main
-from portkey_migrate.errors import NotAJournal, UntrustedJournal
-from portkey_migrate.journal import acceptance, format_1, formats, read, seal
+from portkey_migrate.commands.cli.main import main
+from portkey_migrate.core.errors import NotAJournal, UntrustedJournal
+from portkey_migrate.journal import acceptance, formats, read, seal
+from portkey_migrate.journal.earlier_releases import format_1
 from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.releases import outcomes, replay
 from tests.releases.replay import Point

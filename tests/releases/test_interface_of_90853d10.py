@@ -1,4 +1,4 @@
-"""What was written against release 90853d10 keeps working: its plans, settings, options and names. `tests/moves` compares its output."""
+"""What was written against release 90853d10 keeps working: its plans, settings, options and names. `tests/long/moves` compares its output."""
 
 import json
 import shutil
@@ -8,15 +8,16 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from portkey_migrate import errors, methods, registry
-from portkey_migrate.cli import main
-from portkey_migrate.engine.subjects import Subjects
+from portkey_migrate.commands.cli.main import main
+from portkey_migrate.commands.session.plan_files import load_plan
+from portkey_migrate.core import errors
+from portkey_migrate.core.model import aliases
+from portkey_migrate.core.plan import rules
 from portkey_migrate.lab import faults
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.worlds import catalog as worlds
-from portkey_migrate.model import aliases
-from portkey_migrate.plan import rules
-from portkey_migrate.session.plan_files import load_plan
+from portkey_migrate.moves import methods, registry
+from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.systems.settings import load_settings
 from tests.releases import interface
 

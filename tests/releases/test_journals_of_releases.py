@@ -1,4 +1,4 @@
-"""The journals of releases can be read completely, without being changed. `tests/moves` continues them and rolls them back."""
+"""The journals of releases can be read completely, without being changed. `tests/long/moves` continues them and rolls them back."""
 
 import pytest
 

@@ -4,12 +4,12 @@ from contextlib import closing
 
 import pytest
 
-from portkey_migrate import stored_items
-from portkey_migrate.engine import rollback_recipes
+from portkey_migrate.core import items
+from portkey_migrate.data.cloudnative_pg.replication import OfCluster
 from portkey_migrate.journal import formats
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.steps import items
-from portkey_migrate.steps.postgres_cluster import OfCluster
+from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.rollback import stored_recipes
 from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.releases import replay
 from tests.releases.reading import check_reading, is_part_of
@@ -36,7 +36,7 @@ def test_restored_steps_have_their_arguments_and_know_which_side_has_the_data(po
     state = replay.unpack(point, tmp_path, monkeypatch)
     with closing(Journal.open(state, world="lab:1", clock=RealClock(), ids=RealIds())) as journal:
         rows = [row for transition in journal.transitions(SUBJECT) for row in journal.rows(transition.id)]
-        recipe = rollback_recipes.decode(journal.rollback_recipe(SUBJECT))
+        recipe = stored_recipes.decode(journal.rollback_recipe(SUBJECT))
     for stored in (*(row.item for row in rows), *(formats.converted("item", item) for part in recipe.back.values() for item in part)):
         if "step" in stored:
             assert is_part_of(stored["step"], items.step_of(stored_items.from_data(stored)).data())

@@ -8,9 +8,9 @@ import sys
 
 import pytest
 
-from portkey_migrate.cli import main
-from portkey_migrate.errors import NewerSchema, NotAJournal, UntrustedJournal
-from portkey_migrate.journal import acceptance, formats, key, read, seal, tables, trust
+from portkey_migrate.commands.cli.main import main
+from portkey_migrate.core.errors import NewerSchema, NotAJournal, UntrustedJournal
+from portkey_migrate.journal import acceptance, formats, journal_key, read, seal, tables, trust
 from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.releases import replay
 from tests.releases.upgrades import KILLED, check_recovery, content, edit, open_and_close, restore, stored_format
@@ -73,13 +73,13 @@ def test_files_that_the_page_in_state_names_are_a_usable_backup(state, tmp_path,
     shutil.rmtree(trust.own_folder())
     acceptance.accept(backup, RealClock(), RealIds())
     with read.reading(backup / "journal.db") as db:
-        assert key.load(backup, dict(db.execute("SELECT name, value FROM meta"))["key"])
+        assert journal_key.load(backup, dict(db.execute("SELECT name, value FROM meta"))["key"])
     assert content(backup / "journal.db") == content(state / "journal.db")
 
 
 @pytest.mark.world("fork")
 def test_upgrade_survives_a_kill_after_each_statement_and_file_operation(state, tmp_path):
-    """`tests/moves/test_killed_upgrade.py` also kills it inside SQLite."""
+    """`tests/long/moves/test_killed_upgrade.py` also kills it inside SQLite."""
     work, formats_found = tmp_path / "killed", []
     restore(tmp_path, work)
     expected = content(work / "journal.db")

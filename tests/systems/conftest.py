@@ -18,7 +18,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.ports import HttpReply
+from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.settings import KubeContext
 

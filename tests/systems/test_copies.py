@@ -12,22 +12,22 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate import registry
-from portkey_migrate.apps.node_liveness import app_pods, nodes_responded
-from portkey_migrate.cluster.context import Context
-from portkey_migrate.cluster.names import FENCE, FENCE_ON, MADE_BY, MARK
-from portkey_migrate.errors import SendRefused, Unreachable
-from portkey_migrate.journal.leftovers import leftovers
-from portkey_migrate.model import App, Change, Observation, Ref, Volume, unflatten, value_at
-from portkey_migrate.model.results import SEND_AGAIN, CheckResult
-from portkey_migrate.steps.copy import CopyVolume, EndCopy
-from portkey_migrate.steps.workload import KeepOff
+from portkey_migrate.apps.nodes.node_liveness import app_pods, nodes_responded
+from portkey_migrate.apps.workloads.scaling import KeepOff
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import FENCE, FENCE_ON, MADE_BY, MARK
+from portkey_migrate.core.errors import SendRefused, Unreachable
+from portkey_migrate.core.model import App, Change, Observation, Ref, Volume, unflatten, value_at
+from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult
+from portkey_migrate.data.copy.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
+from portkey_migrate.data.copy.copy_pods import REQUEST
+from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
+from portkey_migrate.journal.journal_leftovers import leftovers
+from portkey_migrate.moves import registry
 from portkey_migrate.systems.kube import questions
 from portkey_migrate.systems.kube.http_client import ApiReply
-from portkey_migrate.volumes.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
-from portkey_migrate.volumes.copy_pods import REQUEST
-from tests.engine.toy_system import ToyClock, ToySystem
 from tests.inventories import make_inventory
+from tests.moves.engine.toy_system import ToyClock, ToySystem
 
 APP, KEY = "notes", "pm-1a2b-3"
 SIDES = ("source", "target")
@@ -339,7 +339,7 @@ def test_downtime_is_estimated_from_the_pass_and_the_start(home: Home, monkeypat
     """A Pod that became ready hours after its start has only had a failed probe."""
     conditions = [{"type": "Ready", "status": "True", "lastTransitionTime": f"2026-01-10T{ready_at}Z"}]
     pod = {"status": {"conditions": conditions, "containerStatuses": [{"state": {"running": {"startedAt": "2026-01-10T10:00:00Z"}}}]}}
-    monkeypatch.setattr("portkey_migrate.checks.copies.pods_of", lambda *_: [pod])
+    monkeypatch.setattr("portkey_migrate.data.checks_copies.pods_of", lambda *_: [pod])
     change = home.start(TIMED)
     home.answer(**{**DONE, "seconds": seconds})
     context = replace(home.context(), results={TIMED.name: home.verify(TIMED, change)}, rollback_seconds=180.0)

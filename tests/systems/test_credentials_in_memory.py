@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.errors import NoKubeconfig
+from portkey_migrate.core.errors import NoKubeconfig
 from portkey_migrate.systems.kube.http_client import HttpClient, RequestFailed
 from portkey_migrate.systems.local.real import RealTransport
 

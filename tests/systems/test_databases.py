@@ -9,11 +9,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from portkey_migrate.errors import SendRefused
-from portkey_migrate.model import Change, Observation, Ref
+from portkey_migrate.core.errors import SendRefused
+from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.data.databases.database_scripts import command
+from portkey_migrate.data.databases.servers import DUMP, SYSTEM, TRIAL, Databases
 from portkey_migrate.systems.local.real import RealRun
-from portkey_migrate.volumes.database_scripts import command
-from portkey_migrate.volumes.databases import DUMP, SYSTEM, TRIAL, Databases
 
 pytestmark = pytest.mark.world("subprocess")
 PLACE = {"side": "source", "namespace": "photos", "pod": "photos-1", "container": "db", "engine": "postgres"}

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.errors import NotServed, SendRefused, Unreachable
-from portkey_migrate.model import Change, Observation, Ref
+from portkey_migrate.core.errors import NotServed, SendRefused, Unreachable
+from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.systems.kube.exported import ExportedKube, export
 from portkey_migrate.systems.settings import KubeContext
 

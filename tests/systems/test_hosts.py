@@ -13,11 +13,11 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.errors import Blocked, NoReply, SendRefused, Unreachable, Usage
-from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.ports import CommandResult
-from portkey_migrate.session import connections
-from portkey_migrate.session.connections import Connections, Systems
+from portkey_migrate.commands.session import connections
+from portkey_migrate.commands.session.connections import Connections, Systems
+from portkey_migrate.core.errors import Blocked, NoReply, SendRefused, Unreachable, Usage
+from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.systems.k3s.hosts import Hosts, over_guest_agent, over_ssh
 from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
 from portkey_migrate.systems.settings import Settings

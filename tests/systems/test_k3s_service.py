@@ -4,7 +4,7 @@ from fnmatch import fnmatch
 
 import pytest
 
-from portkey_migrate.errors import Blocked
+from portkey_migrate.core.errors import Blocked
 from portkey_migrate.systems.k3s.k3s_service import K3sService, read_service
 
 K3S, CONFIG, ENVIRONMENT = "/usr/local/bin/k3s", "/etc/rancher/k3s/config.yaml", "/etc/systemd/system/k3s.service.env"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate.errors import Unreachable
+from portkey_migrate.core.errors import Unreachable
 
 from .conftest import Api, discovery_entry, discovery_reply, error_reply, reply
 

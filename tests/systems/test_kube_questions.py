@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.errors import UnknownName, Unreachable
+from portkey_migrate.core.errors import UnknownName, Unreachable
 from portkey_migrate.systems.local import log
 
 from .conftest import Api, error_reply, reply

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.errors import NoKubeconfig, NotServed, Unreachable
-from portkey_migrate.model import Ref
+from portkey_migrate.core.errors import NoKubeconfig, NotServed, Unreachable
+from portkey_migrate.core.model import Ref
 from portkey_migrate.systems.kube import api as adapter
 from portkey_migrate.systems.kube.http_client import HttpClient, RequestFailed
 

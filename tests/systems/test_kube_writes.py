@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.errors import Conflict, NoReply, SendRefused
-from portkey_migrate.model import Change, Observation, Ref, escape_key
+from portkey_migrate.core.errors import Conflict, NoReply, SendRefused
+from portkey_migrate.core.model import Change, Observation, Ref, escape_key
 from portkey_migrate.systems.kube import api as adapter
 from portkey_migrate.systems.kube.http_client import HttpClient
 

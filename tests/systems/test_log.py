@@ -10,14 +10,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.engine.execution import Execution
+from portkey_migrate.commands.session.session_log import log_progress
+from portkey_migrate.core.ports import CommandResult, HttpReply
 from portkey_migrate.journal import state_files
-from portkey_migrate.ports import CommandResult, HttpReply
-from portkey_migrate.session.log import log_progress
+from portkey_migrate.moves.engine.execution import Execution
 from portkey_migrate.systems.local import log
-from portkey_migrate.systems.local.logged_ports import LoggedRun, LoggedTransport
+from portkey_migrate.systems.local.local_logged_ports import LoggedRun, LoggedTransport
 from portkey_migrate.systems.local.real import RealTasks
-from tests.engine.toy_system import ToyClock
+from tests.moves.engine.toy_system import ToyClock
 
 SECRET = "canary-5f1c"
 

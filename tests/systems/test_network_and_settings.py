@@ -15,8 +15,8 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.errors import MigrateError, NoKubeconfig, Unreachable, Usage
-from portkey_migrate.model import Ref
+from portkey_migrate.core.errors import MigrateError, NoKubeconfig, Unreachable, Usage
+from portkey_migrate.core.model import Ref
 from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.local.http_get import fetch
 from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTasks, RealTransport

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.cluster.context import Context
-from portkey_migrate.errors import Unreachable
-from portkey_migrate.model import Change, Ref
-from portkey_migrate.steps.workload import Scale
+from portkey_migrate.apps.workloads.scaling import Scale
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import Change, Ref
 
 WORKLOAD = Ref("target", "Deployment", "a", "web")
 STEP = Scale("target", "Deployment", "a", "web", 1)

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.cluster.context import Context
-from portkey_migrate.cluster.workloads import is_pod_of
-from portkey_migrate.model import Ref
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import is_pod_of
+from portkey_migrate.core.model import Ref
 
 WORKLOAD = Ref("source", "Deployment", "a", "web")
 LABELS = {"app": "web"}

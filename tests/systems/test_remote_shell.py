@@ -14,11 +14,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from portkey_migrate.errors import Blocked
-from portkey_migrate.model import Change, Observation, Ref
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.core.text import is_plain, shell_line
 from portkey_migrate.systems.ceph import Ceph
 from portkey_migrate.systems.local.real import RealRun
-from portkey_migrate.text.quoting import is_plain, shell_line
 
 #: Behaves like ssh and sshd: options, a host, and the rest as one line for a shell.
 SSH = """#!/bin/sh
@@ -155,7 +155,7 @@ def test_plain_name_needs_no_quotes_in_a_shell(name: str) -> None:
 
 def test_invalid_address_in_the_output_of_ceph_is_rejected() -> None:
     """It is read while the app runs. When its node does not respond, it is too late to reject it."""
-    from portkey_migrate.ports import CommandResult
+    from portkey_migrate.core.ports import CommandResult
 
     output = json.dumps({"watchers": [{"address": "192.168.0.11:0/1;touch OWNED"}]})
     with pytest.raises(Blocked, match="touch OWNED"):

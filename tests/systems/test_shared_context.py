@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.cluster.context import Context
-from portkey_migrate.cluster.shared_context import sharing
-from portkey_migrate.errors import Unreachable
-from portkey_migrate.model import Observation, Ref
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.shared_context import sharing
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import Observation, Ref
 
 UNUSED: Any = None
 

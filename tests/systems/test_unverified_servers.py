@@ -12,8 +12,8 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from portkey_migrate.cli import main
-from portkey_migrate.errors import NoKubeconfig, Usage
+from portkey_migrate.commands.cli.main import main
+from portkey_migrate.core.errors import NoKubeconfig, Usage
 from portkey_migrate.journal.read import load
 from portkey_migrate.systems.kube.http_client import HttpClient
 from portkey_migrate.systems.local import credential_files

@@ -16,9 +16,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import IO, Any
 
+from portkey_migrate.core.model.answers import CLOSED, WAITS
+from portkey_migrate.core.ports import Attended, CommandResult, HttpReply, PortReply
 from portkey_migrate.lab.connection.frames import Frame, Header, Unpacker, pack
-from portkey_migrate.model.answers import CLOSED, WAITS
-from portkey_migrate.ports import Attended, CommandResult, HttpReply, PortReply
 
 _CHUNK = 1 << 18
 

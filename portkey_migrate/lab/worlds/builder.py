@@ -104,7 +104,7 @@ _OF_PORTKEY = frozenset(
 )
 _LISTS_EVERYTHING = Rule(("list",), ("*",), ("*",))  # only on K3s
 _READ = ("get", "list", "watch")
-#: The role of `migrate`: what `migrate roles` prints for the shipped plan, for both clusters together (tests/cli/test_roles.py).
+#: The role of `migrate`: what `migrate roles` prints for the shipped plan, for both clusters together (tests/commands/cli/test_roles.py).
 ROLE = (
     _LISTS_EVERYTHING,
     Rule((*_READ, "create", "delete"), ("",), ("configmaps", "endpoints", "persistentvolumeclaims", "pods", "secrets", "services")),

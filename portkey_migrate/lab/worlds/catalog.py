@@ -16,9 +16,9 @@ from typing import Any
 
 import yaml
 
+from portkey_migrate.core.model import aliases
 from portkey_migrate.lab.objects.store import merge_patch
 from portkey_migrate.lab.world import Simulation
-from portkey_migrate.model import aliases
 
 _FOLDER = resources.files("portkey_migrate.lab.worlds")
 _BELONGS_TO_APPS = ("apps", "git", "together", "usb", "pinned")

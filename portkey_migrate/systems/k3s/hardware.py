@@ -12,10 +12,10 @@ from ipaddress import ip_interface
 from pathlib import PurePosixPath
 from typing import Any
 
-from portkey_migrate.cluster.context import Context
-from portkey_migrate.errors import Blocked, Unreachable
-from portkey_migrate.model.hardware import Disk, Hardware, Link, Route
-from portkey_migrate.systems.k3s import time_servers
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.model.hardware import Disk, Hardware, Link, Route
+from portkey_migrate.systems.k3s import k3s_time_servers
 
 Object = Mapping[str, Any]
 
@@ -44,7 +44,7 @@ def read(context: Context, machine: str) -> Hardware:
     except (ValueError, KeyError, TypeError) as error:
         raise Unreachable(f"the disks and the network of {machine.partition('@')[0]} cannot be read", why=f"lsblk, findmnt or ip: {error}") from None
     disks = tuple(replace(disk, has_k3s=disk.has_k3s or _has_data_dir(context, machine, disk)) for disk in found.disks)
-    servers, is_synchronized = time_servers.parse(context.ask("hosts", "output", machine=machine, line=time_servers.LINE)["stdout"])
+    servers, is_synchronized = k3s_time_servers.parse(context.ask("hosts", "output", machine=machine, line=k3s_time_servers.LINE)["stdout"])
     return replace(found, disks=disks, time_servers=servers, is_synchronized=is_synchronized)
 
 

@@ -26,13 +26,13 @@ from functools import partial
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
-from portkey_migrate.cluster.names import UPDATE_TIMERS
-from portkey_migrate.errors import Blocked, Conflict, NoReply, SendRefused, UnknownName, Unreachable
-from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.ports import CommandResult, RunCommand
+from portkey_migrate.core.cluster.names import UPDATE_TIMERS
+from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused, UnknownName, Unreachable
+from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.core.ports import CommandResult, RunCommand
+from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain, shell_line
 from portkey_migrate.systems.k3s.k3s_service import DATA_DIR, DROP_IN, K3sService, checked_path, read_service, show_units
 from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
-from portkey_migrate.text.quoting import PLAIN_NAME_RULE, is_plain, shell_line
 
 ROOT_LOGIN = ("ssh", "root@{address}")
 _POLL_INTERVAL = 1.0  # seconds

@@ -13,8 +13,8 @@ from typing import Any, NamedTuple
 
 import yaml
 
-from portkey_migrate.errors import Blocked
-from portkey_migrate.text.quoting import is_plain, listed
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.text import is_plain, listed
 
 DATA_DIR, CONFIG_FILE = "/var/lib/rancher/k3s", "/etc/rancher/k3s/config.yaml"
 #: The name of the files that `migrate` adds to a folder of drop-ins. K3s and systemd read them in the order of their names, and the last one wins.

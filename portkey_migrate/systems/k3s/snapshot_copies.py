@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import BinaryIO, NamedTuple
 
-from portkey_migrate.errors import Blocked, SendRefused
+from portkey_migrate.core.errors import Blocked, SendRefused
 from portkey_migrate.systems.local.credential_files import require_private
 
 _NAME = re.compile(r"(?P<key>pm-[0-9a-f]{4}-[0-9]+)-(?P<node>[a-z0-9.-]+)-(?P<created>[0-9]+)(?:\.zip)?")

@@ -11,16 +11,16 @@ import threading
 from collections.abc import Mapping, Sequence
 from typing import Any, NoReturn
 
-from portkey_migrate.cluster.workloads import LAST_RUN
-from portkey_migrate.errors import Conflict, NoReply, NotServed, SendRefused, Unreachable
-from portkey_migrate.model import Change, Observation, Ref, unflatten, value_at
-from portkey_migrate.ports import Clock, Transport
-from portkey_migrate.systems.kube import drain, kubectl_commands, operation, questions, relay, secret, unrecorded
+from portkey_migrate.core.cluster.workloads import LAST_RUN
+from portkey_migrate.core.errors import Conflict, NoReply, NotServed, SendRefused, Unreachable
+from portkey_migrate.core.model import Change, Observation, Ref, unflatten, value_at
+from portkey_migrate.core.ports import Clock, Transport
+from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems.kube import drain, kube_unrecorded, kubectl_commands, operation, questions, relay, secret
 from portkey_migrate.systems.kube.catalog import Catalog, ServedKinds, discover, not_served_text
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, HttpClient, RequestFailed
-from portkey_migrate.systems.kube.kinds import NOT_LISTED, Kind, kind_of
+from portkey_migrate.systems.kube.kube_kinds import NOT_LISTED, Kind, kind_of
 from portkey_migrate.systems.settings import KubeContext
-from portkey_migrate.text.quoting import shell_line
 
 READ, WRITE = 15.0, 60.0  # seconds without data; with a frozen etcd, the server replies with a 504 after 60
 _RETRY_DELAYS = (0.01, 1.2)  # seconds before a read is repeated; a single error must not lengthen a downtime
@@ -127,7 +127,7 @@ class Kube:
 
     def digest(self, kind: str, namespace: str, name: str, annotations: Sequence[str]) -> str:
         """Stands for the content of an object in a change that copies it."""
-        return unrecorded.digest(self._key, self.raw(kind, namespace, name), annotations)
+        return kube_unrecorded.digest(self._key, self.raw(kind, namespace, name), annotations)
 
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
         return questions.ask(self, question, **values)
@@ -264,7 +264,7 @@ class Kube:
         if recorded := fields.pop("copy-content", None):
             side, namespace, name = copy_of.split("/", 2)
             original = {**self._peers, self.side: self}[side].raw(change.ref.kind, namespace, name)
-            return {**unrecorded.filled(self._key, recorded, original, f"{change.ref.kind} {copy_of}"), **fields}
+            return {**kube_unrecorded.filled(self._key, recorded, original, f"{change.ref.kind} {copy_of}"), **fields}
         if change.ref.kind != "Secret":
             return fields
         if "new-authority" in fields or "certificate" in fields:
@@ -279,7 +279,7 @@ class Kube:
         return plain
 
     def _with_new_key(self, fields: dict[str, Any]) -> dict[str, Any]:
-        """The fields of a Secret of `relays/objects.py`."""
+        """The fields of a Secret of `traffic/relays/objects.py`."""
         from portkey_migrate.systems.kube import certificates
 
         if fields.pop("new-authority", False):

@@ -11,9 +11,9 @@ from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Protocol
 
-from portkey_migrate.errors import Unreachable
-from portkey_migrate.model.kind_names import BARE_KINDS, group_and_kind
-from portkey_migrate.systems.kube.kinds import Kind, kind_of
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model.kind_names import BARE_KINDS, group_and_kind
+from portkey_migrate.systems.kube.kube_kinds import Kind, kind_of
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.http_client import ApiReply

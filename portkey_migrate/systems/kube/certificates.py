@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from portkey_migrate.errors import SendRefused
+from portkey_migrate.core.errors import SendRefused
 
 #: A migration has no known end, and a node without a battery starts with a wrong clock. The second date means "never" (RFC 5280, 4.1.2.5).
 _VALID_FROM, _VALID_UNTIL = datetime(1970, 1, 2, tzinfo=UTC), datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from portkey_migrate.cluster.names import LEASE
+from portkey_migrate.core.cluster.names import LEASE
 from portkey_migrate.systems.kube import journal_secrets
-from portkey_migrate.systems.kube.kinds import kind_of
+from portkey_migrate.systems.kube.kube_kinds import kind_of
 
 NAME = "portkey-migrate"
 ALL_KINDS = "*"

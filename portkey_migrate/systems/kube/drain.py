@@ -12,9 +12,9 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
-from portkey_migrate.cluster.drained_pods import budgets_of, has_to_move, is_blocked, name_of, waits_for_replacement
-from portkey_migrate.errors import Conflict
-from portkey_migrate.model import Change, Observation
+from portkey_migrate.core.cluster.drained_pods import budgets_of, has_to_move, is_blocked, name_of, waits_for_replacement
+from portkey_migrate.core.errors import Conflict
+from portkey_migrate.core.model import Change, Observation
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.reader import Reader

@@ -28,8 +28,8 @@ from urllib3.connectionpool import HTTPConnectionPool, HTTPSConnectionPool
 from urllib3.util.ssl_match_hostname import CertificateError
 
 from portkey_migrate import __version__
-from portkey_migrate.errors import NoKubeconfig
-from portkey_migrate.ports import Clock, Transport
+from portkey_migrate.core.errors import NoKubeconfig
+from portkey_migrate.core.ports import Clock, Transport
 from portkey_migrate.systems.kube.access import Access
 from portkey_migrate.systems.local import log
 

@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.cluster.names import JOURNAL_SECRET, OWN_NAMESPACE
-from portkey_migrate.errors import Conflict, NoReply, SendRefused
+from portkey_migrate.core.cluster.names import JOURNAL_SECRET, OWN_NAMESPACE
+from portkey_migrate.core.errors import Conflict, NoReply, SendRefused
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, RequestFailed
-from portkey_migrate.systems.kube.kinds import url
+from portkey_migrate.systems.kube.kube_kinds import url
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.api import Kube

@@ -6,12 +6,12 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.cluster.workloads import LAST_RUN
-from portkey_migrate.model import Change, unflatten
+from portkey_migrate.core.cluster.workloads import LAST_RUN
+from portkey_migrate.core.model import Change, unflatten
+from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.kube import operation
-from portkey_migrate.systems.kube.delete_command import delete_command, look_up_kind
-from portkey_migrate.systems.kube.kinds import Kind, kind_of
-from portkey_migrate.text.quoting import shell_line
+from portkey_migrate.systems.kube.kube_delete_command import delete_command, look_up_kind
+from portkey_migrate.systems.kube.kube_kinds import Kind, kind_of
 
 Commands = list[list[str]]
 

@@ -14,14 +14,14 @@ from email.utils import parsedate_to_datetime
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.cluster.names import LEASE, OWN_NAMESPACE
-from portkey_migrate.errors import Conflict, NoReply, SendRefused
+from portkey_migrate.core.cluster.names import LEASE, OWN_NAMESPACE
+from portkey_migrate.core.errors import Conflict, NoReply, SendRefused
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, RequestFailed
 from portkey_migrate.systems.kube.journal_secrets import parse_position, position_text
-from portkey_migrate.systems.kube.kinds import url
+from portkey_migrate.systems.kube.kube_kinds import url
 
 if TYPE_CHECKING:
-    from portkey_migrate.ports import Clock
+    from portkey_migrate.core.ports import Clock
     from portkey_migrate.systems.kube.api import Kube
 
 DURATION = 45  # seconds after its last renewal in which a Lease is held

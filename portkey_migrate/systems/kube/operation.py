@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from portkey_migrate.model import Change, unflatten, value_at
+from portkey_migrate.core.model import Change, unflatten, value_at
 
 _TAG = "pm"
 _OPERATION_FIELDS = ("tag", "queued", "resources", "prune", "revision")

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 
-from portkey_migrate.ports import Transport
+from portkey_migrate.core.ports import Transport
 from portkey_migrate.systems.kube.access import Access
 from portkey_migrate.systems.kube.catalog import Catalog, Server
 from portkey_migrate.systems.kube.http_client import ApiReply, HttpClient
-from portkey_migrate.systems.kube.kinds import Kind
+from portkey_migrate.systems.kube.kube_kinds import Kind
 from portkey_migrate.systems.settings import KubeContext
 
 

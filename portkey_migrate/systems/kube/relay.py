@@ -10,13 +10,13 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.cluster.context import is_finished
-from portkey_migrate.cluster.names import MARK, MARK_FIELD
-from portkey_migrate.cluster.relay_names import RELAY_LABEL, RELAY_STATE_LABEL
-from portkey_migrate.errors import Conflict
-from portkey_migrate.model import Change, Observation, Ref, unflatten, value_at
-from portkey_migrate.model.relays import ACTIVE
-from portkey_migrate.text.quoting import shell_line
+from portkey_migrate.core.cluster.cluster_relay_names import RELAY_LABEL, RELAY_STATE_LABEL
+from portkey_migrate.core.cluster.context import is_finished
+from portkey_migrate.core.cluster.names import MARK, MARK_FIELD
+from portkey_migrate.core.errors import Conflict
+from portkey_migrate.core.model import Change, Observation, Ref, unflatten, value_at
+from portkey_migrate.core.model.relays import ACTIVE
+from portkey_migrate.core.text import shell_line
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.reader import Reader

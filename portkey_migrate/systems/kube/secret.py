@@ -12,7 +12,7 @@ import hmac
 from collections.abc import Mapping
 from typing import Any
 
-from portkey_migrate.errors import SendRefused
+from portkey_migrate.core.errors import SendRefused
 
 _PREFIX = "hmac:"
 #: `kubectl apply` stores the complete object in this annotation, with its values.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.model.answers import Certificate
+from portkey_migrate.core.model.answers import Certificate
 
 
 def details_of(der: bytes) -> Certificate | None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from portkey_migrate.errors import Usage
-from portkey_migrate.text.quoting import shell_line, shell_word
+from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.text import shell_line, shell_word
 
 
 def require_private(path: Path) -> None:

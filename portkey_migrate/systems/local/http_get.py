@@ -15,8 +15,8 @@ from contextlib import ExitStack, suppress
 from urllib.parse import quote, urlsplit
 
 from portkey_migrate import __version__
-from portkey_migrate.model.answers import CLOSED, GREETS, WAITS
-from portkey_migrate.ports import HttpReply, PortReply
+from portkey_migrate.core.model.answers import CLOSED, GREETS, WAITS
+from portkey_migrate.core.ports import HttpReply, PortReply
 from portkey_migrate.systems.local.certificate_details import details_of
 
 _MAX_BODY = 65536

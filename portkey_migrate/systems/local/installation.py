@@ -11,7 +11,7 @@ from importlib import metadata
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-from portkey_migrate.text.quoting import shell_line
+from portkey_migrate.core.text import shell_line
 
 #: Always both, because pipx and uv replace the environment, and with it the extras that it had.
 _EXTRAS = "[serve,notify]"

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, MutableMapping
 from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any, TextIO
 
-from portkey_migrate.ports import Clock
+from portkey_migrate.core.ports import Clock
 
 _loggers: list[Any] = []
 

@@ -16,8 +16,8 @@ from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from typing import IO, Any
 
-from portkey_migrate.ports import NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT, Attended, CommandResult, HttpReply, PortReply
-from portkey_migrate.systems.local import attended_process, http_get
+from portkey_migrate.core.ports import NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT, Attended, CommandResult, HttpReply, PortReply
+from portkey_migrate.systems.local import http_get, local_attended_process
 
 
 class RealClock:
@@ -89,7 +89,7 @@ class RealRun:
     ) -> CommandResult:
         """Runs a command without a shell. A timeout kills its process group, because an `rbd` that still runs keeps the image open."""
         if attended is not None:
-            return attended_process.run(argv, timeout, attended)
+            return local_attended_process.run(argv, timeout, attended)
         try:
             # A new session, so that Ctrl-C does not interrupt an rbd command. Not in the current folder, which can be a cloned repository:
             # Ceph's commands would read a ceph.conf there (docs.ceph.com/en/latest/rados/configuration/ceph-conf).

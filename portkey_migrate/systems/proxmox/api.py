@@ -15,9 +15,9 @@ import builtins
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.errors import Conflict, SendRefused, UnknownName, Unreachable
-from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.ports import Clock, Transport
+from portkey_migrate.core.errors import Conflict, SendRefused, UnknownName, Unreachable
+from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.core.ports import Clock, Transport
 from portkey_migrate.systems.proxmox import is_success, questions
 from portkey_migrate.systems.proxmox import vm_configuration as configuration
 from portkey_migrate.systems.proxmox.http_client import DoesNotExist, HttpClient

@@ -17,9 +17,9 @@ import requests
 from requests.adapters import HTTPAdapter
 
 from portkey_migrate import __version__
-from portkey_migrate.errors import Conflict, NoReply, SendRefused, Unreachable, Usage
-from portkey_migrate.model import Ref
-from portkey_migrate.ports import Clock, Transport
+from portkey_migrate.core.errors import Conflict, NoReply, SendRefused, Unreachable, Usage
+from portkey_migrate.core.model import Ref
+from portkey_migrate.core.ports import Clock, Transport
 from portkey_migrate.systems.kube.http_client import CONNECT, pool_over
 from portkey_migrate.systems.local import log
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol
 
-from portkey_migrate.errors import UnknownName, Unreachable
-from portkey_migrate.systems.proxmox import guest_agent
+from portkey_migrate.core.errors import UnknownName, Unreachable
+from portkey_migrate.systems.proxmox import proxmox_guest_agent
 from portkey_migrate.systems.proxmox import vm_configuration as configuration
 from portkey_migrate.systems.proxmox.http_client import DoesNotExist
 
 if TYPE_CHECKING:
-    from portkey_migrate.ports import Clock
+    from portkey_migrate.core.ports import Clock
     from portkey_migrate.systems.proxmox.http_client import HttpClient
 
 
@@ -106,7 +106,7 @@ def run(proxmox: Proxmox, *, vm: int | str, line: str, token: str, timeout: floa
     found = proxmox.vm(str(vm))
     if found is None:
         raise Unreachable(f"VM {vm} does not exist")
-    return guest_agent.run(proxmox.http, proxmox.clock, found, line, token, timeout)
+    return proxmox_guest_agent.run(proxmox.http, proxmox.clock, found, line, token, timeout)
 
 
 _QUESTIONS: Mapping[str, Callable[..., Mapping[str, Any]]] = {

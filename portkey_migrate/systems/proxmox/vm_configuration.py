@@ -9,8 +9,8 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from portkey_migrate.errors import UnknownName
-from portkey_migrate.model import Change, Fields, Observation, split_path
+from portkey_migrate.core.errors import UnknownName
+from portkey_migrate.core.model import Change, Fields, Observation, split_path
 
 _DRIVE = re.compile(r"(?:ide|sata|scsi|virtio)\d+")
 EFI_DISK = "efidisk0"

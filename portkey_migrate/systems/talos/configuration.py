@@ -13,8 +13,8 @@ from ipaddress import ip_network
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.model import Node, Plan, value_at
-from portkey_migrate.model.hardware import Hardware
+from portkey_migrate.core.model import Node, Plan, value_at
+from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.systems.talos import network
 from portkey_migrate.systems.talos.documents import documents_in, sets_time
 

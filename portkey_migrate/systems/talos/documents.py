@@ -7,7 +7,7 @@ from typing import Any
 
 import yaml
 
-from portkey_migrate.model import Node, Plan, value_at
+from portkey_migrate.core.model import Node, Plan, value_at
 
 
 def documents(text: str) -> list[dict[str, Any]]:

@@ -11,11 +11,11 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.errors import Blocked
-from portkey_migrate.model import Node, value_at
-from portkey_migrate.model.hardware import Disk, Hardware
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Node, value_at
+from portkey_migrate.core.model.hardware import Disk, Hardware
+from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.talos.documents import documents_in
-from portkey_migrate.text.quoting import shell_line
 
 _BY_ID = "/dev/disk/by-id/"
 

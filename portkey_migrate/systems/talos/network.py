@@ -8,8 +8,8 @@ from ipaddress import ip_interface, ip_network
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.model import Node, Plan, value_at
-from portkey_migrate.model.hardware import Hardware, Link
+from portkey_migrate.core.model import Node, Plan, value_at
+from portkey_migrate.core.model.hardware import Hardware, Link
 from portkey_migrate.systems.talos.documents import documents_in
 
 _K3S_PODS = "10.42.0.0/16"

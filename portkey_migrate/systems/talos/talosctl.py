@@ -15,16 +15,16 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from portkey_migrate.errors import Blocked, SendRefused, Unreachable, Usage
-from portkey_migrate.model import Plan, value_at
-from portkey_migrate.model.talos_settings import minor
-from portkey_migrate.ports import NOT_FOUND, CommandResult, RunCommand
+from portkey_migrate.core.errors import Blocked, SendRefused, Unreachable, Usage
+from portkey_migrate.core.model import Plan, value_at
+from portkey_migrate.core.model.talos_settings import minor
+from portkey_migrate.core.ports import NOT_FOUND, CommandResult, RunCommand
+from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.k3s.hardware import is_boot_medium, is_disk
-from portkey_migrate.systems.talos import output, virtual_address
+from portkey_migrate.systems.talos import talos_output, talos_virtual_address
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.documents import documents_in
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
-from portkey_migrate.text.quoting import shell_line
 
 SECRETS, TALOSCONFIG = "secrets.yaml", "talosconfig"
 READ, WRITE = 15.0, 60.0  # seconds
@@ -59,7 +59,7 @@ class Talosctl:
             if ran.code == NOT_FOUND:
                 why = f"install talosctl {self.talos}: https://docs.siderolabs.com/talos/v1.12/getting-started/talosctl"
                 raise Usage(f"{self.words[0]} is not installed", why=why, hint="talosctl version --client")
-            self._version = output.version(ran.stdout)
+            self._version = talos_output.version(ran.stdout)
         return self._version
 
     def access(self, address: str) -> list[str]:
@@ -84,7 +84,7 @@ class Talosctl:
         arguments = ["gen", "config", self._plan.name, f"https://{vip}:6443", "--with-secrets", str(self._files.file(SECRETS))]
         ran = self.run([*arguments, "--talos-version", self.talos, "--output-types", "talosconfig", "--output", "-"], WRITE)
         if ran.code:
-            raise Unreachable("the credentials for Talos cannot be made", why=output.error_line(ran))
+            raise Unreachable("the credentials for Talos cannot be made", why=talos_output.error_line(ran))
         with suppress(FileExistsError):  # another command has just made them
             self._files.create(TALOSCONFIG, ran.stdout)
 
@@ -100,7 +100,7 @@ class Talosctl:
         secrets = str(self._files.file(SECRETS)) if self._files.digest(SECRETS) else ""
         ran = self.run(setup.arguments(secrets), WRITE, setup.patch())
         if ran.code:
-            raise SendRefused(ran.code, "talosctl", output.error_line(ran))
+            raise SendRefused(ran.code, "talosctl", talos_output.error_line(ran))
         return ran.stdout
 
     def validate(self, setup: Setup) -> dict[str, Any]:
@@ -109,28 +109,31 @@ class Talosctl:
         except SendRefused as error:
             return {"valid": False, "reason": error.message}
         ran = self.run(["validate", "--config", "/dev/stdin", "--mode", "metal"], WRITE, configuration)
-        return {"valid": ran.code == 0, "reason": output.error_line(ran) if ran.code else ""}
+        return {"valid": ran.code == 0, "reason": talos_output.error_line(ran) if ran.code else ""}
 
     def running_configuration(self, address: str) -> list[Mapping[str, Any]]:
         """The documents that a machine runs with. They contain its secrets, so no error quotes them."""
         answer = self._read(["get", "machineconfig", "v1alpha1", *self.access(address), "--output", "json"], f"the configuration of {address}")
         try:
             return [
-                document for found in output.resources(answer) for document in yaml.safe_load_all(str(found["spec"])) if isinstance(document, dict)
+                document
+                for found in talos_output.resources(answer)
+                for document in yaml.safe_load_all(str(found["spec"]))
+                if isinstance(document, dict)
             ]
         except (yaml.YAMLError, KeyError):
             raise Unreachable(f"the configuration of {address} cannot be read", why="talosctl has printed something else") from None
 
     def virtual_address_patch(self, address: str, virtual: str) -> str:
-        link = virtual_address.link_of_first_address(self.running_configuration(address))
+        link = talos_virtual_address.link_of_first_address(self.running_configuration(address))
         if not link:
             found = (resource["spec"] for resource in self._resources("addresses", address, self.access(address)))
             link = next((str(spec["linkName"]) for spec in found if str(spec.get("address")).startswith(f"{address}/")), "")
-        return virtual_address.patch(virtual, link)
+        return talos_virtual_address.patch(virtual, link)
 
     def try_virtual_address(self, address: str, virtual: str) -> dict[str, Any]:
-        ran = self.run([*virtual_address.PATCH, "--dry-run", *self.access(address)], WRITE, self.virtual_address_patch(address, virtual))
-        return {"refusal": output.error_line(ran) if ran.code and _PANIC_IN_DIFFERENCE not in ran.stderr else ""}
+        ran = self.run([*talos_virtual_address.PATCH, "--dry-run", *self.access(address)], WRITE, self.virtual_address_patch(address, virtual))
+        return {"refusal": talos_output.error_line(ran) if ran.code and _PANIC_IN_DIFFERENCE not in ran.stderr else ""}
 
     def secrets_version(self, address: str) -> dict[str, Any]:
         found = self._resources("secretstatuses", address, self.access(address))
@@ -144,7 +147,7 @@ class Talosctl:
         for configured in (True, False):
             access = self.access(address) if configured else ["--insecure", "--nodes", address]
             ran = self.run(["get", "machinestatus", *access, "--output", "json"])
-            found = next(iter(output.resources(ran.stdout)), None) if ran.code == 0 else None
+            found = next(iter(talos_output.resources(ran.stdout)), None) if ran.code == 0 else None
             if found is not None:
                 return {"stage": value_at(found, "spec.stage"), "ready": value_at(found, "spec.status.ready") is True, "configured": configured}
             errors.append(ran.stderr)
@@ -188,14 +191,14 @@ class Talosctl:
         return {"disk": next((str(value_at(one, "spec.diskID")) for one in found), "")}
 
     def members(self, address: str) -> dict[str, Any]:
-        rows = output.table(self._read(["etcd", "members", *self.access(address)], f"the etcd members of {address}"))
+        rows = talos_output.table(self._read(["etcd", "members", *self.access(address)], f"the etcd members of {address}"))
         return {"members": [_member(row) for row in rows]}
 
     def discovered(self, address: str) -> dict[str, Any]:
         return {"names": [value_at(member, "spec.hostname") for member in self._resources("members", address, self.access(address))]}
 
     def etcd_service(self, address: str) -> dict[str, Any]:
-        rows = output.table(self._read(["service", *self.access(address)], f"the services of {address}"))
+        rows = talos_output.table(self._read(["service", *self.access(address)], f"the services of {address}"))
         etcd = next((row for row in rows if row["SERVICE"] == "etcd"), {})
         return {"state": etcd.get("STATE", "unknown"), "event": etcd.get("LAST EVENT", "")}
 
@@ -203,19 +206,19 @@ class Talosctl:
         """`talosctl bootstrap` refuses a machine by the same folder. Unlike the members, it can be read while etcd restarts."""
         ran = self.run(["list", _ETCD_DATA, *self.access(address)])
         if ran.code and "no such file or directory" not in ran.stderr:
-            raise Unreachable(f"{_ETCD_DATA} on {address} cannot be read", why=output.error_line(ran))
-        return any(one.get("NAME", "") not in ("", ".") for one in output.table(ran.stdout))
+            raise Unreachable(f"{_ETCD_DATA} on {address} cannot be read", why=talos_output.error_line(ran))
+        return any(one.get("NAME", "") not in ("", ".") for one in talos_output.table(ran.stdout))
 
     def _maintenance(self, kind: str, address: str) -> Sequence[Mapping[str, Any]]:
         return self._resources(kind, address, ["--insecure", "--nodes", address])
 
     def _resources(self, kind: str, address: str, access: Sequence[str]) -> Sequence[Mapping[str, Any]]:
-        return [*output.resources(self._read(["get", kind, *access, "--output", "json"], f"{kind} of {address}"))]
+        return [*talos_output.resources(self._read(["get", kind, *access, "--output", "json"], f"{kind} of {address}"))]
 
     def _read(self, arguments: Sequence[str], what: str) -> str:
         ran = self.run(arguments)
         if ran.code:
-            raise Unreachable(f"{what} cannot be read", why=output.error_line(ran))
+            raise Unreachable(f"{what} cannot be read", why=talos_output.error_line(ran))
         return ran.stdout
 
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.apps import fence_policy
-from portkey_migrate.cluster.names import MADE_BY, WITHOUT_HELPER_PODS, fence_label, fence_policy_name
-from portkey_migrate.model import AppInventory, Member, Volume, unflatten
+from portkey_migrate.core.cluster.names import MADE_BY, WITHOUT_HELPER_PODS, fence_label, fence_policy_name
+from portkey_migrate.core.model import AppInventory, Member, Volume, unflatten
 
 POLICIES = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies"
 BINDINGS = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings"

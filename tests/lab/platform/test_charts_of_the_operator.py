@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 import yaml
 
+from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.lab.connection import kubeconfig
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Writer
-from portkey_migrate.session import load_plan
 from tests.lab.platform.conftest import Cluster
 
 CERT_MANAGER = "https://github.com/cert-manager/cert-manager/releases/download/v1.19.3/cert-manager.crds.yaml"

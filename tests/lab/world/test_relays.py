@@ -6,12 +6,12 @@ import pickle
 
 import pytest
 
+from portkey_migrate.core.model import unflatten
+from portkey_migrate.core.model.relays import ACTIVE, Relay, RelayPort
 from portkey_migrate.lab.machines.nodes import freeze, thaw
 from portkey_migrate.lab.verdict.fingerprint import differences
 from portkey_migrate.lab.verdict.judge import users, verdict
-from portkey_migrate.model import unflatten
-from portkey_migrate.model.relays import ACTIVE, Relay, RelayPort
-from portkey_migrate.relays import objects
+from portkey_migrate.traffic.relays import objects
 
 APP, ENTRANCE = "speedtest", "pm-entrance"
 

@@ -1,0 +1,73 @@
+"""Generates docs/state-machines.md: `python -m docs.generators.state_machines_page > docs/state-machines.md`."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+
+from portkey_migrate.commands.cli import task_checks
+from portkey_migrate.commands.report.report_mermaid import state_diagram
+from portkey_migrate.moves import kinds_init, methods
+from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, Lifecycle
+from portkey_migrate.moves.state_machines.triggers import FIRED_BY
+
+_HEAD = """# The state machines
+
+Generated from `portkey_migrate/moves/state_machines/` by `make docs`. Do not edit this page.
+
+A subject changes its state only by a trigger. A trigger runs the guards on its arrow, records the transition with its rollback, runs the steps,
+and commits the new state, in this order. `migrate graph app NAME` draws the machine of one subject.
+
+A guard is a [rule](#rules) of the engine or a [check](checks.md) of the clusters. The rules run first, and a refusal names each one that fails.
+If none does, all checks run, and each result is shown and recorded. Otherwise the command says which guards it has left out.
+`migrate preflight KIND NAME` runs the rules and the checks of the next transition, whichever of them fail.
+
+- A check that is only for a product or a kind of data is left out where it does not apply.
+- If a method skips states, its arrow has the guards of all arrows that it replaces.
+- No check runs on an arrow that leaves a state in which users are down. The checks that are needed then are steps of the recipe.
+- Each task has other checks, so they are steps of its recipe. The diagram has them in a note. A task with `check:` runs the one that it names.
+- An interrupted transition runs its checks again, unless it has begun to change something after its last confirmation. An interrupted rollback
+  continues without guards."""
+
+
+def _machines(kind: str) -> Iterator[str]:
+    """The usual machine of a kind, and each other one that a method or a strategy has."""
+    usual = kinds_init.lifecycle(kind, "")
+    others: dict[Lifecycle, list[str]] = {}
+    for method in methods.METHODS.values():
+        if method.kind == kind and (life := kinds_init.lifecycle(kind, method.name)) != usual:
+            others.setdefault(life, []).append(f"`{method.name}`")
+    yield f"## {kind}\n\n{_machine(kind, usual)}"
+    for life, names in others.items():
+        yield f"### With {', '.join(names)}\n\n{_machine(kind, life)}"
+    for name, life in kinds_init.by_name(kind).by_method.items():
+        yield f"### With the method `{name}`\n\n{_machine(kind, life)}"
+    for strategy, life in kinds_init.by_name(kind).by_strategy.items():
+        yield f"### With the strategy `{strategy}`\n\n{_machine(kind, life)}"
+
+
+def _machine(kind: str, life: Lifecycle) -> str:
+    used = {state for arrow in life.arrows if arrow.trigger == ADVANCE for state in (*arrow.sources, arrow.dest)}
+    diagram = f"```mermaid\n{state_diagram(kind, life.of(used), among_steps=task_checks.of_kind(kind))}\n```"
+    staying = [f"`{arrow.trigger}` ({', '.join(arrow.guards)})" for arrow in life.arrows if not arrow.dest]
+    return diagram + (f"\n\nWithout a change of state: {'; '.join(staying)}." if staying else "")
+
+
+def page() -> str:
+    lifecycles = [kinds_init.lifecycle(kind, method) for kind in kinds_init.KINDS for method in ("", *methods.METHODS)]
+    lifecycles += [life for kind in kinds_init.KINDS.values() for life in kind.by_strategy.values()]
+    rules = sorted({rule for life in lifecycles for arrow in life.arrows for rule in arrow.rules})
+    trigger_rows = "".join(f"\n| `{trigger}` | {fired_by} |" for trigger, fired_by in FIRED_BY.items())
+    rule_rows = "".join(f"\n| `{rule.name}` | {rule.meaning} | {'yes' if rule.only_if_clear else ''} |" for rule in rules)
+    parts = [
+        _HEAD,
+        *(machine for kind in kinds_init.KINDS for machine in _machines(kind)),
+        f"## Triggers\n\n| trigger | fired by |\n|---|---|{trigger_rows}",
+        "## Rules\n\nA rule that connects to the clusters or asks the operator is left out after another one has refused.",
+        f"| rule | condition | connects or asks |\n|---|---|---|{rule_rows}",
+    ]
+    return "\n\n".join(parts) + "\n"
+
+
+if __name__ == "__main__":
+    sys.stdout.write(page())

@@ -1,0 +1,215 @@
+"""Proposes which workloads form an app, in the way that their owner has deployed them. `migrate init` writes the result into the plan."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from typing import TypeVar
+
+from portkey_migrate.apps.assignment.deployers import Deployers
+from portkey_migrate.apps.assignment.discovery_object_index import (
+    CLAIM,
+    CONTROLLERS,
+    ObjectIndex,
+    has_prefix,
+    is_common_namespace,
+    labels_of,
+    prefixes,
+)
+from portkey_migrate.apps.assignment.platform_parts import image_name
+from portkey_migrate.apps.assignment.references import References
+from portkey_migrate.apps.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
+from portkey_migrate.apps.nodes.machine_data import data_folders
+from portkey_migrate.apps.storage.ways import Ways
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.ways import REMOUNT
+from portkey_migrate.core.plan.secrets import is_secret_key
+
+#: The images of servers that keep data for an app.
+_STORES = re.compile(
+    r"postgres(ql)?|postgis|pgvect.*|.*vectorchord|.*pgvecto.rs|timescaledb.*|mariadb|mysql(-server)?|mongo(db)?|redis(-stack-server)?|valkey|"
+    r"dragonfly|keydb|memcached|minio|elasticsearch|opensearch|meilisearch|typesense|rabbitmq|clickhouse-server|couchdb|influxdb"
+)
+#: Words in the name or the image of a container that serves such a server.
+_BESIDE_A_STORE = re.compile(r"exporter|metrics|sentinel|backup|sidecar|agent|bouncer|logs?\b")
+_PART_OF, _NAME = "app.kubernetes.io/part-of", "app.kubernetes.io/name"
+_NAME_LENGTH = 63
+_Place = TypeVar("_Place", bound=Hashable)
+
+
+class Grouping:
+    """Joins workloads to groups. Each rule joins the groups that the rules before it have left."""
+
+    def __init__(self, index: ObjectIndex, references: References, deployers: Deployers, platform: Collection[ObjectKey]) -> None:
+        self._index, self._references, self._deployers, self._platform = index, references, deployers, platform
+        self._ways = Ways(index)
+        # The members of a group share one list. A Pod without an owner cannot be started again, so it would only refuse its app.
+        self._groups = {key: [key] for key in index.workloads if key not in platform and key.kind != "Pod"}
+        self._in_namespace = _collect((key.namespace, key) for key in index.workloads if key.kind != "Pod")
+        self._sources = {key: deployers.source_of(key) for key in index.workloads}
+        self._names: dict[ObjectKey, str] = {}  # of the Kustomization or Application that holds only this app; "": it says nothing
+        self._routes = {key: self._routes_of(key) for key in self._groups}
+
+    def apps(self) -> dict[str, list[ObjectKey]]:
+        """The workloads of each app, by a name that is valid in a plan."""
+        self._join_by((self._deployers.installation_of(key), key) for key in self._groups)
+        self._join_by((place, key) for key in self._groups for place in (*self._data(key), *self._ways_in(key)))
+        self._join_stores()
+        self._join_labels()
+        self._join_sources()
+        self._join_namespaces()
+        self._join_stores()
+        groups = self._groups_of(self._groups)
+        names = [self._name(group) for group in groups]
+        counts, apps = Counter(names), dict[str, list[ObjectKey]]()
+        for name, group in zip(names, groups, strict=True):
+            wanted = unique = _valid(f"{name}-{group[0].namespace}") if counts[name] > 1 and name != group[0].namespace else name
+            number = 1
+            while unique in apps:
+                number += 1
+                unique = f"{wanted[: _NAME_LENGTH - 6].rstrip('-')}-{number}"
+            apps[unique] = sorted(group)
+        return dict(sorted(apps.items()))
+
+    def _join(self, keys: Iterable[ObjectKey]) -> None:
+        groups = sorted(self._groups_of(keys), key=len, reverse=True)
+        for group in groups[1:]:
+            groups[0].extend(group)
+            self._groups.update(dict.fromkeys(group, groups[0]))
+
+    def _join_by(self, pairs: Iterable[tuple[Hashable, ObjectKey]]) -> None:
+        for keys in _collect(pairs).values():
+            self._join(keys)
+
+    def _groups_of(self, keys: Iterable[ObjectKey]) -> list[list[ObjectKey]]:
+        return list({id(self._groups[key]): self._groups[key] for key in keys}.values())
+
+    # ---- what has to move together ----
+
+    def _data(self, key: ObjectKey) -> Iterator[Hashable]:
+        """The data of a workload that only one cluster can have at a time. Both can mount a share, unless it is copied because K3s serves it."""
+        for claim in self._references.companions[key]:
+            volumes = [self._index.objects[other] for other in self._references.companions[claim] if other.kind == "PersistentVolume"]
+            is_share = any(self._ways.best(volume) == REMOUNT for volume in volumes)
+            if claim.kind == CLAIM and not is_share:
+                yield claim
+        yield from (("folder", key.namespace, folder) for pods in self._index.workloads[key] for folder in data_folders(pods.spec))
+
+    def _ways_in(self, key: ObjectKey) -> Iterator[Hashable]:
+        """The Services, routes and hosts of a workload. Workloads behind the same one are parts of one app."""
+        yield from (service for service in self._references.companions[key] if service.kind == "Service")
+        for route in self._routes[key]:
+            yield route
+            yield from (("host", key.namespace, rule.host) for rule in rules_of(route, self._index.objects) if ANY_HOST not in rule.host)
+
+    def _routes_of(self, key: ObjectKey) -> list[ObjectKey]:
+        companions = self._references.companions
+        services = (service for service in companions[key] if service.kind == "Service")
+        return [route for service in services for route in companions[service] if route.kind in ROUTE_KINDS and route.namespace == key.namespace]
+
+    # ---- an app's own database ----
+
+    def _is_store(self, key: ObjectKey) -> bool:
+        """Whether a workload is a database or a cache. An app that has one in its own Pod is not."""
+        containers = [container for pods in self._index.workloads[key] for container in pods.spec["containers"]]
+        programs = [(container.get("name"), image_name(str(container.get("image", ""))).rpartition("/")[2]) for container in containers]
+        others = [f"{name} {image}" for name, image in programs if not _STORES.fullmatch(image)]
+        is_operated = key.kind not in CONTROLLERS  # an operator adds containers of its own
+        return key.kind != "CronJob" and len(others) < len(programs) and (is_operated or all(map(_BESIDE_A_STORE.search, others)))
+
+    def _join_stores(self) -> None:
+        """Joins a database or a cache with its only user. One that several apps use is an app of its own."""
+        groups = self._groups_of(self._groups)
+        stores = [group for group in groups if all(map(self._is_store, group))]
+        in_store = {key for group in stores for key in group}
+        others = [key for key in self._groups if key not in in_store]
+        users = _collect((used, key) for key in others for used in (*self._references.calls_of(key), *self._references.companions[key]))
+        named = _collect(((key.namespace, name), key) for key in others for name in (key.name, self._name(self._groups[key], key)))
+        neighbours = {place: self._groups_of(keys) for place, keys in _collect((key.namespace, key) for key in others).items()}
+        for store in stores:
+            namespace = store[0].namespace
+            offered = (used for key in store for used in self._references.companions[key] if used.kind == "Service" or used in self._index.owners)
+            callers = self._groups_of(key for used in offered for key in users.get(used, ()))
+            namesakes = self._groups_of(next((named[namespace, name] for name in prefixes(store[0].name) if (namespace, name) in named), ()))
+            is_public = any(self._routes[key] for key in store)
+            candidates = callers or namesakes or ([] if is_common_namespace(namespace) else neighbours.get(namespace, []))
+            if len(candidates) == 1 and candidates[0][0].namespace == namespace and (not is_public or self._shares_a_word(store, candidates[0])):
+                self._join([store[0], candidates[0][0]])
+
+    @staticmethod
+    def _shares_a_word(store: Sequence[ObjectKey], group: Sequence[ObjectKey]) -> bool:
+        return any(store[0].name.partition("-")[0] in key.name.split("-") for key in group)
+
+    # ---- what holds one app, and not a collection of apps ----
+
+    def _join_labels(self) -> None:
+        """Joins what is part of the same thing by its labels. Some owners give all their apps one such label."""
+        loose = [key for key in self._groups if self._deployers.installation_of(key) == key]
+        labelled = ((labels_of(self._index.objects[key]), key) for key in loose)
+        names = ((labels.get(_PART_OF) or (None if self._is_store(key) else labels.get(_NAME)), key) for labels, key in labelled)
+        for (_, name), keys in _collect(((key.namespace, name), key) for name, key in names if name).items():
+            groups = self._groups_of(keys)
+            if self._serves_one_app(groups, [group for group in groups if any(has_prefix(key.name, name) for key in group)]):
+                self._join(keys)
+
+    def _join_sources(self) -> None:
+        for source, keys in _collect((source, key) for key, source in self._sources.items() if source and key.kind != "Pod").items():
+            own = [key for key in keys if key in self._groups]
+            if not own or len({key.namespace for key in keys}) > 1:
+                continue
+            groups, words = self._groups_of(own), source.name.split("-")
+            named = [group for group in groups if any(key.name.partition("-")[0] in words for key in group)]
+            is_namespace = own[0].namespace in source.name and len(own) == len(keys) and not is_common_namespace(own[0].namespace)
+            if len(groups) == 1 or ((named or is_namespace) and self._serves_one_app(groups, named)):
+                self._join(own)
+                self._names.update(dict.fromkeys(own, source.name if named or is_namespace else ""))
+
+    def _join_namespaces(self) -> None:
+        """Joins what was applied to a namespace by hand, or by a Kustomization or an Application for many apps."""
+        for namespace, keys in self._in_namespace.items():
+            if is_common_namespace(namespace) or any(key in self._platform for key in keys):
+                continue
+            named = [group for group in self._groups_of(keys) if any(has_prefix(key.name, namespace) for key in group)]
+            loose = [key for key in keys if key not in self._names and not self._deployers.release_of(key) and (named or not self._sources[key])]
+            groups = self._groups_of([*loose, *(group[0] for group in named[:1] if loose)])
+            if groups and self._serves_one_app(groups, named):
+                self._join(group[0] for group in groups)
+
+    def _serves_one_app(self, groups: Sequence[Sequence[ObjectKey]], named: Sequence[Sequence[ObjectKey]]) -> bool:
+        """Whether groups look like parts of one app: at most one that is not named after it is public or has a Helm release of its own."""
+        expected = {id(group) for group in named}
+        foreign = [group for group in groups if id(group) not in expected and not all(map(self._is_store, group))]
+        return sum(any(self._is_public(key) or self._deployers.release_of(key) for key in group) for group in foreign) <= 1
+
+    def _is_public(self, key: ObjectKey) -> bool:
+        """Whether clients outside the cluster reach a workload, by a route in any namespace or at an address of its own."""
+        services = [service for service in self._references.companions[key] if service.kind == "Service"]
+        return any(other.kind in ROUTE_KINDS for service in services for other in self._references.companions[service]) or any(
+            value_at(self._index.objects[service], "spec.type") in ("LoadBalancer", "NodePort") for service in services
+        )
+
+    # ---- names ----
+
+    def _name(self, group: Sequence[ObjectKey], only: ObjectKey | None = None) -> str:
+        """What the owner calls a group: its Kustomization or Application, its namespace, its release, or its first workload."""
+        first = only or min(group, key=lambda key: (self._is_store(key), key.kind == "CronJob", not self._routes[key], len(key.name), key))
+        neighbours = self._in_namespace[first.namespace]
+        fills_namespace = len(neighbours) <= len(group) and all(self._groups.get(key) is group for key in neighbours)
+        release = self._deployers.release_of(first)
+        namespace = first.namespace if fills_namespace and not is_common_namespace(first.namespace) else ""
+        return _valid(self._names.get(first) or namespace or (release.name if release else first.name))
+
+
+def _collect(pairs: Iterable[tuple[_Place, ObjectKey]]) -> Mapping[_Place, list[ObjectKey]]:
+    collected: dict[_Place, list[ObjectKey]] = defaultdict(list)
+    for place, key in pairs:
+        collected[place].append(key)
+    return dict(collected)
+
+
+def _valid(name: str) -> str:
+    """A name that can be a key in a plan. `migrate lint` takes the value of a key such as `one-time-secret` for a secret."""
+    valid = re.sub(r"[^a-z0-9]+", "-", name.lower())[:_NAME_LENGTH].strip("-")
+    return _valid(f"{valid[: _NAME_LENGTH - 4]}-app") if is_secret_key(valid) else valid

@@ -1,0 +1,74 @@
+"""The assignment of K3s' objects as a context sees it: read once, and kept until the context is refreshed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from portkey_migrate.apps.assignment.assignment import Assignment, assign
+from portkey_migrate.apps.assignment.discovery_object_index import CLAIM
+from portkey_migrate.apps.assignment.objects import read_cluster
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import App, AppInventory, Cluster, Plan
+from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.text import listed
+
+
+def read_assignment(context: Context, app: App | None = None) -> Assignment:
+    """Where each object of K3s belongs. `app`: one that has to be among the apps, even if the plan does not have it."""
+    plan = context.plan or Plan("", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, "", "")
+    name = "assignment"
+    if app is not None and app.name not in plan.apps:
+        plan, name = replace(plan, apps={**plan.apps, app.name: app}), f"assignment with {app}"
+    return context.remembered(name, lambda: assign(read_cluster(context, "source"), plan, _recorded_objects(context, with_shared=False)))
+
+
+def require_all_kinds(context: Context) -> None:
+    """Raises `Blocked` if K3s has not listed a kind, because an object of it could belong to any app."""
+    unread = read_cluster(context, "source").unread
+    if forbidden := [kind for kind, why in unread.items() if why == "forbidden"]:
+        raise Blocked(f"`migrate` may not list {listed(forbidden)} on K3s", why="apply the roles that `migrate roles` prints")
+    for kind, why in unread.items():
+        fix = "start the program that serves it. Delete its API only if nothing uses it, because a CRD takes its objects with it"
+        raise Blocked(f"K3s does not list {kind}: {why}", why=f"{fix}: kubectl get apiservices,crds")
+
+
+def unassigned_objects(context: Context) -> list[str]:
+    """The workloads, claims and routes that would end with K3s, as the plan can name them. An app has only those with which its move began.
+
+    A forgotten app has given up its claims and routes, but not a workload that has appeared again.
+    """
+    require_all_kinds(context)
+    assignment, recorded = read_assignment(context), _recorded_objects(context)
+    forgotten = {name: frozenset[ObjectKey]() for name in assignment.apps if context.reached(f"app/{name}", "forgotten") and name not in recorded}
+    added = {
+        key
+        for name, keys in {**recorded, **forgotten}.items()
+        for app in [assignment.apps[name]]
+        for key in (*app.workloads, *app.routes, *app.claims)
+        if key not in keys and assignment.is_essential(key) and (name in recorded or key in app.workloads)
+    }
+    return [str(key) for key in sorted({*assignment.unaccounted(), *added})]
+
+
+def _recorded_objects(context: Context, *, with_shared: bool = True) -> Mapping[str, frozenset[ObjectKey]]:
+    """The objects of each app whose move has begun. A move changes references, for example from a route to its Service.
+
+    A shared object would look like the app's own to the apps that have not begun.
+    """
+    begun = (name for name in (context.plan.apps if context.plan is not None else ()) if context.reached(f"app/{name}", "prepared"))
+    inventories = {name: context.recorded(f"app/{name}") for name in begun}
+    return {
+        name: frozenset(_objects_of(inventory)).difference(() if with_shared else map(ObjectKey.parse, inventory.shared))
+        for name, inventory in inventories.items()
+        if isinstance(inventory, AppInventory)
+    }
+
+
+def _objects_of(inventory: AppInventory) -> Iterator[ObjectKey]:
+    """An earlier release has not recorded `owned`."""
+    yield from map(ObjectKey.parse, (*inventory.owned, *inventory.shared))
+    yield from (ObjectKey(member.kind, member.namespace, member.name) for member in inventory.members)
+    yield from (ObjectKey(route.kind, route.namespace, route.name) for route in inventory.routes)
+    yield from (ObjectKey(CLAIM, volume.namespace, volume.claim) for volume in inventory.volumes)

@@ -1,0 +1,302 @@
+"""The fence, which blocks the Pod starts of one app. It is created while `prepared`, and the downtime changes only one value.
+
+It is an admission policy that a label of the namespace switches (facts/kubernetes#admission-policies). Before Kubernetes 1.30, and in moves of
+earlier releases, it is a ResourceQuota of 0 Pods for the whole namespace (facts/kubernetes#quota-of-zero-pods). A workload that cannot start its
+Pods retries at growing intervals. A recipe therefore closes the fence just before a scale to 0, and opens it before a scale up.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import ClassVar, NamedTuple
+
+from portkey_migrate.apps import fence_policy
+from portkey_migrate.apps.fence_policy import BINDING, POLICY, SELECTED_NAMESPACES
+from portkey_migrate.apps.objects.temporary import LABEL
+from portkey_migrate.core.cluster.cluster_relay_names import RELAY_PRIORITY
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import (
+    CLOSED_FENCE,
+    FENCE,
+    FENCE_OFF,
+    FENCE_ON,
+    MADE_BY_FIELD,
+    OPEN_FENCE,
+    WITHOUT_HELPER_PODS,
+    fence_label,
+    fence_policy_name,
+    fence_stamp,
+    is_key,
+    of_app,
+)
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.model.inventory import BY_POLICY, NO_FENCE
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.steps import Step, inventory_of
+
+_POD_LIMIT = "spec.hard.pods"
+_FORBIDDEN = 403
+
+
+class FenceState(NamedTuple):
+    """A fence that does not exist is neither open nor closed."""
+
+    is_open: bool
+    is_closed: bool
+    stamp: int  # the transition in its annotation; 0: it has none
+
+
+@dataclass(frozen=True)
+class Fence(Step):
+    """Blocks new Pods on one side (`on`), or allows them, with a quota."""
+
+    kind: ClassVar[str] = "fence"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
+    side: Side
+    namespace: str
+    on: bool
+    required_checks: tuple[str, ...] = ()
+    own_name: str = ""  # of the app; "": a move of an earlier release
+
+    @property
+    def name(self) -> str:
+        return f"fence-{'on' if self.on else 'off'}:{self.side}/{self.namespace}"
+
+    @property
+    def effect(self) -> str:
+        return f"{'blocks' if self.on else 'allows'}-starts:{self.side}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "ResourceQuota", self.namespace, of_app(FENCE, self.own_name))
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [*super().possible_calls(context), ("create", Ref(self.side, "Pod", self.namespace, ""))]  # the dry run
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        hard = {_POD_LIMIT: FENCE_ON if self.on else FENCE_OFF}
+        return hard if observed.object is not None else {**hard, MADE_BY_FIELD: context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        if context.inventory is None or not context.inventory.has_relays:
+            return {**WITHOUT_HELPER_PODS, **self._stamp(context)}
+        without_relays = {"scopeName": "PriorityClass", "operator": "NotIn", "values": [RELAY_PRIORITY]}
+        scopes = {path: {"matchExpressions": [*scopes["matchExpressions"], without_relays]} for path, scopes in WITHOUT_HELPER_PODS.items()}
+        return {**scopes, **self._stamp(context)}
+
+    @property
+    def _stamp_field(self) -> str:
+        return f"metadata.annotations.{escape_key(fence_stamp(self.side, self.own_name))}"
+
+    def _stamp(self, context: Context) -> Fields:
+        """Closing K3s and opening Talos leave their transition in the object. Their order tells a restore where the data is."""
+        return {self._stamp_field: context.key} if self.own_name and self.on == (self.side == "source") else {}
+
+    def read_state(self, context: Context) -> FenceState:
+        found = context.get(self.ref(context)).object
+        value, key = value_at(found, self._switch), str(value_at(found, self._stamp_field))
+        return FenceState(value in (OPEN_FENCE, FENCE_OFF), value in (CLOSED_FENCE, FENCE_ON), int(key.rpartition("-")[2]) if is_key(key) else 0)
+
+    @property
+    def _switch(self) -> str:
+        """The field that opens and closes it."""
+        return _POD_LIMIT
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        observed = context.get(change.ref)
+        watch = Ref(change.ref.system, "ResourceQuota", change.ref.namespace, "")
+        if change.compare(observed) != "after" or observed.deleting:
+            return not_yet("the ResourceQuota is not updated yet", watch=watch)
+        if change.after is None:
+            return ok("the ResourceQuota is deleted")
+        limit = change.after[_POD_LIMIT]
+        if value_at(observed.object, "status.hard.pods") != limit:
+            return not_yet("the quota is not in effect yet", watch=watch)
+        return self._dry_run(context, {}, f"exceeded quota: {change.ref.name},", closed=limit == FENCE_ON)
+
+    def admits_the_app(self, context: Context) -> bool:
+        """Whether its objects, as they are now, let the app start. It only reads, for `migrate guard`."""
+        return value_at(context.get(self.ref(context)).object, _POD_LIMIT) in (None, FENCE_OFF)
+
+    def _dry_run(self, context: Context, metadata: Fields, refusal: str, *, closed: bool) -> CheckResult:
+        tried = context.ask(self.side, "dry-run-pod", namespace=self.namespace, metadata=metadata)
+        # A missing permission is also a 403. Only the message tells them apart.
+        is_refused, state = tried["status"] == _FORBIDDEN and refusal in tried["message"], "blocked" if closed else "allowed"
+        if is_refused == closed:
+            return ok(f"Pod starts are {state} (checked with a dry run)", limit=FENCE_ON if closed else FENCE_OFF)
+        return not_yet(f"Pod starts are not {state} yet (a dry run returned {tried['status']})")
+
+
+@dataclass(frozen=True)
+class LabelFence(Fence):
+    """Blocks new Pods of the app on one side (`on`), or allows them, with the label by which its policy selects the namespace."""
+
+    kind: ClassVar[str] = "label-fence"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "patch")
+
+    @property
+    def undoes_any_value(self) -> bool:
+        return True  # somebody may have removed the label, which closes the fence
+
+    @property
+    def _switch(self) -> str:
+        return f"metadata.labels.{escape_key(fence_label(self.own_name))}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "Namespace", "", self.namespace)
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """Without the namespace, the change would create it, and its undo would delete it with all that it has by then."""
+        observed = context.get(ref)
+        if observed.object is None and not context.rolling_back:
+            raise Blocked(f"namespace {self.namespace} is not on the {self.side}")
+        return observed
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {self._switch: CLOSED_FENCE if self.on else OPEN_FENCE}
+
+    def sent_only(self, context: Context) -> Fields:
+        return self._stamp(context)
+
+    def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
+        """The stamp of Talos stays as long as its label, because it says that the app has run there."""
+        is_needed = self.side == "target" and not self.on
+        return undo if is_needed or value_at(observed.object, self._stamp_field) is None else replace(undo, sent_only={self._stamp_field: None})
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """If somebody has removed the label since the policy was bound, the undo sets the opposite value instead of none."""
+        was_removed = (change.before or {}).get(self._switch) is None and context.changes.get(self._opposite) is not None
+        return (Change(change.ref, change.after, {self._switch: OPEN_FENCE if self.on else CLOSED_FENCE}) if was_removed else change.inverse,)
+
+    @property
+    def _opposite(self) -> str:
+        return Fence(self.side, self.namespace, on=not self.on).name
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.compare(context.get(change.ref)) != "after":
+            return not_yet("the label of the namespace is not updated yet", watch=Ref(self.side, "Namespace", "", ""))
+        name, value = fence_policy_name(self.own_name, self.namespace), (change.after or {})[self._switch]
+        if value is None and self.side == "target":
+            return ok("the label is removed")
+        pod = fence_policy.metadata_of_own_pod(inventory_of(context), self.namespace)
+        result = self._dry_run(context, pod, f"{POLICY} '{name}'", closed=value == CLOSED_FENCE)
+        if result.passes or value != CLOSED_FENCE:
+            return result
+        missing = self._missing_kind(context)
+        if not missing:
+            return result
+        # A rollback has to have an end. It still waits until the Pods of the app have ended.
+        what = f"Pod starts cannot be blocked, because {missing} {name} was deleted"
+        again = f"prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
+        return warn(what) if context.rolling_back else block(what, again)
+
+    def admits_the_app(self, context: Context) -> bool:
+        return value_at(context.get(self.ref(context)).object, self._switch) == OPEN_FENCE or bool(self._missing_kind(context))
+
+    def _missing_kind(self, context: Context) -> str:
+        name = fence_policy_name(self.own_name, self.namespace)
+        return next((kind for kind in (POLICY, BINDING) if context.get(Ref(self.side, kind, "", name)).object is None), "")
+
+
+@dataclass(frozen=True)
+class MakeFencePolicy(Step):
+    """Creates the policy that says which Pods belong to the app. It has no effect without its binding."""
+
+    kind: ClassVar[str] = "fence-policy"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
+    object_kind: ClassVar[str] = POLICY
+    side: Side
+    namespace: str
+    own_name: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.side}/{self.namespace}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, self.object_kind, "", fence_policy_name(self.own_name, self.namespace))
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {MADE_BY_FIELD: context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        """The API server adds defaults, so the spec is not compared. The dry run of `LabelFence` shows whether it works."""
+        return fence_policy.policy(inventory_of(context), self.namespace)
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """Also deletes one that an earlier move has left: without the label, it would block the app for ever."""
+        return (Change(change.ref, {MADE_BY_FIELD: context.key}, None),)
+
+
+@dataclass(frozen=True)
+class BindFencePolicy(MakeFencePolicy):
+    """Applies the policy to the namespace, unless its label says that the fence is open."""
+
+    kind: ClassVar[str] = "fence-binding"
+    object_kind: ClassVar[str] = BINDING
+
+    def sent_only(self, context: Context) -> Fields:
+        return fence_policy.binding(self.own_name, self.namespace)
+
+
+@dataclass(frozen=True)
+class ReleaseFence(BindFencePolicy):
+    """Lets a committed app start also without the label, for example in a namespace that is created anew. A rollback can still close the fence."""
+
+    kind: ClassVar[str] = "release-fence"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "patch")
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:  # type: ignore[override]  # a deleted binding is not created again
+        if observed.object is None and any(change.ref == self.ref(context) for change in context.changes.values()):
+            return None
+        return {SELECTED_NAMESPACES: fence_policy.selected_namespaces(self.own_name, self.namespace, without_label=False)}
+
+    def sent_only(self, context: Context) -> Fields:
+        return {}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return (change.inverse,)
+
+
+def prepare_fence(side: Side, inventory: AppInventory, *, closed: bool) -> list[Step]:
+    """Creates the fence. A missing label closes it, so the label of an open fence comes first."""
+    steps: list[Step] = []
+    for switch in _switches(side, inventory, closed=closed):
+        policy = [step(side, switch.namespace, inventory.own_name) for step in (MakeFencePolicy, BindFencePolicy) if isinstance(switch, LabelFence)]
+        steps += [*policy, switch] if closed else [switch, *policy]
+    return steps
+
+
+def close_fence(side: Side, inventory: AppInventory) -> list[Fence]:
+    return _switches(side, inventory, closed=True)
+
+
+def open_fence(side: Side, inventory: AppInventory) -> list[Fence]:
+    return _switches(side, inventory, closed=False)
+
+
+def release_fence(inventory: AppInventory) -> list[Step]:
+    switches = open_fence("target", inventory)
+    return [ReleaseFence("target", switch.namespace, inventory.own_name) for switch in switches if isinstance(switch, LabelFence)]
+
+
+def objects_of_fence(inventory: AppInventory) -> list[tuple[str, str, str]]:
+    """Kind, namespace and name of all that the fence has on Talos, in the order in which `RemoveTemporary` removes them."""
+    objects = []
+    for switch in open_fence("target", inventory):
+        name = fence_policy_name(inventory.own_name, switch.namespace)
+        by_policy = [(BINDING, "", name), (POLICY, "", name), (LABEL, switch.namespace, fence_label(inventory.own_name))]
+        objects += by_policy if isinstance(switch, LabelFence) else [("ResourceQuota", switch.namespace, of_app(FENCE, inventory.own_name))]
+    return objects
+
+
+def always_fenced(inventory: AppInventory) -> AppInventory:
+    """For the places at which earlier releases have given a quota also to an installed app."""
+    return replace(inventory, installed=False)
+
+
+def _switches(side: Side, inventory: AppInventory, *, closed: bool) -> list[Fence]:
+    kind = inventory.fence(side)
+    step = LabelFence if kind == BY_POLICY else Fence
+    return [] if kind == NO_FENCE else [step(side, namespace, closed, own_name=inventory.own_name) for namespace in inventory.namespaces]

@@ -1,0 +1,1 @@
+"""Reads the routes, addresses and NetworkPolicies of an app. `traffic` acts on them."""

@@ -1,0 +1,69 @@
+"""What NetworkPolicies say about a Pod, as far as relays need it (facts/kubernetes#network-policies)."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+from portkey_migrate.core.cluster.cluster_relay_names import COPIED_RULES_FIELD, STAND_IN_FIELD
+from portkey_migrate.core.cluster.drained_pods import selects_labels
+from portkey_migrate.core.model import AppInventory, flatten, value_at
+
+Manifest = Mapping[str, Any]
+
+
+def is_other_policy(kind: str) -> bool:
+    """Whether a kind is a policy of a network plugin, such as CiliumNetworkPolicy."""
+    return kind != "NetworkPolicy" and kind.partition(".")[0].endswith("NetworkPolicy")
+
+
+def policies_of(inventory: AppInventory) -> list[tuple[str, str, str]]:
+    """Kind, namespace and name of the app's NetworkPolicies, and of its policies of a network plugin."""
+    places = (name.split("/", 2) for name in (*inventory.owned, *inventory.shared))
+    return [(kind, namespace, name) for kind, namespace, name in places if kind == "NetworkPolicy" or is_other_policy(kind)]
+
+
+def rules_of(policy: Manifest) -> dict[str, Any]:
+    """The field paths and values of what a policy says."""
+    return {path: value for path, value in flatten(policy.get("spec") or {}, "spec").items() if value not in ({}, [])}
+
+
+def digest_of_rules(policy: Manifest) -> str:
+    return hashlib.sha256(json.dumps(rules_of(policy), sort_keys=True).encode()).hexdigest()[:16]
+
+
+def is_stale_copy(copy: Manifest, original: Manifest) -> bool:
+    """Whether K3s has changed the policy of a stand-in. A copy that somebody has adjusted for Talos is theirs."""
+    return bool(value_at(copy, STAND_IN_FIELD)) and digest_of_rules(copy) == value_at(copy, COPIED_RULES_FIELD) != digest_of_rules(original)
+
+
+def applies_to(policy: Manifest, labels: Mapping[str, str]) -> bool:
+    """Whether a policy selects a Pod of its namespace."""
+    return selects_labels(value_at(policy, "spec.podSelector") or {}, labels)
+
+
+def restricts_callers(policies: Iterable[Manifest], labels: Mapping[str, str]) -> bool:
+    """Whether a Pod accepts only the connections that a policy allows. `policies`: those of its namespace."""
+    return any(applies_to(policy, labels) and "Ingress" in (value_at(policy, "spec.policyTypes") or ["Ingress"]) for policy in policies)
+
+
+def pod_keys(policy: Manifest) -> set[str]:
+    """The keys of the Pod labels that a policy looks at."""
+    return {*selector_keys(value_at(policy, "spec.podSelector")), *(key for peer in _peers(policy) for key in selector_keys(peer.get("podSelector")))}
+
+
+def namespace_keys(policy: Manifest) -> set[str]:
+    """The keys of the namespace labels that a policy looks at."""
+    return {key for peer in _peers(policy) for key in selector_keys(peer.get("namespaceSelector"))}
+
+
+def selector_keys(selector: Manifest | None) -> set[str]:
+    """The keys that a LabelSelector looks at."""
+    return {*(value_at(selector, "matchLabels") or {}), *(term["key"] for term in value_at(selector, "matchExpressions") or ())}
+
+
+def _peers(policy: Manifest) -> Iterator[Manifest]:
+    for rules, side in (("spec.ingress", "from"), ("spec.egress", "to")):
+        yield from (peer for rule in value_at(policy, rules) or () for peer in (rule or {}).get(side) or ())

@@ -1,0 +1,184 @@
+"""Whether the node that ran the app has responded since the app's last Pod ended.
+
+A Pod can be missing from the API while its node is frozen. When the node continues, the app's process writes again (facts/ceph#frozen-writers).
+So the node has to report something after its last Pod has ended: its Lease, or other volumes in use (facts/kubernetes#volumes-in-use). Only the
+order of these events is compared, never two clocks. An app whose volumes are all copied need not wait for a report: a Pod of the copy is on its
+node, and the kubelet serves its log. The same kubelet has to hand over the request for the last pass, which fails if a file still changes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_node_ready, is_ready
+from portkey_migrate.core.cluster.names import is_copy_pod
+from portkey_migrate.core.model import AppInventory, Ref, value_at
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, unknown
+
+LEASE_NAMESPACE = "kube-node-lease"
+SILENCE_LIMIT = 20.0  # seconds, twice the interval of both reports: then a silent node is put on the blocklist, if the plan says so
+#: Observations that the next transition of the same command keeps. After a crash, one more report is needed.
+KEPT_OBSERVATIONS = ("nodes:", "reports:")
+
+
+def app_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
+    """The Pods of all members, including Terminating ones, and all other Pods that mount a claim that only the app may use, except for a copy."""
+    found = context.inventory
+    if found is None:
+        return []
+    out = {(member.namespace, pod["metadata"]["name"]): pod for member in found.members for pod in context.pods(member.ref(side))}
+    claims: dict[str, set[str]] = {}
+    for namespace, _, claim in (name.partition("/") for name in found.own_claims):
+        claims.setdefault(namespace, set()).add(claim)
+    for namespace, mounted in claims.items():
+        for pod in context.list(side, "Pod", namespace):
+            if mounted & claims_of(pod) and not is_finished(pod) and not is_copy_pod(pod):
+                out.setdefault((namespace, pod["metadata"]["name"]), pod)
+    return list(out.values())
+
+
+def copy_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
+    """The Pods that copy a volume of the app, also those that have ended."""
+    volumes = context.inventory.copied if context.inventory is not None else ()
+    pods = ((volume, pod) for volume in volumes for pod in context.list(side, "Pod", volume.namespace))
+    return [pod for volume, pod in pods if is_copy_pod(pod) and volume.claim in claims_of(pod)]
+
+
+def claims_of(pod: Mapping[str, Any]) -> set[str]:
+    return {str(claim) for one in pod["spec"].get("volumes") or [] if (claim := value_at(one, "persistentVolumeClaim.claimName"))}
+
+
+def nodes_of(pods: Sequence[Mapping[str, Any]]) -> list[str]:
+    return sorted({str(pod["spec"].get("nodeName") or "") for pod in pods} - {""})
+
+
+def on_lost_nodes(context: Context, side: str, pods: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
+    """Those of the Pods that cannot get ready, because their node is not ready or was deleted."""
+    ready = {node["metadata"]["name"] for node in context.list(side, "Node") if is_node_ready(node)}
+    return [pod for pod in pods if not is_ready(pod) and not ready.issuperset(nodes_of([pod]))]
+
+
+class Report(NamedTuple):
+    """What only the kubelet of a node writes. A node without a Lease reports nothing."""
+
+    renewed: str
+    volumes: tuple[str, ...]
+
+
+def reports(context: Context, side: str) -> dict[str, Report]:
+    renewed = {one["metadata"]["name"]: str(value_at(one, "spec.renewTime")) for one in context.list(side, "Lease", LEASE_NAMESPACE)}
+    nodes = {one["metadata"]["name"]: tuple(value_at(one, "status.volumesInUse") or ()) for one in context.list(side, "Node")}
+    return {name: Report(renewed[name], volumes) for name, volumes in nodes.items() if name in renewed}
+
+
+def record_nodes(context: Context, side: str, pods: Sequence[Mapping[str, Any]], attached: Sequence[str] = ()) -> None:
+    """Records the app's nodes, and their reports when the last Pod has ended. A new Pod clears the recorded reports."""
+    used = {*nodes_of(pods), *attached}
+    if used:
+        context.observations[f"nodes:{side}"] = sorted({*context.observations.get(f"nodes:{side}", ()), *used})
+    if pods:
+        context.observations.pop(f"reports:{side}", None)
+    elif f"reports:{side}" not in context.observations:
+        context.observations[f"reports:{side}"] = reports(context, side)
+
+
+def nodes_responded(context: Context, side: str) -> CheckResult:
+    """Whether each node that ran the app has reported anything since the last Pod ended."""
+    pods = app_pods(context, side)
+    record_nodes(context, side, pods)
+    if pods:
+        watch = Ref(side, "Pod", pods[0]["metadata"].get("namespace", ""), "")
+        return not_yet("Pods have not ended", watch=watch, waits_for="Pods to end", cluster=side)
+    before, now = context.observations[f"reports:{side}"], reports(context, side)
+    # After a crash the node can be unknown. Then every node of the cluster has to respond.
+    nodes = context.observations.get(f"nodes:{side}") or recorded_nodes(context, side) or sorted(now)
+    if not nodes:
+        return unknown(f"the {side} has no nodes", cluster=side)
+    off = [node for node in nodes if _is_converted(context, side, node)]
+    silent = [node for node in nodes if node not in off and (node not in now or now[node] == before.get(node))]
+    silent = [node for node in silent if not _serves_a_log(context, side, node)]
+    renewals = ", ".join(f"{node} {now[node].renewed if node in now else 'no Lease'}" for node in nodes)
+    seen = {"value": renewals, "threshold": "reported since", "cluster": side}
+    if not silent:
+        responded = ", ".join(node for node in nodes if node not in off)
+        parts = [f"{responded} responded after the last Pod ended"] if responded else []
+        parts += [f"{', '.join(off)} was switched off when it left K3s"] if off else []
+        return ok("; ".join(parts), nodes=nodes, **seen)
+    why = f"{', '.join(silent)} has not responded since the last Pod ended"
+    return not_yet(why, watch=Ref(side, "Lease", LEASE_NAMESPACE, ""), waits_for="the node's next Lease", silent_nodes=silent, **seen)
+
+
+def _serves_a_log(context: Context, side: str, node: str) -> bool:
+    """Whether the kubelet of a node answers now. Data that both clusters can write to has no last pass, so it needs a report."""
+    inventory = context.inventory
+    if inventory is None or inventory.reused or inventory.shares:
+        return False
+    pod = next((pod for pod in copy_pods(context, side) if nodes_of([pod]) == [node] and value_at(pod, "status.phase") != "Pending"), None)
+    if pod is None:
+        return False
+    place = {"namespace": pod["metadata"]["namespace"], "pod": pod["metadata"]["name"], "container": pod["spec"]["containers"][0]["name"]}
+    return not context.ask(side, "log-records", lines=1, **place)["problem"]
+
+
+def _is_converted(context: Context, side: str, node: str) -> bool:
+    """Whether `migrate` has taken this machine from K3s. It was switched off for that, so nothing that ran there can write again."""
+    return side == "source" and context.plan is not None and node in context.plan.nodes and context.reached(f"node/{node}", "removed")
+
+
+def recorded_nodes(context: Context, side: str) -> list[str]:
+    """The nodes that ran the app, as recorded by an earlier check of this move."""
+    known = context.results.get("writer-is-known" if side == "source" else "single-writer")
+    return [str(node) for node in known.values.get("nodes", ())] if known is not None else []
+
+
+def writer_addresses(context: Context) -> dict[str, str]:
+    """The Ceph client that had each image open, as recorded while the app ran. Ceph does not list a frozen client later."""
+    known = context.results.get("writer-is-known")
+    return dict(known.values.get("addresses") or {}) if known is not None else {}
+
+
+def writers_are_blocked(context: Context) -> bool:
+    """Whether this move put each writer of the source on Ceph's blocklist, and all entries still exist."""
+    images = [one.image for one in context.inventory.images] if context.inventory is not None else []
+    entries = [context.changes.get(f"blocklist:ceph/{image}") for image in images]
+    added = [entry.ref for entry in entries if entry is not None and entry.after]
+    return bool(images) and len(added) == len(images) and all(context.get(ref).object is not None for ref in added)
+
+
+def allow_silent_node(context: Context, answer: CheckResult) -> CheckResult:
+    """Turns `not-yet` into a warning if the source's node has been silent for 20 s and the plan says `silent-node: blocklist`.
+
+    A node that reports is only slow. The move waits for it, because blocking its access would lose the data that it has not written yet.
+    """
+    if (
+        answer.verdict != "not-yet"
+        or context.app is None
+        or context.app.silent_node != "blocklist"
+        or not context.inventory
+        or not _writes_only_to_images(context.inventory)
+    ):
+        return answer
+    if writers_are_blocked(context):
+        return answer.changed(verdict="warn", message=f"{answer.message}; its access to Ceph is blocked", values={**answer.values, "silent": True})
+    now, clock = reports(context, "source"), context.clock.monotonic()
+    nodes = context.observations.get("nodes:source") or recorded_nodes(context, "source") or sorted(now)
+    since, last = context.observations.get("silent-since:source", (clock, {}))
+    if any(now.get(node) != last.get(node) for node in nodes):
+        since = clock  # the clock of this machine, because the time in a Lease is from the clock of the node
+    context.observations["silent-since:source"] = since, now
+    left = SILENCE_LIMIT - (clock - since)
+    if left > 0:
+        return answer.changed(values={**answer.values, RETRY_AFTER: left})
+    why = f"{answer.message}; {', '.join(nodes)} has not responded for {SILENCE_LIMIT:.0f} s, so its access to Ceph is blocked next"
+    return answer.changed(verdict="warn", message=why, values={**answer.values, "silent": True})
+
+
+def _writes_only_to_images(inventory: AppInventory) -> bool:
+    """The blocklist does not keep a node from writing to a share, or to a volume that is copied."""
+    return bool(inventory.images) and not inventory.shares and all(volume.image or volume.share for volume in inventory.volumes)
+
+
+def node_was_silent(context: Context) -> bool:
+    """Whether a check of this move passed without a response of the source's node."""
+    return any(answer.verdict == "warn" and answer.values.get("silent") for answer in context.results.values())

@@ -1,0 +1,112 @@
+"""Finds out whether Pods fit on other nodes, with the rules of the scheduler that depend on nodes only.
+
+These are resources, node selectors, required node affinity and taints (kubernetes.io, "Assigning Pods to Nodes"). Affinity between Pods and
+preferences are not considered.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from portkey_migrate.core.cluster.drained_pods import matches_expression
+from portkey_migrate.core.model import value_at
+
+_TOLERANCE = 1e-9  # of the sums of fractions of a CPU
+
+
+def quantity(text: Any) -> float:
+    """The value of a quantity, such as `250m`, `1Gi` or `12e6`; 0 for a text that is none."""
+    from portkey_migrate.systems.kube.quantities import value_of
+
+    try:
+        return value_of(str(text))
+    except ValueError:
+        return 0.0
+
+
+def requests_of(pod: Mapping[str, Any]) -> dict[str, float]:
+    """What a Pod needs on its node, by resource. Init containers run before the others, and sidecars beside them."""
+    init = value_at(pod, "spec.initContainers") or ()
+    beside = [_requests(one) for one in (*(value_at(pod, "spec.containers") or ()), *(one for one in init if one.get("restartPolicy") == "Always"))]
+    before = [_requests(one) for one in init if one.get("restartPolicy") != "Always"]
+    overhead = {key: quantity(value) for key, value in (value_at(pod, "spec.overhead") or {}).items()}
+    keys = {"cpu", "memory", *(key for one in (*beside, *before, overhead) for key in one)}
+    needed = {
+        key: max(sum(one.get(key, 0.0) for one in beside), *(one.get(key, 0.0) for one in before), 0.0) + overhead.get(key, 0.0) for key in keys
+    }
+    return {**needed, "pods": 1.0}
+
+
+def _requests(container: Mapping[str, Any]) -> dict[str, float]:
+    """A limit without a request is also a request."""
+    resources = container.get("resources") or {}
+    return {key: quantity(value) for key, value in {**(resources.get("limits") or {}), **(resources.get("requests") or {})}.items()}
+
+
+@dataclass
+class Place:
+    """A node with what is free on it."""
+
+    node: Mapping[str, Any]
+    free: dict[str, float] = field(default_factory=dict)
+
+    @classmethod
+    def of(cls, node: Mapping[str, Any], pods: Iterable[Mapping[str, Any]]) -> Place:
+        free = {key: quantity(value) for key, value in (value_at(node, "status.allocatable") or {}).items()}
+        for pod in pods:
+            for key, needed in requests_of(pod).items():
+                free[key] = free.get(key, 0.0) - needed
+        return cls(node, free)
+
+    def why_not(self, pod: Mapping[str, Any]) -> str:
+        """Why a Pod cannot run here; "" if it can."""
+        if not is_selected(pod, self.node):
+            return "its node selector"
+        forbidding = [one for one in value_at(self.node, "spec.taints") or () if one.get("effect") != "PreferNoSchedule"]
+        taint = next((one["key"] for one in forbidding if not _tolerates(pod, one)), "")
+        if taint:
+            return f"taint {taint}"
+        short = [key for key, needed in requests_of(pod).items() if needed > 0 and needed > self.free.get(key, 0.0) + _TOLERANCE]
+        return ", ".join(sorted(short))
+
+    def add(self, pod: Mapping[str, Any]) -> None:
+        for key, needed in requests_of(pod).items():
+            self.free[key] = self.free.get(key, 0.0) - needed
+
+
+def place(pods: Iterable[Mapping[str, Any]], places: Sequence[Place]) -> list[tuple[Mapping[str, Any], str]]:
+    """The Pods that fit on no node, with the reason. The largest ones are placed first, each where most memory is free."""
+    left = []
+    for pod in sorted(pods, key=lambda one: -requests_of(one)["memory"]):
+        reasons = {one.node["metadata"]["name"]: one.why_not(pod) for one in places}
+        fitting = [one for one in places if not reasons[one.node["metadata"]["name"]]]
+        if fitting:
+            max(fitting, key=lambda one: one.free.get("memory", 0.0)).add(pod)
+        else:
+            left.append((pod, " or ".join(sorted(set(reasons.values()))) or "no other node"))
+    return left
+
+
+def is_selected(pod: Mapping[str, Any], node: Mapping[str, Any]) -> bool:
+    """Whether a node matches the node selector and the required node affinity of a Pod."""
+    labels = value_at(node, "metadata.labels") or {}
+    if not (value_at(pod, "spec.nodeSelector") or {}).items() <= labels.items():
+        return False
+    terms = value_at(pod, "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms")
+    fields = {"metadata.name": node["metadata"]["name"]}
+    return terms is None or any(
+        all(matches_expression(one, labels) for one in term.get("matchExpressions") or ())
+        and all(matches_expression(one, fields) for one in term.get("matchFields") or ())
+        for term in terms
+    )
+
+
+def _tolerates(pod: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
+    return any(
+        one.get("key") in (None, "", taint["key"])
+        and one.get("effect") in (None, "", taint.get("effect"))
+        and (one.get("operator") == "Exists" or (one.get("value") or "") == (taint.get("value") or ""))
+        for one in value_at(pod, "spec.tolerations") or ()
+    )

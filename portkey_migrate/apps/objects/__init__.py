@@ -1,0 +1,1 @@
+"""The other objects of an app, which a move copies to Talos."""

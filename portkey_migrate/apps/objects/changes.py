@@ -1,0 +1,79 @@
+"""Finds what has changed in an app on K3s since it was prepared, and is not on Talos."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.apps.objects.arrival import version_of
+from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.apps.objects.object_rules import cleaned, comparable, rule_of
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
+from portkey_migrate.core.cluster.workloads import REPLICAS, workload_kind
+from portkey_migrate.core.errors import NotServed
+from portkey_migrate.core.model import AppInventory, value_at
+from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE
+
+
+def changes_since_prepared(context: Context) -> list[str]:
+    """One sentence for each object that was added, changed, scaled or deleted. It names no values except replicas."""
+    inventory = context.inventory
+    if inventory is None or context.app is None:
+        return []
+    require_all_kinds(context)
+    assignment = read_assignment(context, context.app)
+    assigned, known = assignment.apps[context.app.name], {*inventory.owned, *inventory.shared, *inventory.objects}
+    # All at once, the objects that are known by now are copied later, as K3s has them at its end.
+    has_copies = inventory.strategy != ALL_AT_ONCE and context.has_target
+    added = [key for key in (*assigned.owned, *assigned.shared) if str(key) not in known and _would_move(key)]
+    changes = [f"{key} was added" for key in added if not has_copies or _lacks(context, key)]
+    for key, version in ((ObjectKey.parse(name), version) for name, version in inventory.versions):
+        manifest = assignment.objects.get(key)
+        if manifest is None:
+            changes += [f"{key} was deleted"] if not has_copies or _on_target(context, key) is not None else []
+        elif has_copies and version_of(key, manifest, inventory) != version and not _is_same_on_target(context, key):
+            changes.append(f"{key} was changed")
+    return [*changes, *_scaled(inventory, assignment.objects)]
+
+
+def _would_move(key: ObjectKey) -> bool:
+    return rule_of(key.kind).is_copied or key.kind == "PersistentVolumeClaim"
+
+
+def _lacks(context: Context, key: ObjectKey) -> bool:
+    """Whether Talos lacks an object. It has a ServiceAccount `default` in any case, but not what was added to it."""
+    return not _is_same_on_target(context, key) if (key.kind, key.name) == ("ServiceAccount", "default") else _on_target(context, key) is None
+
+
+def _on_target(context: Context, key: ObjectKey) -> Mapping[str, Any] | None:
+    try:
+        return context.get(key.ref("target")).object
+    except NotServed:
+        return None
+
+
+def _is_same_on_target(context: Context, key: ObjectKey) -> bool:
+    original, copy = context.get(key.ref("source")).object, _on_target(context, key)
+    if original is None or copy is None:
+        return False
+    if key.kind == "Secret":
+        return original.get("type") == ACCOUNT_TOKEN or original.get("data") == copy.get("data")
+    as_it_is, as_copied = cleaned(key.kind, original), CopyObject(*key).content(context)
+    return comparable(key.kind, cleaned(key.kind, copy)) in (comparable(key.kind, as_it_is), comparable(key.kind, as_copied))
+
+
+def _scaled(inventory: AppInventory, objects: Mapping[ObjectKey, Mapping[str, Any]]) -> Iterator[str]:
+    """Talos starts the recorded number of replicas. An autoscaler corrects it there, and `source-is-serving` reports a change from or to 0."""
+    autoscaled = {
+        (value_at(manifest, "spec.scaleTargetRef.kind"), key.namespace, value_at(manifest, "spec.scaleTargetRef.name"))
+        for key, manifest in objects.items()
+        if key.kind == "HorizontalPodAutoscaler"
+    }
+    for member in inventory.members:
+        key = ObjectKey(member.kind, member.namespace, member.name)
+        replicas = value_at(objects.get(key), REPLICAS) if workload_kind(member.kind).has_replicas and key not in autoscaled else None
+        if replicas and member.replicas and replicas != member.replicas:
+            yield f"{key} was scaled from {member.replicas} to {replicas}"

@@ -1,0 +1,99 @@
+"""Chooses the objects that a move copies, among those that are assigned to the app."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from portkey_migrate.apps.objects.copying import CopyLabelledSecret, CopyObject
+from portkey_migrate.apps.objects.object_rules import in_order, is_unknown, is_untouched_account, rule_of
+from portkey_migrate.apps.platform.ingress_known import ingress_of
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.items import Item
+from portkey_migrate.core.model import AppInventory, Ref, value_at
+from portkey_migrate.core.model.kind_names import is_kubernetes_group
+from portkey_migrate.core.text import listed
+
+
+def kind_in(name: str) -> str:
+    """The kind in "KIND/namespace/name"."""
+    return name.partition("/")[0]
+
+
+def objects_to_copy(names: Iterable[str], inventory: AppInventory, context: Context) -> tuple[str, ...]:
+    """Those of these objects that no other step creates, and what comes with them, each after those that it needs."""
+    secrets = (*inventory.secrets, *inventory.tls_secrets, *_backup_repositories(inventory, context))
+    with_own_steps = {f"Secret/{name}" for name in secrets}
+    copied = [name for name in names if rule_of(kind_in(name)).is_copied and name not in with_own_steps and not _is_made_by_kubernetes(name, context)]
+    for name in copied:
+        _refuse_webhook_for_others(name, context)
+    return in_order([*copied, *(related for name in copied for related in _related(name, context))])
+
+
+def refuse_unlisted_kinds(inventory: AppInventory, context: Context) -> None:
+    """An unknown custom resource may act outside the cluster, such as one that creates a DNS record or a cloud database."""
+    allowed = (*(context.plan.copy_kinds if context.plan is not None else ()), *(member.kind for member in inventory.members))
+    unlisted = [name for name in (*inventory.owned, *inventory.shared) if is_unknown(kind_in(name)) and kind_in(name) not in allowed]
+    if unlisted:
+        kinds = ", ".join(dict.fromkeys(map(kind_in, unlisted)))
+        fix = f"add {kinds} to `copy-kinds` in phases/migration.yaml, or the objects to the app's `leave-behind`"
+        raise Blocked(f"the plan does not say whether to copy {listed(unlisted)}, which may act outside the cluster", why=fix)
+
+
+def changing_class(inventory: AppInventory) -> list[Ref]:
+    """The Ingresses that get the class of another controller, because the plan names that one for Talos."""
+    source, target = ingress_of(inventory.platforms, "source").ingress_class, ingress_of(inventory.platforms, "target").ingress_class
+    hosts = inventory.hosts if source and target and source != target else ()
+    return list(dict.fromkeys(host.ref("source") for host in hosts if host.kind == "Ingress" and not host.served_by))
+
+
+def copy_objects(inventory: AppInventory) -> list[Item]:
+    """One step for each of `inventory.objects`."""
+    changing, new_class = changing_class(inventory), ingress_of(inventory.platforms, "target").ingress_class
+    steps: list[Item] = []
+    for kind, namespace, name in (text.split("/", 2) for text in inventory.objects):
+        if kind == "Secret":
+            steps.append(CopyLabelledSecret(namespace, name))
+        else:
+            steps.append(CopyObject(kind, namespace, name, new_class if Ref("source", kind, namespace, name) in changing else ""))
+    return steps
+
+
+def _on_source(name: str) -> Ref:
+    return Ref("source", *name.split("/", 2))
+
+
+def _backup_repositories(inventory: AppInventory, context: Context) -> Iterator[str]:
+    """An unchanged copy of these Secrets would let both clusters write to one repository."""
+    for backup in inventory.backups:
+        ref = _on_source(f"ReplicationSource/{backup}")
+        yield f"{ref.namespace}/{value_at(context.get(ref).object, 'spec.restic.repository')}"
+
+
+def _is_made_by_kubernetes(name: str, context: Context) -> bool:
+    """Each namespace gets a ServiceAccount `default`. Only what somebody has added to it is carried over."""
+    ref = _on_source(name)
+    if (ref.kind, ref.name) == ("ServiceAccount", "default"):
+        account = context.get(ref).object
+        return account is None or is_untouched_account(account)
+    return (ref.kind, ref.name) == ("ConfigMap", "kube-root-ca.crt")
+
+
+def _refuse_webhook_for_others(name: str, context: Context) -> None:
+    """The server of a webhook is stopped on Talos while its app is prepared. Kubernetes refuses each request for which it gets no answer."""
+    if kind_in(name) not in ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"):
+        return
+    ref = _on_source(name)
+    for webhook in value_at(context.get(ref).object, "webhooks") or []:
+        groups = [group for rule in webhook.get("rules") or [] for group in rule.get("apiGroups") or []]
+        needs_the_app = webhook.get("failurePolicy") != "Ignore" and value_at(webhook, "clientConfig.service")
+        needs_a_label = value_at(webhook, "objectSelector.matchLabels") or value_at(webhook, "namespaceSelector.matchLabels")
+        if needs_the_app and not needs_a_label and any(group == "*" or is_kubernetes_group(group) for group in groups):
+            fix = f"set its `failurePolicy` to Ignore on K3s, or add {ref.kind}/{ref.name} to the app's `leave-behind` and create it after the move"
+            raise Blocked(f"its webhook {webhook['name']} would refuse objects of other apps on Talos until the app runs there", why=fix)
+
+
+def _related(name: str, context: Context) -> list[str]:
+    related = rule_of(kind_in(name)).related
+    original = context.get(_on_source(name)).object if related else None
+    return [other for other in related(original) if context.get(_on_source(other)).object is not None] if related and original else []

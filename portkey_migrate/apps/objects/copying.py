@@ -1,0 +1,157 @@
+"""Copies the objects of an app to the target, for a cluster on which no GitOps engine creates them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from portkey_migrate.apps.images import running_digests
+from portkey_migrate.apps.nodes.machine_data import folders_left_behind
+from portkey_migrate.apps.objects.namespace import CopySecret
+from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned, rule_of
+from portkey_migrate.apps.storage.volumes_volume_place import with_claims
+from portkey_migrate.core.cluster.cluster_relay_names import STAND_IN_FIELD
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, ARGOCD, MADE_BY_FIELD
+from portkey_migrate.core.cluster.workloads import WORKLOADS
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, contains, escape_key, matches, split_path, value_at
+from portkey_migrate.core.steps import Step
+
+_ANNOTATIONS = "metadata.annotations."
+
+
+@dataclass(frozen=True)
+class CopyObject(Step):
+    """Creates an object on the target as it is on the source, without what its cluster has added. Workloads are created stopped."""
+
+    kind: ClassVar[str] = "object"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
+    shared: ClassVar[bool] = True
+    object_kind: str
+    namespace: str
+    object: str
+    ingress_class: str = ""  # of an Ingress, if the target has another controller
+
+    @property
+    def name(self) -> str:
+        return f"object:target/{self.object_kind}/{self.namespace}/{self.object}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", self.object_kind, self.namespace, self.object)
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [*super().possible_calls(context), *([("get", self._original)] if "." in self.object_kind else [])]
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        """The content is sent and not compared, because the API server of another version can add fields to it."""
+        if observed.object is None:
+            return {MADE_BY_FIELD: context.key, **self._stopped(context)}
+        if value_at(observed.object, STAND_IN_FIELD):
+            return {STAND_IN_FIELD: None}  # the same patch sends the whole content
+        is_ours = bool(value_at(observed.object, MADE_BY_FIELD))
+        if rule_of(self.object_kind).target_may_differ or (is_ours and context.uses("target", ARGOCD) and context.other_users(self.ref(context))):
+            return {}  # in the second case, Argo CD has given it the values in Git
+        content = self.content(context)
+        if self.object_kind == "Service" and is_ours and not value_at(observed.object, "spec.selector"):
+            # It was created for callers that have moved before (`MakeCalledService`).
+            return {path: value for path, value in content.items() if path.startswith("spec.selector.")}
+        if (self.object_kind, self.object) == ("ServiceAccount", "default"):  # Kubernetes has created it with the namespace
+            missing = {path: value for path, value in content.items() if value_at(observed.object, path) is None}
+            if contains(observed.object, {path: value for path, value in content.items() if path not in missing}):
+                return missing
+        if matches(observed.object, self._stopped(context)) and (self._stopped(context) or contains(observed.object, content)):
+            return {}
+        raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} is on the target already, with other values", why="delete it there")
+
+    def sent_only(self, context: Context) -> Fields:
+        """Of a custom resource, the journal gets only the labels and a digest. The copy has the version in which the original was read."""
+        content = self.content(context)
+        if "." not in self.object_kind:
+            return content
+        annotations = [split_path(path)[-1] for path in content if path.startswith(_ANNOTATIONS)]
+        place = {"kind": self.object_kind, "namespace": self.namespace, "name": self.object}
+        return {
+            "apiVersion": context.ask("source", "api-versions", kind=self.object_kind)["versions"][0],
+            **{path: value for path, value in content.items() if path.startswith("metadata.labels.")},
+            "copy-of": f"source/{self.namespace}/{self.object}",
+            "copy-content": dict(context.ask("source", "digest", annotations=annotations, **place)),
+        }
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """Deletes a created object, also if it was changed since, for example scaled. Of Flux only while it is suspended: else it deletes the app."""
+        if change.before is not None:
+            return (change.inverse,)
+        stopped = self._stopped(context) if rule_of(self.object_kind).deletes_others else {}
+        return (Change(change.ref, before={MADE_BY_FIELD: context.key, **stopped}, after=None),)
+
+    def _stopped(self, context: Context) -> Fields:
+        members = context.inventory.members if context.inventory is not None else ()
+        of_plan = (member.stopped for member in members if member.ref("source") == self._original)
+        return next(of_plan, None) or rule_of(self.object_kind).stopped
+
+    @property
+    def _original(self) -> Ref:
+        return Ref("source", self.object_kind, self.namespace, self.object)
+
+    def content(self, context: Context) -> Fields:
+        """The field paths and values that a copy would get now."""
+        original = context.get(self._original).object
+        if original is None:
+            raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} is not on the source any more")
+        out = cleaned(self.object_kind, original)
+        if self.ingress_class:
+            out["spec.ingressClassName"] = self.ingress_class
+        if self.object_kind in WORKLOADS and context.app is not None and (path := f"{WORKLOADS[self.object_kind].template}.spec.volumes") in out:
+            out = _without_folders(out, path, sorted(folders_left_behind(context.app, context.plan)))
+            out[path] = with_claims(out[path], self.namespace, context.inventory)
+        if self.object_kind in WORKLOADS and context.inventory is not None and pins_images(context.inventory):
+            out |= self._pinned_images(out, context)
+        return {**out, **self._stopped(context)}
+
+    def _pinned_images(self, content: Fields, context: Context) -> Fields:
+        """With data, both clusters must run the same version, and a tag can lead to another image now."""
+        digests = running_digests(context, self._original)
+        out = {}
+        for part in ("initContainers", "containers"):
+            path = f"{WORKLOADS[self.object_kind].template}.spec.{part}"
+            if content.get(path):
+                out[path] = [_pinned(container, digests.get(container["name"], "")) for container in content[path]]
+        return out
+
+
+@dataclass(frozen=True)
+class CopyLabelledSecret(CopySecret):
+    """Copies a Secret with its labels, by which Helm finds the revisions of a release (facts/platform-components#helm)."""
+
+    kind: ClassVar[str] = "labelled-secret"
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object
+        if original is not None and original.get("type") == ACCOUNT_TOKEN:  # the target fills it with a token of its own
+            return {} if observed.object is not None else {"type": ACCOUNT_TOKEN, MADE_BY_FIELD: context.key}
+        return super().desired(observed, context)
+
+    def sent_only(self, context: Context) -> Fields:
+        """Only the annotations of Helm and Kubernetes: other tools keep a copy of the values in theirs."""
+        original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object
+        carried = carried_metadata(original) if original is not None else {}
+        known = ("metadata.labels.", *(f"{_ANNOTATIONS}{escape_key(prefix)}" for prefix in ("meta.helm.sh/", "helm.sh/", "kubernetes.io/")))
+        return {**{path: value for path, value in carried.items() if path.startswith(known)}, **super().sent_only(context)}
+
+
+def pins_images(inventory: AppInventory) -> bool:
+    """Whether the copies of the app's workloads name their images by digest."""
+    return bool(inventory.volumes or inventory.shares)
+
+
+def _without_folders(content: Fields, path: str, folders: Sequence[str]) -> dict[str, Any]:
+    """Replaces folders of a K3s node with empty ones. Talos can create folders only below /var, so the Pod would not start."""
+    volumes = content.get(path) or []
+    left = [value_at(one, "hostPath.path") is not None and str(one["hostPath"]["path"]).rstrip("/") in folders for one in volumes]
+    return {**content, path: [{"name": one["name"], "emptyDir": {}} if drop else one for one, drop in zip(volumes, left, strict=True)]}
+
+
+def _pinned(container: Mapping[str, Any], digest: str) -> dict[str, Any]:
+    return {**container, "image": f"{container['image'].partition('@')[0]}@{digest}"} if digest else dict(container)

@@ -1,0 +1,182 @@
+"""Checks of Argo CD: whether its sync stays paused, and what it would change when the sync is resumed."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from portkey_migrate.apps.platform.shared_deployers import resource_name, waiting_for
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.cluster_relay_names import STAND_IN_FIELD
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MADE_BY_FIELD
+from portkey_migrate.core.model import AppInventory, Ref, value_at
+from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import listed, shell_word
+
+_PAUSE_CONFIRMED_AFTER = 2.0  # seconds; an ApplicationSet reverts a pause within 20 to 40 ms (facts/argo-cd#changes-to-generated-applications)
+TOLERATED = frozenset({"/spec/syncPolicy", "/spec/syncPolicy/automated"})
+_COMMIT = "commit to the ApplicationSet: spec: {ignoreApplicationDifferences: [{jsonPointers: [/spec/syncPolicy]}]}"
+
+
+def objects(context: Context, side: str, kind: str) -> Sequence[Mapping[str, Any]]:
+    """All objects of a kind of Argo CD on one side. Empty if this cluster has another GitOps engine."""
+    return context.list(side, kind, context.names(side).argocd_namespace) if context.uses(side, ARGOCD) else ()
+
+
+def _applications(context: Context, side: str) -> dict[str, Mapping[str, Any] | None]:
+    """The Applications of the app by name. None: it does not exist."""
+    found = {one["metadata"]["name"]: one for one in objects(context, side, "Application")}
+    return {name: found.get(name) for name in inventory_of(context).applications}
+
+
+def _owner(context: Context, side: str, application: Mapping[str, Any]) -> Mapping[str, Any] | None:
+    names = [one["name"] for one in application["metadata"].get("ownerReferences") or [] if one["kind"] == "ApplicationSet"]
+    return next((one for one in objects(context, side, "ApplicationSet") if one["metadata"]["name"] in names), None) if names else None
+
+
+@check(
+    product=ARGOCD,
+    scenario="pause-not-tolerated",
+    sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal",
+)
+def gitops_pause_is_tolerated(context: Context) -> CheckResult:
+    """The ApplicationSet that owns the app's Application does not revert a sync pause, on either cluster."""
+    tolerated, reverting = [], []
+    both = ((side, name, one) for side in ("source", "target") for name, one in _applications(context, side).items())
+    for side, application_name, application in both:
+        owner = _owner(context, side, application) if application else None
+        if owner is None:
+            tolerated.append(f"{side}: no ApplicationSet")
+            continue
+        name = owner["metadata"]["name"]
+        ignored = value_at(owner, "spec.ignoreApplicationDifferences") or []
+        of_app = [rule for rule in ignored if rule.get("name") in (None, "", application_name)]
+        pointers = {pointer for rule in of_app for pointer in rule.get("jsonPointers") or []}
+        if pointers & TOLERATED or value_at(owner, "spec.syncPolicy.applicationsSync") == "create-only":
+            tolerated.append(f"{side}: ApplicationSet {name} does not revert a pause")
+        else:
+            reverting.append(f"ApplicationSet {name} on the {side} reverts a sync pause within 40 ms")
+    values = {"value": len(reverting), "threshold": 0, "cluster": "both"}
+    if reverting:
+        return block("; ".join(dict.fromkeys(reverting)), _COMMIT, **values)
+    return ok("; ".join(dict.fromkeys(tolerated)), **values)
+
+
+@check(
+    product=ARGOCD,
+    scenario="target-not-paused",
+    reads=("target",),
+    sources="facts/argo-cd#a-second-argo-cd-on-one-repository, facts/argo-cd#automated-sync-off",
+)
+def target_gitops_is_paused(context: Context) -> CheckResult:
+    """The app's Applications exist on the target, and their automated sync is off."""
+    if inventory_of(context).installed:
+        return skip("the target has the app from its platform, not from an Application", cluster="target")
+    if not inventory_of(context).applications:
+        return skip("no Application deploys the app", cluster="target")
+    for name, application in _applications(context, "target").items():
+        if application is None:
+            return block(
+                f"Application {name} is not on the target", f"commit {name} to the target's allow-list, with automated sync off", cluster="target"
+            )
+        automated = value_at(application, AUTOMATED)
+        if automated is not None and not (isinstance(automated, Mapping) and automated.get("enabled") is False):
+            return block(
+                f"automated sync of Application {name} is on",
+                "commit to the target's ApplicationSet: no spec.template.spec.syncPolicy.automated",
+                value=automated,
+                threshold="off",
+                cluster="target",
+            )
+    names = ", ".join(inventory_of(context).applications)
+    return ok(f"Application {names} exists, automated sync is off", value="off", threshold="off", cluster="target")
+
+
+@check(scenario="pause-reverted", when="moving", timeout=30.0, sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal")
+def gitops_stays_paused(context: Context) -> CheckResult:
+    """Sync is still paused after two seconds. An ApplicationSet that reverts the pause would have done so by then."""
+    began = context.clock.monotonic()
+    # On the target, sync is paused from before `prepared` until `committed`. On the source, this move pauses it. There it is not checked during a
+    # rollback, because an operator who follows the rollback runbook can have resumed it.
+    names = inventory_of(context).applications
+    paused = [("target", name) for name in names if context.uses("target", ARGOCD) and context.has_target and not inventory_of(context).installed]
+    paused += [("source", name) for name in names if f"pause-sync:source/{name}" in context.changes and not context.rolling_back]
+    if not paused:
+        return ok("this move has paused no sync", cluster="both")
+    for side, name in paused:
+        application = _applications(context, side)[name]
+        if application is None and not context.rolling_back:  # what was deleted cannot start the app again
+            return block(f"Application {name} does not exist on the {side} any more", cluster=side)
+        automated = value_at(application, AUTOMATED)
+        if automated is not None:
+            return block(f"the sync pause of Application {name} on the {side} was reverted", _COMMIT, value=automated, threshold=None, cluster=side)
+        context.observations.setdefault(f"paused since:{side}/{name}", began)
+    since = max(value for key, value in context.observations.items() if key.startswith("paused since:"))
+    seconds = began - since
+    if seconds < _PAUSE_CONFIRMED_AFTER:
+        return not_yet(
+            f"paused for {seconds:.1f} s",
+            value=round(seconds, 1),
+            threshold=_PAUSE_CONFIRMED_AFTER,
+            waits_for="a possible revert by the ApplicationSet",
+            cluster="both",
+        )
+    return ok(f"sync stayed paused for {seconds:.1f} s", value=round(seconds, 1), threshold=_PAUSE_CONFIRMED_AFTER, cluster="both")
+
+
+@check(scenario="drift-on-release", when="between", reads=("target",), sources="facts/argo-cd#drift-on-resume")
+def no_drift_before_release(context: Context) -> CheckResult:
+    """With automated sync on, Argo CD on the target would change only objects that this move created."""
+    results = (_drift(context, name, application) for name, application in _applications(context, "target").items())
+    return first_problem(results, none=unknown("the app has no Application", cluster="target"))
+
+
+def _drift(context: Context, name: str, application: Mapping[str, Any] | None) -> CheckResult:
+    watch = context.application("target", "")
+    if application is None:
+        return block(f"Application {name} is not on the target", cluster="target")
+    status = value_at(application, "status.sync.status")
+    if application.get("operation") or value_at(application, "status.operationState.phase") == "Running":
+        return not_yet("a sync operation is running", watch=watch, waits_for="Argo CD to finish its operation", cluster="target")
+    if status not in ("Synced", "OutOfSync"):
+        return unknown(f"Argo CD reports {status or 'no status'} for Application {name}", value=status, threshold="Synced", cluster="target")
+    return _differences(context, name, application)
+
+
+def _is_ours(ref: Ref, found: Mapping[str, Any] | None, inventory: AppInventory) -> bool:
+    """Whether the object has its values from a move. A stand-in of this app does not count, because a sync has given it those in Git."""
+    is_taken_over = value_at(found, STAND_IN_FIELD) and f"{ref.kind}/{ref.namespace}/{ref.name}" in inventory.owned
+    return bool(value_at(found, MADE_BY_FIELD)) and not is_taken_over
+
+
+def _differences(context: Context, name: str, application: Mapping[str, Any]) -> CheckResult:
+    # A stand-in only precedes the object in Git, which a staged sync has put over it.
+    changes = (change for change in context.changes.values() if change.ref.system == "target" and STAND_IN_FIELD not in (change.after or {}))
+    made = {(change.ref.kind, change.ref.name) for change in changes if change.before is None}
+    drift = [
+        resource
+        for resource in value_at(application, "status.resources") or []
+        if resource.get("status") not in (None, "Synced") or resource.get("requiresPruning")
+    ]
+    inventory, waiting = inventory_of(context), waiting_for(context, context.application("target", name), f"resume-sync:target/{name}")
+    if waiting:  # sync stays off, and the last app compares all objects
+        drift = [resource for resource in drift if resource_name(resource) in inventory.owned]
+    refs = [ref for resource in drift if ((ref := Ref("target", *resource_name(resource).split("/", 2))).kind, ref.name) not in made]
+    created = []
+    if inventory.shared_deployer("Application", context.names("source").argocd_namespace, name) is not None:
+        on_target = {ref: context.get(ref).object for ref in refs}
+        # Objects that the moves of the other apps have created, and objects of no app, which no move has synced.
+        created = [f"{ref.kind} {ref.name}" for ref in refs if on_target[ref] is None]
+        refs = [ref for ref in refs if on_target[ref] is not None and not _is_ours(ref, on_target[ref], inventory)]
+    foreign = sorted(f"{ref.kind} {ref.name}" for ref in refs)
+    values = {"value": len(foreign), "threshold": 0, "cluster": "target"}
+    if foreign:
+        return block(f"Argo CD would change {', '.join(foreign)}", f"argocd app diff {shell_word(name)}, then commit the wanted values", **values)
+    if waiting:
+        fix = "commit the other apps. If these objects do not move, take them out of Git and turn on automatic sync"
+        return warn(f"automatic sync of Application {name} stays off on Talos, because it also deploys {listed(waiting)}", fix, **values)
+    if created:
+        return warn(f"Argo CD will also create {listed(created)}", f"argocd app diff {shell_word(name)}", **values)
+    return ok(f"Application {name} is {value_at(application, 'status.sync.status')}; no other object differs", **values)

@@ -1,0 +1,166 @@
+"""Runs the operator's own commands, such as `helm upgrade --install`.
+
+A command cannot be sent under a version, and its exit status does not show whether it reached its goal. So `done` decides: it is evaluated before
+the first attempt, after the commands have ended, and after an interruption, when nobody knows how far they came. It does not overrule
+a command that has failed, and a Helm release that the commands install must be deployed as well.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.errors import Blocked, NotServed, OutcomeUnknown, Unreachable
+from portkey_migrate.core.model import Change, Fields, Observation, Ref
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, unknown
+from portkey_migrate.core.model.tasks import MOVE, OwnCommand, Words, own_commands
+from portkey_migrate.core.ports import NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT
+from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems import helm
+
+SYSTEM, UNDO = "commands", "Undo"
+_NOT_STARTED = (NOT_EXECUTABLE, NOT_FOUND)
+_NO_RELEASE = "release: not found"
+_PAUSE = 5.0  # seconds between two evaluations of `done`
+
+
+@dataclass(frozen=True)
+class RunCommands(Step):
+    """Runs the commands of a task, unless the task is already done."""
+
+    kind: ClassVar[str] = "commands"
+    repeats_after_failure: ClassVar[bool] = True
+    verbs: ClassVar[tuple[str, ...]] = ()
+    task: str = ""
+    run: tuple[Words, ...] = ()  # (): the task only waits for `done`
+    done: str | Words = ""
+    undo: tuple[Words, ...] = ()
+    limit: float = 0.0
+
+    @property
+    def timeout(self) -> float:  # type: ignore[override]  # the plan sets it for each task
+        return self.limit
+
+    @property
+    def name(self) -> str:
+        return f"run:{self.task}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(SYSTEM, "Run", "", self.task)
+
+    def commands(self, change: Change | None = None) -> Sequence[OwnCommand]:
+        if change is not None and change.ref.kind == UNDO:
+            return own_commands(self.task, (), self.done, change.sent_only["run"])
+        return own_commands(self.task, self.run, self.done, self.undo)
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """After an attempt, raises `Unreachable` if a cluster does not answer, and `OutcomeUnknown` if `done` cannot decide."""
+        context.get(ref)  # raises an error while a process of an earlier attempt is running
+        if ref.kind == UNDO and not attempted:
+            return Observation({"undone": False})  # also if the task is not done, because its commands may have done a part
+        answer = self._evaluate(context) if ref.kind == UNDO else self._evaluate_with_releases(context, attempted=attempted)
+        if attempted and not answer.passes:
+            self._refuse_unknown_outcome(ref, answer, context)
+        if answer.values.get("exit") in _NOT_STARTED:
+            raise Blocked(answer.message, why="the command in `done` cannot be started")
+        return Observation({"undone": not answer.passes} if ref.kind == UNDO else {"done": answer.passes})
+
+    def _refuse_unknown_outcome(self, ref: Ref, answer: CheckResult, context: Context) -> None:
+        """After an attempt that failed or was interrupted, `done` may not show how far the commands came. Then the operator has to decide."""
+        if answer.verdict != "unknown":
+            self._require_clusters(context)
+        why = answer.message if answer.verdict == "unknown" else ""
+        if not why and ref.kind == UNDO and len(self.undo) > 1:
+            why = f"{self.task} is no longer done, but some of its {len(self.undo)} undo commands may not have run"
+        if why:
+            raise OutcomeUnknown(f"{self.name}: nobody knows whether the last attempt was successful", why=why)
+
+    def _require_clusters(self, context: Context) -> None:
+        """Raises `Unreachable` if a cluster in `done` does not answer: `kubectl` exits with 1 then, as if the task were not done."""
+        words = self.done if isinstance(self.done, tuple) else ()
+        for side in ("source", "target"):
+            if any(f"{{{side}}}" in word for word in words):
+                context.ask(side, "version")
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        if not self.run and not (observed.object or {}).get("done"):
+            raise Blocked(f"{self.task} is not done yet: {self._evaluate(context).message}")
+        return {"done": True}
+
+    def sent_only(self, context: Context) -> Fields:
+        return {"run": self.run, "timeout": self.limit}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        if not self.undo:
+            return ()
+        return (Change(Ref(SYSTEM, UNDO, "", self.task), {"undone": False}, {"undone": True}, {"run": self.undo, "timeout": self.limit}),)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.ref.kind == UNDO:
+            return ok("undone")
+        answer = self._evaluate_with_releases(context, attempted=not change.is_noop)
+        if answer.passes:
+            return ok("was already done, nothing was run" if change.is_noop else answer.message)
+        return not_yet(f"the commands have ended, but the task is not done: {answer.message}").changed(values={RETRY_AFTER: _PAUSE})
+
+    def _exit(self, context: Context) -> Mapping[str, Any]:
+        return context.ask(SYSTEM, "exit", task=self.task, words=self.done)
+
+    def _evaluate_with_releases(self, context: Context, *, attempted: bool) -> CheckResult:
+        """The Pods of a release also start if Helm has failed at a later object (facts/platform-components#helm).
+
+        Before the first attempt a release may be missing: the operator has then installed the component in another way.
+        """
+        answer = self._evaluate(context)
+        for command in dict.fromkeys(installation.history() for installation in helm.installations(self.run)) if answer.passes else ():
+            found = context.ask(SYSTEM, "release", task=self.task, words=command)
+            if found["status"] == helm.DEPLOYED or (not attempted and _NO_RELEASE in found["last-line"]):
+                continue
+            if found["status"]:
+                return not_yet(f"its Helm release is {found['status']}")
+            return _unsuccessful(command, found)
+        return answer
+
+    def _evaluate(self, context: Context) -> CheckResult:
+        """The result of `done`. `unknown`: it could not be evaluated."""
+        if not self.done:
+            return unknown("the plan no longer says when the task is done")
+        if isinstance(self.done, str):
+            try:
+                return context.run_check(self.done)
+            except (Unreachable, NotServed) as error:
+                return unknown(error.what)
+        ended = self._exit(context)
+        return _unsuccessful(self.done, ended) if ended["code"] else ok(f"{shell_line(self.done[:1])} confirms it")
+
+
+def _unsuccessful(command: Words, ended: Mapping[str, Any]) -> CheckResult:
+    code = int(ended["code"])
+    message = f"{shell_line(command[:1])}: {ended['last-line'] or f'exit status {code}'}"
+    return unknown(message, exit=code) if code in (*_NOT_STARTED, TIMED_OUT) or code < 0 else not_yet(message, exit=code)
+
+
+@dataclass(frozen=True)
+class SnapshotFiles(RunCommands):
+    """Takes a snapshot of the app's files with the operator's own command, while nobody writes. A rollback leaves it in place."""
+
+    kind: ClassVar[str] = "snapshot-files"
+    stays: ClassVar[bool] = True
+    repeats_after_failure: ClassVar[bool] = False  # a snapshot cannot be taken twice under one name
+
+    @property
+    def name(self) -> str:
+        return f"snapshot-files:{self.task}"
+
+    def sent_only(self, context: Context) -> Fields:
+        return {"run": tuple(_named(words, context) for words in self.run), "timeout": self.limit}
+
+    def _exit(self, context: Context) -> Mapping[str, Any]:
+        return context.ask(SYSTEM, "exit", task=self.task, words=_named(tuple(self.done), context))
+
+
+def _named(words: Words, context: Context) -> Words:
+    return tuple(word.replace(f"{{{MOVE}}}", context.key) for word in words)

@@ -1,0 +1,131 @@
+"""Copies Secrets and settings of the platform to the target, before the components that would otherwise generate new ones."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from portkey_migrate.apps.objects.namespace import CopySecret
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Fields, Observation, Ref, escape_key
+from portkey_migrate.core.model.tasks import CopiedObjects
+from portkey_migrate.core.steps import Step
+
+#: Secrets that belong to one cluster.
+_NOT_COPIED = ("kubernetes.io/service-account-token", "helm.sh/release.v1", "bootstrap.kubernetes.io/token")
+#: By these annotations, cert-manager knows who has issued a certificate. Without them it requests a new one.
+_ISSUED = "cert-manager.io/"
+#: The usual namespace of cert-manager, and the annotation on the Secret that its webhook keeps in whichever namespace it runs.
+_CERT_MANAGER, _WEBHOOK_CA = "cert-manager", "cert-manager.io/allow-direct-injection"
+_SOPS_KEYS, _SEALED_SECRETS_KEY = (".agekey", ".asc"), "sealedsecrets.bitnami.com/sealed-secrets-key"
+
+
+@dataclass(frozen=True)
+class SeedSecret(CopySecret):
+    """Copies one Secret, also with the annotations of cert-manager."""
+
+    kind: ClassVar[str] = "seed-secret"
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        """They include the list from which `find` selects."""
+        return [*super().possible_calls(context), ("list", Ref("source", "Secret", "", ""))]
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        wanted = super().desired(observed, context)
+        original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object or {}
+        annotations = original.get("metadata", {}).get("annotations", {}).items() if observed.object is None else ()
+        return {**wanted, **{f"metadata.annotations.{escape_key(key)}": value for key, value in annotations if key.startswith(_ISSUED)}}
+
+
+@dataclass(frozen=True)
+class SeedConfigMap(Step):
+    """Copies one ConfigMap."""
+
+    kind: ClassVar[str] = "seed-config-map"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    namespace: str
+    config_map: str
+
+    @property
+    def name(self) -> str:
+        return f"config-map:target/{self.namespace}/{self.config_map}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", "ConfigMap", self.namespace, self.config_map)
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [*super().possible_calls(context), ("list", Ref("source", "ConfigMap", self.namespace, ""))]
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        data = (context.get(Ref("source", "ConfigMap", self.namespace, self.config_map)).object or {}).get("data", {})
+        if observed.object is None:
+            return {**{f"data.{escape_key(key)}": value for key, value in data.items()}, MADE_BY_FIELD: context.key}
+        if observed.object.get("data", {}) != data:
+            raise Blocked(f"ConfigMap {self.namespace}/{self.config_map} has other values on the target")
+        return {}
+
+
+def seed(copies: CopiedObjects) -> list[Step]:
+    """One step for each object."""
+    parts = (text.split("/") for text in copies.objects)
+    return [SeedSecret(namespace, name) if kind == "Secret" else SeedConfigMap(namespace, name) for kind, namespace, name in parts]
+
+
+def find(method: str, context: Context) -> CopiedObjects | None:
+    """The objects that a task copies. None: the task copies nothing."""
+    if method not in _SELECTIONS:
+        return None
+    found = tuple(f"{kind}/{one['metadata']['namespace']}/{one['metadata']['name']}" for kind, one in _SELECTIONS[method](context))
+    if not found:
+        raise Blocked(f"{method} finds nothing to copy on the source")
+    return CopiedObjects(found)
+
+
+_Found = Iterator[tuple[str, Mapping[str, Any]]]
+
+
+def _of_namespace(context: Context, namespace: str) -> _Found:
+    return (("Secret", one) for one in context.list("source", "Secret", namespace) if one.get("type") not in _NOT_COPIED)
+
+
+def _global_secrets(context: Context) -> _Found:
+    for namespace in context.names("source").global_secrets:
+        yield from _of_namespace(context, namespace)
+
+
+def _certificates(context: Context) -> _Found:
+    """Certificates from cert-manager, and its account keys at the issuers (facts/certificates-and-secrets#certificates)."""
+    secrets = context.list("source", "Secret")
+    namespaces = {_CERT_MANAGER, *(secret["metadata"]["namespace"] for secret in secrets if _WEBHOOK_CA in secret["metadata"].get("annotations", {}))}
+    for one in secrets:
+        account_key = one["metadata"].get("namespace") in namespaces and set(one.get("data", {})) == {"tls.key"}
+        issued = one.get("type") == "kubernetes.io/tls" and any(key.startswith(_ISSUED) for key in one["metadata"].get("annotations", {}))
+        if account_key or issued:
+            yield "Secret", one
+
+
+def _ceph_access(context: Context) -> _Found:
+    """What Rook needs to connect to an external Ceph cluster (facts/ceph#driver-secrets)."""
+    secrets = [secret["metadata"] for secret in context.list("source", "Secret")]
+    for namespace in sorted({secret["namespace"] for secret in secrets if secret["name"].startswith(ROOK_CSI_SECRETS)}):
+        yield from (("Secret", secret) for _, secret in _of_namespace(context, namespace) if secret["metadata"]["name"].startswith("rook-"))
+        yield from (("ConfigMap", found) for found in context.list("source", "ConfigMap", namespace) if found["metadata"]["name"] == ROOK_MONITORS)
+
+
+def _gitops_keys(context: Context) -> _Found:
+    """The keys of SOPS and Sealed Secrets, which decrypt the Secrets in Git (facts/certificates-and-secrets#secrets-in-git)."""
+    for one in context.list("source", "Secret"):
+        if _SEALED_SECRETS_KEY in (one["metadata"].get("labels") or {}) or any(key.endswith(_SOPS_KEYS) for key in one.get("data") or {}):
+            yield "Secret", one
+
+
+_SELECTIONS: Mapping[str, Callable[[Context], _Found]] = {
+    "seed-global-secrets": _global_secrets,
+    "seed-tls-secrets": _certificates,
+    "seed-ceph-access": _ceph_access,
+    "seed-gitops-keys": _gitops_keys,
+}
+METHODS = tuple(_SELECTIONS)

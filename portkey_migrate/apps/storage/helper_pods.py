@@ -1,0 +1,150 @@
+"""Pods that `migrate` runs for a short time in the namespace of an app, for example to copy a volume. They pass its fence."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from itertools import count
+from typing import Any, TypeVar
+
+from portkey_migrate.apps.nodes.node_liveness import claims_of
+from portkey_migrate.core.cluster.cluster_pod_resources import (
+    OF_A_HELPER,
+    QUOTA_IS_NEW,
+    with_demanded_resources,
+    with_requests,
+    without_refused_resources,
+)
+from portkey_migrate.core.cluster.context import is_finished
+from portkey_migrate.core.cluster.names import FENCE, FENCE_OFF, FENCE_ON, WITHOUT_HELPER_PODS, is_copy_pod
+from portkey_migrate.core.errors import Conflict, SendRefused, Unreachable
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, matches, value_at
+from portkey_migrate.core.ports import Clock, System
+
+COPY_PORT = 8474  # on which the receiver of a copy listens
+EXPORT_LABEL = "portkey-migrate.io/export"  # of the Pods of restic
+
+T = TypeVar("T")
+
+PATIENCE = 60.0  # seconds in which a Pod has to begin
+PAUSE = 0.5  # seconds between two looks
+DEADLINE = 365 * 24 * 3600  # seconds; it only has to exist, and must not end a long copy
+#: How the reasons of `why_it_failed` begin that a new Pod would meet again.
+OUT_OF_MEMORY, CANNOT_START, HAS_CRASHED = "ran out of memory", "cannot start its program", "has crashed"
+_SIGNALS = 128  # an exit status above it names a signal
+_POD_LIMIT = "spec.hard.pods"
+_CONTAINERS = "spec.containers"
+_LAST_LINES = 20  # a result can be followed by warnings
+
+
+class HelperPods:
+    def __init__(self, systems: Mapping[str, System], clock: Clock) -> None:
+        self.systems, self.clock = systems, clock
+
+    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
+        return (), ""
+
+    def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
+        self.clock.sleep(min(timeout, PAUSE))
+
+    def output(self, pod: Ref, container: str, *, lines: int = _LAST_LINES) -> Mapping[str, Any]:
+        """{records, problem, forbidden}: the last JSON objects that a Pod has printed, whole and not masked, or why they cannot be read."""
+        return self.systems[pod.system].ask("log-records", namespace=pod.namespace, pod=pod.name, container=container, lines=lines)
+
+    def for_display(self, pod: Ref, text: str) -> str:
+        """A text from the output of a Pod, in one line and without secrets. Nothing may be decided by the result."""
+        answer = self.systems[pod.system].ask("for-display", namespace=pod.namespace, lines=text.splitlines())
+        return " ".join(answer["lines"]) or f"its message is not shown: {answer['problem']}"
+
+    def wait_for(self, look: Callable[[], T], problem: str) -> T:
+        """Repeats `look` until it returns something."""
+        until = self.clock.monotonic() + PATIENCE
+        while not (found := look()):
+            if self.clock.monotonic() > until:
+                raise Unreachable(f"{problem} after {PATIENCE:.0f} s")
+            self.clock.sleep(PAUSE)
+        return found
+
+    def refuse_other_users(self, own: Ref, claim: str) -> None:
+        """No other Pod may use a claim. The Pod of a copy can read it, or name it for the choice of its node."""
+        for pod in self.systems[own.system].list("Pod", own.namespace)[0]:
+            claims = _written_claims(pod) if is_copy_pod(pod) else claims_of(pod)
+            if pod["metadata"]["name"] != own.name and not is_finished(pod) and claim in claims:
+                raise SendRefused(0, "VolumeInUse", f"Pod {pod['metadata']['name']} on the {own.system} uses claim {claim}")
+
+    def start(self, ref: Ref, content: Fields, token: str) -> None:
+        """Creates a Pod. Its annotation `made-by` lets it pass the policy of a fence, and its deadline the quota.
+
+        It has requests. It gets limits if the namespace refuses it without them, and the defaults of a LimitRange that refuses ours.
+        """
+        content = {**content, "spec.activeDeadlineSeconds": DEADLINE, _CONTAINERS: with_requests(content[_CONTAINERS])}
+        has_own_resources = True
+        self.scope_earlier_fence(ref, part(token, "scope"))
+        until = self.clock.monotonic() + PATIENCE
+        for attempt in count():
+            try:
+                self.create(ref, content, f"{token}.{attempt}" if attempt else token)
+            except SendRefused as error:
+                if has_own_resources and (containers := without_refused_resources(content[_CONTAINERS], str(error))):
+                    content, has_own_resources = {**content, _CONTAINERS: containers}, False
+                    continue
+                if containers := with_demanded_resources(content[_CONTAINERS], str(error), OF_A_HELPER):
+                    content = {**content, _CONTAINERS: containers}
+                    continue
+                if not any(text in str(error) for text in (f"exceeded quota: {FENCE},", QUOTA_IS_NEW)) or self.clock.monotonic() > until:
+                    raise
+                self.clock.sleep(PAUSE / 5)  # the API server has not seen the new scope or the new status yet
+            else:
+                return
+
+    def scope_earlier_fence(self, pod: Ref, token: str) -> None:
+        """Lets helper Pods pass the quota of an earlier release. That release raised the limit for each one, and may have been killed then."""
+        quota, system = Ref(pod.system, "ResourceQuota", pod.namespace, FENCE), self.systems[pod.system]
+        wanted = {**WITHOUT_HELPER_PODS, _POD_LIMIT: FENCE_ON}
+        for attempt in count():
+            seen = system.read(quota)
+            if value_at(seen.object, _POD_LIMIT) in (None, FENCE_OFF) or matches(seen.object, wanted):
+                return
+            with suppress(Conflict):  # its controller has updated the status meanwhile
+                system.send(Change(quota, seen.fields(list(wanted)), wanted), seen, f"{token}.{attempt}")
+
+    def create(self, ref: Ref, content: Fields, token: str) -> None:
+        self.systems[ref.system].send(Change(ref, None, content), Observation(None), token)
+
+    def delete(self, ref: Ref, token: str) -> None:
+        seen = self.systems[ref.system].read(ref)
+        if seen.object is not None and not seen.deleting:
+            try:
+                self.systems[ref.system].send(Change(ref, {}, None), seen, token)
+            except Conflict:
+                return  # it has ended by itself
+
+
+def _written_claims(pod: Mapping[str, Any]) -> set[str]:
+    written = {mount["name"] for container in pod["spec"]["containers"] for mount in container.get("volumeMounts") or () if not mount.get("readOnly")}
+    return claims_of({"spec": {"volumes": [volume for volume in pod["spec"].get("volumes") or () if volume["name"] in written]}})
+
+
+def why_it_failed(pod: Mapping[str, Any] | None) -> str:
+    """What Kubernetes says about a Pod that has failed, as the rest of a sentence: `was evicted: …`. "": it has not failed."""
+    states = (value_at(status, "state.terminated") or {} for status in value_at(pod, "status.containerStatuses") or ())
+    ended: Mapping[str, Any] = next((state for state in states if state.get("exitCode")), {})
+    message = " ".join(str(value_at(pod, "status.message") or "").split())
+    if ended.get("reason") == "OOMKilled":
+        limits = (value_at(container, "resources.limits.memory") for container in value_at(pod, "spec.containers") or ())
+        limit = next(filter(None, limits), "")
+        return f"{OUT_OF_MEMORY} ({f'its limit is {limit}' if limit else 'its node has too little'})"
+    if message:
+        return f"{'was evicted' if value_at(pod, 'status.reason') == 'Evicted' else 'was ended by its node'}: {message}"
+    if ended.get("reason") in ("StartError", "ContainerCannotRun"):
+        return f"{CANNOT_START}: {' '.join(str(ended.get('message') or ended['reason']).split())}"
+    if ended:
+        code = int(ended["exitCode"])
+        return f"was killed by signal {code - _SIGNALS}" if code > _SIGNALS else f"{HAS_CRASHED} with status {code}"
+    return "has failed, and no reason is given" if value_at(pod, "status.phase") == "Failed" else ""
+
+
+def part(token: str, name: object) -> str:
+    """The token of one call of a step: `3.12#1` becomes `3.12:open#1`."""
+    step, _, attempt = token.partition("#")
+    return f"{step}:{name}#{attempt}"

@@ -1,0 +1,63 @@
+"""Shares: folders of an NFS or SMB server, as volumes of Pods and PersistentVolumes name them. Each is written as `server:/path`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from portkey_migrate.core.cluster.workloads import containers_of
+from portkey_migrate.core.model import value_at
+
+#: The provisioner of NFS subfolders has this variable. It mounts the folder above all claims, but only creates and removes their folders.
+_OF_PROVISIONER = "PROVISIONER_NAME"
+
+
+def share_of(volume: Mapping[str, Any]) -> str:
+    """The folder of a PersistentVolume, or of a volume of a Pod; "" if it is not on a file server."""
+    nfs = value_at(volume, "spec.nfs") or volume.get("nfs")
+    if nfs:
+        return f"{nfs['server']}:{nfs['path']}"
+    attributes = _attributes(volume)
+    if address := _smb_address(attributes):
+        server, _, path = address.partition("/")
+    else:
+        server, path = attributes.get("server", ""), attributes.get("share", "")
+    if not server or not path:
+        return ""
+    return f"{server}:/{'/'.join(filter(None, (path.strip('/'), attributes.get('subdir', '').strip('/'))))}"
+
+
+def is_smb(volume: Mapping[str, Any]) -> bool:
+    return bool(_smb_address(_attributes(volume)))
+
+
+def _attributes(volume: Mapping[str, Any]) -> dict[str, str]:
+    """What a driver is told about a volume. A share is recognized by these and not by the driver's name, which its installation can choose."""
+    attributes = value_at(volume.get("spec") or volume, "csi.volumeAttributes") or {}
+    return {str(key).lower(): str(value) for key, value in attributes.items()}
+
+
+def _smb_address(attributes: Mapping[str, str]) -> str:
+    """`server/share/folder`, from `//server/share/folder`."""
+    address = attributes.get("source", "").replace("\\", "/")
+    return address[2:] if address.startswith("//") else ""
+
+
+def shares_of_pod(pods: Mapping[str, Any], claims: Mapping[str, str]) -> Iterator[tuple[str, bool]]:
+    """Each folder that a Pod mounts, and whether it can write to it. `claims`: the folders of the claims in its namespace."""
+    if any(variable["name"] == _OF_PROVISIONER for container in containers_of(pods) for variable in container.get("env") or ()):
+        return
+    mounts = [mount for one in containers_of(pods) for mount in one.get("volumeMounts") or []]
+    for volume in pods.get("volumes") or []:
+        claim = volume.get("persistentVolumeClaim") or {}
+        share = share_of(volume) or claims.get(str(claim.get("claimName")), "")
+        if share:
+            read_only = (volume.get("nfs") or volume.get("csi") or claim).get("readOnly")
+            yield share, not read_only and any(one["name"] == volume["name"] and not one.get("readOnly") for one in mounts)
+
+
+def overlap(one: str, other: str) -> bool:
+    """Whether one of two folders contains the other, or they are the same."""
+    (server, _, path), (other_server, _, other_path) = one.partition(":"), other.partition(":")
+    here, there = f"{path.rstrip('/')}/", f"{other_path.rstrip('/')}/"
+    return server == other_server and (here.startswith(there) or there.startswith(here))

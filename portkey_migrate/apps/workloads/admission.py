@@ -1,0 +1,172 @@
+"""Checks, while the app still runs on K3s, that its Pods and those of `migrate` will be created and find a node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from portkey_migrate.apps.nodes.placement import is_selected
+from portkey_migrate.apps.storage.helper_pods import DEADLINE
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.cluster_pod_resources import OF_A_HELPER, QUOTA_IS_NEW
+from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.cluster.names import ARGOCD, FENCE, MADE_BY
+from portkey_migrate.core.cluster.workloads import BUILT_IN, STOPPED_LABEL, containers_of, is_off, is_on, pod_spec, workload_kind
+from portkey_migrate.core.model import Member, value_at
+from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import listed, shell_word
+
+Spec = Mapping[str, Any]
+
+_CASE = "test_arrival.py::test_apps_arrive_as_they_ran"
+_REQUIRED_TERMS = "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms"
+#: Node Feature Discovery sets these labels for the devices that it finds.
+_DETECTED_LABEL = "feature.node.kubernetes.io/"
+#: The labels that a node of Talos has without a setting for them.
+_USUAL_LABELS = (
+    *("kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch", "beta.kubernetes.io/os", "beta.kubernetes.io/arch"),
+    "node-role.kubernetes.io/control-plane",
+)
+
+
+@check(real_case=_CASE, when="moving", timeout=30.0, sources="facts/kubernetes#dry-runs")
+def target_admits_the_pods(context: Context) -> CheckResult:
+    """In a dry run, Talos accepts a Pod of each workload, with the limits, logins, priority and containers that it has on K3s."""
+    results = [_admission(context, member) for member in _starting_members(context)]
+    problems = [result for result in results if result.verdict != "ok"]
+    return first_problem(
+        problems, none=ok(f"Talos accepts the Pods of {text_plurals.count(len(results), 'workload')} (checked with a dry run)", cluster="target")
+    )
+
+
+@check(real_case=_CASE, needs_target=False, sources="facts/kubernetes#room-on-other-nodes")
+def node_selectors_match(context: Context) -> CheckResult:
+    """The node selector and the required node affinity of each workload match a node of Talos."""
+    inventory, unmatched, is_final = inventory_of(context), [], context.has_target
+    for member in _starting_members(context):
+        copy = context.get(member.ref("target")).object if context.has_target else None
+        spec = _running_spec(member, copy or context.get(member.ref("source")).object)
+        if _demands(spec) and not _has_a_node(context, spec):
+            unmatched.append(f"{member.kind} {member.name} ({', '.join(_demands(spec))})")
+            # Git can have another selector for Talos.
+            is_final &= copy is not None or not (context.uses("target", ARGOCD) and inventory.applications)
+    values = {"value": len(unmatched), "threshold": 0, "cluster": "target"}
+    if not unmatched:
+        return ok("no workload asks for a node that Talos lacks", **values)
+    fix = "give a node of Talos these labels, or change the selector so that it matches on both clusters"
+    if not context.has_target:
+        return warn(f"Talos will not have the node labels of {listed(unmatched)} by itself", fix, **values)
+    # A device that is connected during the move can bring its label with it. `init` writes `while-stopped` for any node selector.
+    is_detected = all(_DETECTED_LABEL in workload for workload in unmatched)
+    waits_for_device = context.app is not None and bool(context.app.usb or (context.app.while_stopped and is_detected))
+    return (block if is_final and not waits_for_device else warn)(f"no node of Talos matches {listed(unmatched)}", fix, **values)
+
+
+@check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#quotas-for-cpu-and-memory")
+def helper_pods_fit(context: Context) -> CheckResult:
+    """The quotas and limits of the app's namespaces leave room for a Pod that copies a volume, beside the app."""
+    inventory = inventory_of(context)
+    limited = {name.split("/")[1] for name in (*inventory.owned, *inventory.shared) if name.startswith(("ResourceQuota/", "LimitRange/"))}
+    namespaces = sorted(limited & {volume.namespace for volume in inventory.copied})
+    for namespace in namespaces:
+        helper = {"metadata": {"annotations": {MADE_BY: "dry-run"}}, "spec": {"activeDeadlineSeconds": DEADLINE}, "amounts": OF_A_HELPER}
+        refusal = _reason(context.ask("source", "dry-run-pod", namespace=namespace, **helper))
+        if "quota: " in refusal or " usage per " in refusal:
+            fix = f"raise it until the app has moved: kubectl -n {shell_word(namespace)} edit resourcequotas,limitranges"
+            return block(f"namespace {namespace} has no room for the Pod that copies a volume: {refusal}", fix, cluster="source")
+    return ok(f"a Pod that copies a volume fits into {listed(namespaces)}") if namespaces else skip("no quota or limit applies to a copy")
+
+
+def _starting_members(context: Context) -> list[Member]:
+    """An operator decides itself what its Pods look like, and a DaemonSet can have no node on purpose."""
+    members = (member for member in inventory_of(context).members if member.kind in BUILT_IN and not is_off(member))
+    return [member for member in members if member.replicas or member.kind == "CronJob"]
+
+
+def _running_spec(member: Member, workload: Spec | None) -> Spec:
+    """The spec of its Pods once it is started, with the volumes that a StatefulSet adds."""
+    spec = dict(pod_spec(member.kind, workload))
+    spec["nodeSelector"] = {label: value for label, value in (spec.get("nodeSelector") or {}).items() if label != STOPPED_LABEL}
+    claims = [template["metadata"]["name"] for template in value_at(workload, "spec.volumeClaimTemplates") or []]
+    added = [{"name": claim, "persistentVolumeClaim": {"claimName": f"{claim}-{member.name}-0"}} for claim in claims]
+    return {**spec, "volumes": [*added, *(volume for volume in spec.get("volumes") or [] if volume["name"] not in claims)]}
+
+
+def _admission(context: Context, member: Member) -> CheckResult:
+    name, workload = f"{member.kind} {member.name}", context.get(member.ref("target")).object
+    if workload is None:
+        return block(f"{name} is not on Talos", cluster="target")
+    if is_on(workload) and context.pods(member.ref("target")):
+        return ok()  # a further Pod could exceed a quota
+    template = value_at(workload, f"{workload_kind(member.kind).template}.metadata") or {}
+    # The annotation lets it pass the policy of the fence.
+    metadata = {"labels": template.get("labels") or {}, "annotations": {**(template.get("annotations") or {}), MADE_BY: "dry-run"}}
+    tried = context.ask("target", "dry-run-pod", namespace=member.namespace, metadata=metadata, spec=_running_spec(member, workload))
+    if refusal := _reason(tried):
+        return _refused(name, refusal)
+    running = [pod for pod in context.pods(member.ref("source"), ended=True) if is_ready(pod) or member.kind == "CronJob"]
+    if not running:
+        return ok()
+    newest = max(running, key=lambda pod: str(value_at(pod, "metadata.creationTimestamp")))
+    templates = pod_spec(member.kind, context.get(member.ref("source")).object), pod_spec(member.kind, workload)
+    if differences := list(differences_by_admission(templates, (newest["spec"], tried["spec"]))):
+        fix = "state the value in the workload, or give both clusters the same LimitRange, ServiceAccount, PriorityClass or webhook"
+        return block(f"the Pod of {name} would differ: {'; '.join(differences)}", fix, cluster="both")
+    return ok()
+
+
+def _refused(name: str, refusal: str) -> CheckResult:
+    if f"exceeded quota: {FENCE}" in refusal:
+        return ok()  # quotas are checked last
+    if "cannot create resource" in refusal:
+        return warn(f"the Pod of {name} was not tried, because `migrate` may not create Pods on Talos", cluster="target")
+    if QUOTA_IS_NEW in refusal or 'serviceaccount "default" not found' in refusal:
+        return not_yet(f"Talos refuses the Pod of {name}: {refusal}", cluster="target")
+    return block(f"Talos refuses the Pod of {name}: {refusal}", "create or allow on Talos what the Pod needs", cluster="target")
+
+
+def differences_by_admission(templates: tuple[Spec, Spec], pods: tuple[Spec, Spec]) -> Iterator[str]:
+    """What the two clusters make differently of the same template, each pair with K3s first. Templates that differ are the owner's choice."""
+    (stated, stated_on_talos), (on_k3s, on_talos) = map(_traits, templates), map(_traits, pods)
+    for trait in dict.fromkeys((*on_k3s, *on_talos)):
+        is_gain = trait not in on_k3s and not (" limit of " in trait and f"container {trait.rpartition(' ')[2]}" in on_k3s)
+        if on_k3s.get(trait) != on_talos.get(trait) and stated.get(trait) == stated_on_talos.get(trait) and not is_gain:
+            yield f"{trait}: {on_k3s.get(trait, 'none')} on K3s, {on_talos.get(trait, 'none')} on Talos"
+
+
+def _traits(spec: Spec) -> dict[str, Any]:
+    traits = {trait: spec.get(field) for trait, field in (("priority", "priority"), ("runtime class", "runtimeClassName"))}
+    traits |= {f"registry login {secret.get('name')}": "present" for secret in spec.get("imagePullSecrets") or []}
+    for container in containers_of(spec):
+        traits[f"container {container['name']}"] = "present"
+        traits |= {f"{name} limit of {container['name']}": limit for name, limit in (value_at(container, "resources.limits") or {}).items()}
+    return {trait: value for trait, value in traits.items() if value}
+
+
+def _reason(tried: Mapping[str, Any]) -> str:
+    """Why a dry run was refused, without the name that was made up for its Pod. "": it was accepted."""
+    return "" if tried["spec"] else str(tried["message"]).split("is forbidden: ", 1)[-1][:300] or f"status {tried['status']}"
+
+
+def _demands(spec: Spec) -> list[str]:
+    """What Pods ask of their node, as text."""
+    expressions = [rule for term in value_at(spec, _REQUIRED_TERMS) or [] for part in term.values() for rule in part or []]
+    return [
+        *([f"nodeName={spec['nodeName']}"] if spec.get("nodeName") else []),
+        *(f"{label}={value}" for label, value in spec["nodeSelector"].items()),
+        *(" ".join([rule["key"], rule["operator"], *(rule.get("values") or [])]) for rule in expressions),
+    ]
+
+
+def _has_a_node(context: Context, spec: Spec) -> bool:
+    """Before Talos exists, its nodes are taken to be those of K3s with only the usual labels."""
+    nodes = context.list("target", "Node") if context.has_target else [_with_usual_labels(node) for node in context.list("source", "Node")]
+    return any(is_selected({"spec": spec}, node) and spec.get("nodeName") in (None, "", node["metadata"]["name"]) for node in nodes)
+
+
+def _with_usual_labels(node: Mapping[str, Any]) -> Mapping[str, Any]:
+    """K3s gives the label of a role the value `true`, and Talos an empty one."""
+    labels = {label: value for label, value in (value_at(node, "metadata.labels") or {}).items() if label in _USUAL_LABELS}
+    return {"metadata": {**node["metadata"], "labels": {label: "" if label.startswith("node-role.") else value for label, value in labels.items()}}}

@@ -1,0 +1,78 @@
+"""Tells a CronJob which runs the other cluster has made. It would catch up on the last of them (facts/kubernetes#suspended-cronjobs)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import UTC
+from typing import ClassVar
+
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import LAST_RUN
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
+from portkey_migrate.core.model.results import CheckResult, ok, warn
+from portkey_migrate.core.steps import Step
+
+
+@dataclass(frozen=True)
+class CarryLastRun(Step):
+    """Gives a suspended CronJob the time of the last run on the other cluster, where it is suspended too."""
+
+    kind: ClassVar[str] = "last-run"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "patch-status")
+    side: Side
+    namespace: str
+    member: str
+    start_on_target: str  # the name of the step that lets it run on Talos
+    other_has_ended: bool = False  # the other cluster cannot be asked
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.side}/{self.namespace}/{self.member}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "CronJob", self.namespace, self.member)
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return self.start_on_target in recorded_changes
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        if observed.object is None:
+            return None
+        if not value_at(observed.object, "spec.suspend"):
+            return {}  # it runs here already, so its controller writes the time
+        last_run = self._last_run_elsewhere(context)
+        is_news = last_run > str(value_at(observed.object, LAST_RUN) or "")
+        return {LAST_RUN: last_run} if is_news and self._is_allowed(context) else {}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """The run has happened, whichever cluster keeps the app."""
+        return ()
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.after:
+            return ok(f"the last run was at {change.after[LAST_RUN]}")
+        if self._is_allowed(context):
+            return ok("no run has to be skipped")
+        return warn(f"CronJob {self.member} may repeat its last run: `migrate` may not patch cronjobs/status on the {self.side}")
+
+    def _last_run_elsewhere(self, context: Context) -> str:
+        """If the other cluster cannot say, it may have made every run until now."""
+        other = "source" if self.side == "target" else "target"
+        if not self.other_has_ended and other in context.systems:
+            try:
+                cron_job = context.get(Ref(other, "CronJob", self.namespace, self.member)).object
+            except Unreachable:
+                if not context.rolling_back:
+                    raise
+            else:
+                if cron_job is not None:
+                    return str(value_at(cron_job, LAST_RUN) or "")
+        return context.now().astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+    def _is_allowed(self, context: Context) -> bool:
+        """The role for a move of an earlier release can lack the permission. For any other, `permissions-suffice` has checked it."""
+        if context.inventory is not None and context.inventory.versions:
+            return True
+        return bool(context.ask(self.side, "can-i", verb="patch", kind="CronJob", namespace=self.namespace, subresource="status")["allowed"])

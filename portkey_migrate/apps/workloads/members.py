@@ -1,0 +1,141 @@
+"""The workloads of an app, in start order."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.apps.assignment.discovery_object_index import labels_of
+from portkey_migrate.apps.assignment.discovery_refusal import refuse
+from portkey_migrate.apps.storage.postgres import OF_CLUSTER
+from portkey_migrate.core.cluster.cluster_operators import POSTGRES_CLUSTER, STOPS
+from portkey_migrate.core.cluster.workloads import (
+    BUILT_IN,
+    OWNERS,
+    REPLICAS,
+    WORKLOADS,
+    claims_of_pods,
+    is_selected,
+    pod_spec,
+    wanted_pods,
+    workload_kind,
+)
+from portkey_migrate.core.model import App, Fields, Member, value_at
+from portkey_migrate.core.model.model_object_key import ObjectKey
+
+
+class Workload(NamedTuple):
+    """A workload as it was read."""
+
+    kind: str
+    namespace: str
+    object: Mapping[str, Any]
+    created_labels: tuple[Mapping[str, str], ...] = ()  # of the Pods of what its operator has created and scales
+    stopped: Fields | None = None  # of a kind that `WORKLOADS` lacks
+    created: tuple[ObjectKey, ...] = ()  # of such a kind: all that it owns
+    created_specs: tuple[Mapping[str, Any], ...] = ()  # and the specs of its Pods
+
+    @property
+    def key(self) -> ObjectKey:
+        return ObjectKey(self.kind, self.namespace, self.name)
+
+    @property
+    def name(self) -> str:
+        return str(self.object["metadata"]["name"])
+
+    @property
+    def pods(self) -> Mapping[str, Any]:
+        """The spec of its Pods. An operator can have several, whose lists are joined."""
+        if not self.created_specs:
+            return pod_spec(self.kind, self.object)
+        lists = ("containers", "initContainers", "volumes", "imagePullSecrets")
+        return {**self.created_specs[0], **{key: [entry for spec in self.created_specs for entry in spec.get(key) or ()] for key in lists}}
+
+    @property
+    def member(self) -> Member:
+        if self.stopped:
+            return self._operated_member(self.stopped)
+        definition = workload_kind(self.kind)
+        if definition.has_replicas:
+            return Member(self.kind, self.name, int(self.object["spec"].get("replicas", 1)), self.namespace)
+        pods = min(wanted_pods(self.object), 1) if self.kind == "DaemonSet" else 0
+        return Member(self.kind, self.name, pods, self.namespace, {path: value_at(self.object, path) for path in definition.stopped})
+
+    def _operated_member(self, stopped: Fields) -> Member:
+        """It has started when one Pod is ready. The operator decides about the others."""
+        running = {path: value_at(self.object, path) for path in stopped}
+        has_pods = running != stopped and any(key.kind == "Pod" for key in self.created)
+        labels = {OF_CLUSTER: self.name} if self.kind == POSTGRES_CLUSTER else {}  # also of the Job that would create an empty database
+        created = tuple(f"{key.kind}/{key.name}" for key in self.created if key.kind in OWNERS)
+        return Member(self.kind, self.name, int(has_pods), self.namespace, running, pod_labels=labels, stopped=stopped, created=created)
+
+
+def selects(service: Mapping[str, Any], workload: Workload) -> bool:
+    selector = (value_at(service, "spec.selector") or {}).items()
+    return is_selected(workload.kind, workload.object, service) or any(selector and selector <= labels.items() for labels in workload.created_labels)
+
+
+def claims_of(workload: Workload) -> list[str]:
+    """The claims that the Pods of a workload mount. Those of an operator's Pods are only among the claims of the app."""
+    return [claim for pod in claims_of_pods(workload.kind, workload.object, int(value_at(workload.object, REPLICAS) or 0)) for claim in pod]
+
+
+def read_workloads(app: App, assignment: Assignment) -> list[Workload]:
+    """The workloads in start order. Refuses an app with one that `migrate` cannot stop."""
+    assigned = assignment.apps[app.name]
+    for problem in assigned.problems:
+        refuse(app, problem.what, problem.fix)
+    keys = [part for key in assigned.workloads for part in _to_stop(app, key, assignment)]
+    _refuse_operators_outside(app, assigned, assignment)
+    if unused := sorted(app.stop.keys() - {key.kind for key in keys if key.kind not in WORKLOADS}):
+        refuse(app, f"the plan says how {unused[0]} is stopped, but the app has no such workload", "correct `stop` or `select` in phases/apps.yaml")
+    return [_workload(app, key, assignment) for key in keys]
+
+
+def _workload(app: App, key: ObjectKey, assignment: Assignment) -> Workload:
+    manifest, pods = assignment.objects[key], assignment.pods_of(key)
+    if key.kind in WORKLOADS:
+        return Workload(key.kind, key.namespace, manifest, _created_labels(key, assignment))
+    created = tuple(assignment.index.children.get(key, ()))
+    # A Service can select a label that the operator adds to a running Pod.
+    labels = (*(template.labels for template in pods), *(labels_of(assignment.objects[child]) for child in created if child.kind == "Pod"))
+    return Workload(key.kind, key.namespace, manifest, labels, {**STOPS, **app.stop}[key.kind], created, tuple(template.spec for template in pods))
+
+
+def _created_labels(key: ObjectKey, assignment: Assignment) -> tuple[Mapping[str, str], ...]:
+    return tuple(pods.labels for pods in assignment.pods_of(key)) if workload_kind(key.kind).creates else ()
+
+
+def _to_stop(app: App, key: ObjectKey, assignment: Assignment) -> list[ObjectKey]:
+    """A workload, after what its operator has created but does not stop."""
+    if key.kind in STOPS or (key.kind in app.stop and key.kind not in WORKLOADS):
+        return [key]
+    if key.kind not in WORKLOADS:
+        if "." in key.kind:
+            what = f"{key.kind} {key.namespace}/{key.name} is run by an operator that `migrate` cannot stop and start"
+            stop = f"say in phases/apps.yaml how it is stopped, such as stop: {{{key.kind}: {{spec.replicas: 0}}}}"
+            refuse(app, what, f"{stop}. Or move it yourself, and add leave-behind: [{key}]")
+        fix = f"run it as a Deployment, or if the app does not need it: phases/apps.yaml: leave-behind: [{key}]"
+        refuse(app, f"{key.kind} {key.namespace}/{key.name} belongs to no Deployment, StatefulSet, DaemonSet or CronJob", fix)
+    if workload_kind(key.kind).template or workload_kind(key.kind).creates:
+        return [key]
+    return [*(child for child in assignment.index.children.get(key, ()) if child.kind == "StatefulSet"), key]
+
+
+def _refuse_operators_outside(app: App, assigned: AssignedApp, assignment: Assignment) -> None:
+    """An operator puts the address of its database into a Secret. On Talos it leads nowhere if the database cannot get a relay."""
+    for key in (needed for workload in assigned.workloads for needed in sorted(assignment.companions_of(workload)) if needed.kind == "Secret"):
+        owner = assignment.index.top(key)
+        is_outside = owner in assignment.index.workloads and owner.kind not in (*BUILT_IN, *STOPS) and owner not in assigned.workloads
+        if is_outside and assignment.places[owner].assignment not in ("platform", "left-behind"):
+            what = f"its Secret {key.name} comes from the operator of {owner.kind} {owner.namespace}/{owner.name}, which does not move with it"
+            refuse(app, what, f"add it to `select` of {app.name} in phases/apps.yaml, or move it yourself: leave-behind: [{owner}]")
+
+
+def members_of(workloads: Sequence[Workload]) -> tuple[Member, ...]:
+    """The members to record. An operator's object can have the name of what it has created: their steps differ all the same."""
+    has_own_steps = {kind for kind, definition in WORKLOADS.items() if kind not in BUILT_IN and not definition.has_replicas}
+    names = [(workload.name, workload.kind if workload.kind in has_own_steps else "") for workload in workloads]
+    return tuple(replace(workload.member, qualified=names.count(name) > 1) for workload, name in zip(workloads, names, strict=True))

@@ -1,0 +1,149 @@
+"""The app on the source: whether it matches the plan and its method, and whether it serves."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from portkey_migrate.apps.nodes.node_liveness import on_lost_nodes
+from portkey_migrate.apps.storage.nfs import share_of, shares_of_pod
+from portkey_migrate.core.checks import NO_DATA, check
+from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.cluster.workloads import is_off, pod_spec, stopped_fields, wanted_pods
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import AppInventory, Host, Ref, matches, products, value_at
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import shell_word
+
+#: Reading the inventory refuses `hostPath`. The claim of an `ephemeral` volume is deleted with its Pod.
+_KEEPS = ("persistentVolumeClaim", "nfs", "csi", "rbd", "cephfs", "iscsi")
+
+
+def pods_of(context: Context, side: str) -> list[Mapping[str, Any]]:
+    """The Pods of all members, including Terminating ones."""
+    return [pod for member in inventory_of(context).members for pod in context.pods(member.ref(side))]
+
+
+@check(
+    real_case="test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot_finish",
+    reads=("source",),
+    sources="facts/kubernetes#discovery",
+)
+def app_is_as_planned(context: Context) -> CheckResult:
+    """The source has the app as planned: each member once, and nothing that its method cannot move."""
+    if context.app is None:
+        return unknown("the plan does not name this app")
+    try:
+        inventory = context.discover()
+    except Blocked as error:
+        return block(error.what, error.why, cluster="source")
+    if not isinstance(inventory, AppInventory):
+        return unknown("the app cannot be read from the source")
+    members = ", ".join(f"{m.kind} {m.name}" for m in inventory.members)
+    hosts = ", ".join(dict.fromkeys(f"{host.name} by {host.kind.partition('.')[0]} {host.ingress}" for host in inventory.hosts)) or "no route"
+    values = {"value": members, "threshold": ", ".join(context.app.members) or context.app.name, "cluster": "source"}
+    return ok(f"{members} in {', '.join(inventory.namespaces)}; {hosts}; {products(inventory.platforms)}", **values)
+
+
+@check(data=NO_DATA, scenario="stateless-with-volume", reads=("source",), sources="facts/kubernetes#reclaim-policy")
+def app_keeps_no_data(context: Context) -> CheckResult:
+    """No member has a volume that outlives its Pod, apart from shares and inline CSI volumes that it only reads: this method does not move data."""
+    volumes_found = []
+    for member in inventory_of(context).members:
+        workload = context.get(member.ref("source")).object or {}
+        spec = pod_spec(member.kind, workload)
+        only_read = {share for share, _ in shares_of_pod(spec, {})} - {share for share, writes in shares_of_pod(spec, {}) if writes}
+        volumes = [volume for volume in spec.get("volumes") or [] if share_of(volume) not in only_read and not value_at(volume, "csi.readOnly")]
+        volumes_found += [f"{member.name}: {volume['name']} ({kind})" for volume in volumes for kind in _KEEPS if volume.get(kind)]
+        volumes_found += [
+            f"{member.name}: {value_at(claim, 'metadata.name')} (volumeClaimTemplate)"
+            for claim in value_at(workload, "spec.volumeClaimTemplates") or []
+        ]
+    values = {"value": len(volumes_found), "threshold": 0, "cluster": "source"}
+    if volumes_found:
+        return block(
+            f"the app has volumes: {'; '.join(volumes_found)}", "use a method that moves the app's data (phases/apps.yaml: method)", **values
+        )
+    return ok("the app has no volume", **values)
+
+
+@check(scenario="source-not-serving", reads=("source",), sources="facts/kubernetes#scaling-to-zero")
+def source_is_serving(context: Context) -> CheckResult:
+    """All Pods of each member are ready on the source. A member that was switched off when the app was prepared is still off."""
+    inventory, not_ready, switched, ready_pods, all_pods = inventory_of(context), [], [], 0, 0
+    for member in inventory.members:
+        workload = context.get(member.ref("source")).object
+        if workload is None or matches(workload, stopped_fields(member)) != is_off(member):
+            change = "deleted" if workload is None else "switched on" if is_off(member) else "switched off"
+            switched.append(f"{member.kind} {member.name} was {change} after the app was prepared")
+        elif member.replicas:
+            wanted = member.replicas if member.stopped else wanted_pods(workload)
+            ready = sum(is_ready(pod) for pod in context.pods(member.ref("source")))
+            ready_pods, all_pods = ready_pods + ready, all_pods + wanted
+            not_ready += [f"{member.name} has {ready} of {wanted} Pods ready"] if ready < wanted else []
+    values: dict[str, Any] = {"value": ready_pods, "threshold": all_pods, "cluster": "source"}
+    if switched and len(switched) >= sum(not is_off(member) for member in inventory.members) and (by_hand := _moved_or_gone(context)) is not None:
+        return by_hand
+    if switched:
+        return block("; ".join(switched), f"change that back, or prepare it again: migrate rollback {context.subject} --to planned", **values)
+    if not_ready:
+        return block("; ".join(not_ready), [f"kubectl get pods -n {shell_word(namespace)}" for namespace in inventory.namespaces], **values)
+    if off := [f"{member.kind} {member.name}" for member in inventory.members if is_off(member)]:
+        return warn(f"switched off on K3s, and not started on Talos: {', '.join(off)}", **values)
+    return ok(f"{ready_pods} of {all_pods} Pods ready", **values)
+
+
+def _moved_or_gone(context: Context) -> CheckResult | None:
+    """What the operator has done with an app that K3s has stopped serving since it was prepared."""
+    inventory, name = inventory_of(context), context.subject.partition("/")[2]
+    if context.has_target and "target" in context.identity and pods_of(context, "target"):
+        return block("it runs on Talos already, and not on K3s", f"migrate adopt app {name}", cluster="target")
+    if not any(context.exists(member.ref("source")) for member in inventory.members):
+        return block("it does not exist any more on K3s", f"if it was deleted on purpose: migrate forget app {name}", cluster="source")
+    return None
+
+
+def of_all_hosts(hosts: Sequence[Host], ask: Callable[[Host], CheckResult]) -> CheckResult:
+    """The first result that does not pass. If all pass: that of the first host, with the number of the others. Hosts without HTTP are left out."""
+    results = []
+    for host in hosts:
+        if not host.path:
+            continue
+        results.append(ask(host))
+        if not results[-1].passes:
+            return results[-1]
+    if not results:
+        return skip("the app does not speak HTTP")
+    more = f", and {len(results) - 1} more hosts answer" if len(results) > 1 else ""
+    return results[0].changed(message=results[0].message + more)
+
+
+@check(confirms="serves:target", scenario="target-never-ready", when="moving", reads=("target",), sources="facts/kubernetes#endpoints")
+def app_runs_on_target(context: Context) -> CheckResult:
+    """All Pods of an app without an Ingress are ready on the target."""
+    return pods_are_ready(context, "target")
+
+
+@check(confirms="serves:source", scenario="source-pod-broken", when="moving", reads=("source",), sources="facts/kubernetes#endpoints")
+def app_runs_on_source(context: Context) -> CheckResult:
+    """All Pods of an app without an Ingress are ready on the source."""
+    return pods_are_ready(context, "source")
+
+
+def pods_are_ready(context: Context, side: str) -> CheckResult:
+    ready, without_node = 0, []
+    for member in inventory_of(context).members:
+        pods = context.pods(member.ref(side))
+        ready_here = sum(is_ready(pod) for pod in pods)
+        if ready_here < member.replicas:
+            if context.rolling_back and member.kind == "DaemonSet" and len(on_lost_nodes(context, side, pods)) == len(pods):
+                without_node.append(member.name)
+                continue
+            watch = Ref(side, "Pod", member.namespace, "")
+            return not_yet(f"{member.name} has {ready_here} of {member.replicas} Pods ready", watch, "Pods to be ready", cluster=side)
+        ready += ready_here
+    if without_node:
+        fix = "let it select a node that is ready, or roll back the machine that it ran on"
+        return warn(f"no ready node of the {side} runs DaemonSet {', '.join(without_node)}", fix, value=ready, cluster=side)
+    return ok(f"{ready} Pods are ready on the {side}", value=ready, cluster=side)

@@ -1,0 +1,259 @@
+"""Workloads: starts and stops them, and waits for their Pods."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, ClassVar
+
+from portkey_migrate.apps.nodes.node_liveness import allow_silent_node, nodes_of, on_lost_nodes, record_nodes
+from portkey_migrate.apps.storage.cloudnative_pg_progress import takes_writes
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.cluster.cluster_operators import POSTGRES_CLUSTER, is_primary_pod
+from portkey_migrate.core.cluster.context import Context, is_node_ready, is_ready
+from portkey_migrate.core.cluster.pod_problems import LogExcerpt, explain, log_excerpts
+from portkey_migrate.core.cluster.workloads import REPLICAS, WORKLOADS, is_off, stopped_fields, wanted_pods, workload_kind
+from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.steps import Step
+
+_MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"
+
+
+@dataclass(frozen=True)
+class Scale(Step):
+    """Sets the replicas of a workload."""
+
+    kind: ClassVar[str] = "scale"
+    timeout: ClassVar[float] = 300.0
+    starts_together: ClassVar[bool] = True
+    side: Side
+    workload: str  # a kind with replicas
+    namespace: str
+    member: str
+    to: int
+    required_checks: tuple[str, ...] = ()
+    switchover: bool = False  # see `scale`
+    qualified: bool = False  # as in `Member`
+
+    @property
+    def name(self) -> str:
+        member = f"{self.workload}/{self.namespace}/{self.member}" if self.qualified else self.member
+        return f"scale-{'up' if self.to else 'to-0'}:{self.side}/{member}"
+
+    @property
+    def effect(self) -> str:
+        return f"{'starts' if self.to else 'stops'}:{self.side}"
+
+    @property
+    def undoes_any_value(self) -> bool:
+        """An autoscaler or a person may have scaled the app while it ran on Talos."""
+        return self.side == "target" and self.to > 0
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, self.workload, self.namespace, self.member)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {REPLICAS: self.to}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.after is None:
+            return super().verify(change, context)
+        return _pods_match(change, context, change.after[REPLICAS])
+
+    def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
+        starts = change.after is not None and change.after[REPLICAS] > 0
+        return log_excerpts(context, change.ref, context.pods(change.ref)) if starts else ()
+
+
+@dataclass(frozen=True)
+class Suspend(Step):
+    """Stops a workload that has no replicas, such as a CronJob or an object of an operator, or lets it run again."""
+
+    kind: ClassVar[str] = "suspend"
+    timeout: ClassVar[float] = 900.0  # a Job that is running is not interrupted
+    side: Side
+    workload: str
+    namespace: str
+    member: str
+    on: bool
+    fields: Mapping[str, Any]  # the wanted values
+    required_checks: tuple[str, ...] = ()
+    switchover: bool = False  # see `scale`
+    qualified: bool = False  # as in `Member`
+
+    @property
+    def name(self) -> str:
+        return f"{'suspend' if self.on else 'unsuspend'}:{self._place}"
+
+    @property
+    def _place(self) -> str:
+        return f"{self.side}/{self.workload}/{f'{self.namespace}/' if self.qualified else ''}{self.member}"
+
+    @property
+    def effect(self) -> str:
+        return f"{'stops' if self.on else 'starts'}:{self.side}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, self.workload, self.namespace, self.member)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return self.fields
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        result = super().verify(change, context)
+        stopped = WORKLOADS[self.workload].stopped
+        if not result.passes or change.after != stopped:
+            return result
+        return _pods_match(change, context, 0)
+
+
+@dataclass(frozen=True)
+class SuspendDaemonSet(Suspend):
+    """Takes a DaemonSet off all nodes with a node selector, or lets it run again."""
+
+    kind: ClassVar[str] = "suspend-daemonset"
+    timeout: ClassVar[float] = Scale.timeout
+    starts_together: ClassVar[bool] = True
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        found = next((one for one in context.list(self.side, self.workload, self.namespace) if one["metadata"]["name"] == self.member), None)
+        watch = Ref(self.side, self.workload, self.namespace, "")
+        # Until its controller has seen the change, it can still create Pods, and its status is that of the old selector.
+        if found is not None and value_at(found, "status.observedGeneration") != value_at(found, "metadata.generation"):
+            return not_yet(f"the controller has not seen the change of DaemonSet {self.member} yet", watch=watch)
+        if change.after == WORKLOADS[self.workload].stopped:
+            return _pods_match(change, context, 0)
+        if found is None:
+            return block(f"DaemonSet {self.namespace}/{self.member} was deleted")
+        return self._has_started(found, change, context, watch)
+
+    def _has_started(self, found: Mapping[str, Any], change: Change, context: Context, watch: Ref) -> CheckResult:
+        """The nodes that it ran on may have left K3s since, and a rollback has to end without them."""
+        wanted, ready = wanted_pods(found), int(value_at(found, "status.numberReady") or 0)
+        if not wanted and self._had_pods(context):
+            fix = "give a node the labels that its node selector asks for, or let it tolerate the taints"
+            refusal = warn if context.rolling_back else block
+            return refusal(f"no node of the {self.side} can run DaemonSet {self.namespace}/{self.member}", fix, wanted=1, ready=0)
+        if ready >= wanted:
+            return ok(f"{ready} of {wanted} Pods ready", wanted=wanted, ready=ready)
+        pods = context.pods(change.ref)
+        if context.rolling_back and ready + len(lost := on_lost_nodes(context, self.side, pods)) >= wanted:
+            return warn(f"{ready} of {wanted} Pods ready; these nodes are not ready: {', '.join(nodes_of(lost))}", "", wanted=wanted, ready=ready)
+        why, command = explain(context, change.ref, pods)
+        message = f"{ready} of {wanted} Pods ready{f': {why}' if why else ''}"
+        return not_yet(message, watch=watch, waits_for="Pods to be ready", wanted=wanted, ready=ready).changed(fix=command)
+
+    def _had_pods(self, context: Context) -> bool:
+        members = context.inventory.members if context.inventory is not None else ()
+        return any(member.replicas for member in members if member.ref(self.side) == self.ref(context))
+
+    def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
+        starts = change.after != WORKLOADS[self.workload].stopped
+        return log_excerpts(context, change.ref, context.pods(change.ref)) if starts else ()
+
+
+@dataclass(frozen=True)
+class KeepOff(Suspend):
+    """Hands over a workload that was switched off, without starting it. From here on somebody may start it, so its undo stops it.
+
+    It writes an annotation, because a step that changes nothing has no undo and cannot be the switchover.
+    """
+
+    kind: ClassVar[str] = "keep-off"
+
+    @property
+    def name(self) -> str:
+        return f"keep-off:{self._place}"
+
+    @property
+    def undoes_any_value(self) -> bool:
+        return True
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [(verb, self.ref(context)) for verb in ("get", "annotate")]
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {**self.fields, _MOVED_OFF: context.key}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return _pods_match(change, context, 0)
+
+
+@dataclass(frozen=True)
+class Operate(Suspend):
+    """Tells an operator to end the Pods of its object, or to run them again."""
+
+    kind: ClassVar[str] = "operate"
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        result = Step.verify(self, change, context)
+        if not result.passes:
+            return result
+        member = next(member for member in (context.inventory.members if context.inventory else ()) if member.ref(self.side) == change.ref)
+        if change.after == member.stopped:  # the next step ends the Pods of CloudNativePG
+            return result if member.kind == POSTGRES_CLUSTER else _pods_match(change, context, 0)
+        pods = context.pods(change.ref)
+        ready = sum(map(is_ready, pods))
+        needed = [pod for pod in pods if member.kind != POSTGRES_CLUSTER or is_primary_pod(pod)]  # further instances can take hours to join
+        if member.replicas and not (needed and all(map(is_ready, needed))):
+            why, command = explain(context, change.ref, pods)
+            watch = Ref(self.side, "Pod", self.namespace, "")
+            return not_yet(f"{ready} of {len(pods)} Pods ready{f': {why}' if why else ''}", watch, "Pods to be ready").changed(fix=command)
+        return takes_writes(context, change.ref) if member.kind == POSTGRES_CLUSTER else ok(f"{ready} Pods ready")
+
+    def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
+        return log_excerpts(context, change.ref, context.pods(change.ref))
+
+
+def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
+    pods = context.pods(change.ref)
+    if context.rolling_back and change.ref.system == "target" and not replicas:
+        pods = _without_lost_pods(context, pods)
+    # No Pod may exist at all: one that is Terminating can still write.
+    finished = not pods if replicas == 0 else len(pods) == replicas and all(is_ready(pod) for pod in pods)
+    values = {"wanted": replicas, "pods": len(pods), "ready": sum(is_ready(pod) for pod in pods)}
+    if finished:
+        where = sorted({pod["spec"].get("nodeName", "") for pod in pods})
+        return ok(f"{replicas} of {replicas} Pods ready on {', '.join(where)}" if replicas else "all Pods have ended", **values)
+    watch = Ref(change.ref.system, "Pod", change.ref.namespace, "")
+    if replicas:
+        why, command = explain(context, change.ref, pods)
+        message = f"{values['ready']} of {replicas} Pods ready, {len(pods)} created{f': {why}' if why else ''}"
+        return not_yet(message, watch=watch, waits_for="Pods to be ready", **values).changed(fix=command)
+    result = not_yet(f"{text_plurals.count(len(pods), 'Pod has', 'Pods have')} not ended", watch=watch, waits_for="Pods to end", **values)
+    if change.ref.system != "source":
+        return result
+    record_nodes(context, "source", pods)
+    return allow_silent_node(context, result)
+
+
+def _without_lost_pods(context: Context, pods: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
+    """A Pod on a dead node stays Terminating. Whether it can still write is for the check `target-is-quiet`, or for the operator to say."""
+    deadlines = [datetime.fromisoformat(time) for pod in pods if (time := pod["metadata"].get("deletionTimestamp"))]
+    if not deadlines or min(deadlines) > context.now():
+        return pods
+    ready = {node["metadata"]["name"] for node in context.list("target", "Node") if is_node_ready(node)}
+    return [pod for pod in pods if "deletionTimestamp" not in pod["metadata"] or pod["spec"].get("nodeName") in ready]
+
+
+def scale(side: Side, inventory: AppInventory, *, up: bool, required_checks: tuple[str, ...] = (), switchover: bool = False) -> list[Scale | Suspend]:
+    """One step for each member of an app. Databases start first and stop last; the others start in their order and stop in the reverse.
+
+    `switchover`: new data is on this side as soon as the app runs here, without a route that leads users to it.
+    """
+    databases = {(database.namespace, database.member) for database in inventory.databases}
+    members = sorted(inventory.members, key=lambda member: (member.namespace, member.label) not in databases and member.kind != POSTGRES_CLUSTER)
+    return [_scale(side, member, up=up, required_checks=required_checks, switchover=switchover) for member in (members if up else members[::-1])]
+
+
+def _scale(side: Side, member: Member, *, up: bool, required_checks: tuple[str, ...], switchover: bool) -> Scale | Suspend:
+    definition, stopped = workload_kind(member.kind), stopped_fields(member)
+    place, options = (side, member.kind, member.namespace, member.name), (required_checks, switchover, member.qualified)
+    if up and is_off(member):
+        return KeepOff(*place, not up, stopped, *options)
+    if definition.has_replicas:
+        return Scale(*place, member.replicas if up else 0, *options)
+    step = Operate if member.stopped else SuspendDaemonSet if member.kind == "DaemonSet" else Suspend
+    return step(*place, not up, member.running if up else stopped, *options)

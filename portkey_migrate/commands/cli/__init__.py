@@ -1,0 +1,1 @@
+"""The command line. It parses arguments, asks the operator and prints results."""

@@ -1,0 +1,108 @@
+"""Turns every exception of a command into one error message and an exit status. No traceback is printed."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from portkey_migrate.commands.cli.closed_pipes import discard, write_to_stderr
+
+if TYPE_CHECKING:
+    from portkey_migrate.core.errors import MigrateError
+
+INTERRUPTED = 130
+
+
+@dataclass
+class ExitStatus:
+    """The exit status, once it is known."""
+
+    value: int | None = None
+
+
+@contextmanager
+def report_errors(arguments: Sequence[str]) -> Iterator[ExitStatus]:
+    """Shows the exception of a command once and sets the exit status."""
+    exit_status = ExitStatus()
+    try:
+        yield exit_status
+        sys.stdout.flush()
+    except KeyboardInterrupt:
+        write_to_stderr("\nStopped. Run the same command to continue.\n")
+        exit_status.value = INTERRUPTED
+    except BrokenPipeError:  # `migrate history | head`
+        discard(sys.stdout)
+        exit_status.value = exit_status.value or 0
+    except Exception as error:  # noqa: BLE001 - every unexpected exception becomes PKM-0001
+        exit_status.value = show(to_migrate_error(error), arguments)
+
+
+def to_migrate_error(error: Exception) -> MigrateError:
+    """The error itself if it is a `MigrateError`; any other as PKM-0001, with its traceback in a log file."""
+    from portkey_migrate.core.errors import MigrateError
+
+    if isinstance(error, MigrateError):
+        return error
+    log = _write_traceback(error)
+    location = f"The traceback is in {log}." if log else "The traceback could not be written to a log file."
+    return MigrateError(
+        f"unexpected: {type(error).__name__}",
+        why=location,
+        safe="The journal is on disk. Run the same command to continue: it checks the last step before it repeats it.",
+        hint="migrate status",
+    )
+
+
+def show(error: MigrateError, arguments: Sequence[str]) -> int:
+    """The error on stderr, and with `-o json` as one document on stdout too. Returns its exit status."""
+    from datetime import UTC
+
+    from portkey_migrate.commands.cli import journal_status, printing
+    from portkey_migrate.commands.report.failures import Failure
+    from portkey_migrate.core.errors import JournalUnusable
+
+    sys.stdout.flush()
+    if not isinstance(error, JournalUnusable):  # such a journal cannot be trusted, and reading it would leave files beside it
+        error.down = journal_status.down_apps(_option_value(arguments, "-C"), _option_value(arguments, "--state"), utc="--utc" in arguments)
+    if "lint" in arguments and error.hint == "migrate lint":
+        error.hint = ""  # it has just listed all faults
+    failure = Failure(error, every_fault="lint" in arguments, tz=UTC if "--utc" in arguments else None, with_logs=sys.stderr.isatty())
+    printing.notice(failure)
+    if wants_json(arguments):
+        printing.result(failure, "json")
+    return error.exit
+
+
+def wants_json(arguments: Sequence[str]) -> bool:
+    """Whether JSON output was requested, even if the command line could not be parsed."""
+    pairs = zip(arguments, [*arguments[1:], ""], strict=True)
+    return any((word in ("-o", "--output") and value == "json") or word in ("-ojson", "--output=json") for word, value in pairs)
+
+
+def _option_value(arguments: Sequence[str], option: str) -> str | None:
+    """The value of an option, even if the command line could not be parsed."""
+    pairs = zip(arguments, [*arguments[1:], ""], strict=True)
+    return next((word.partition("=")[2] or value for word, value in pairs if word.partition("=")[0] == option), None)
+
+
+def _write_traceback(error: Exception) -> Path | None:
+    """Appends the traceback to a log of this user. It leaves out the message and local values, because they may contain secrets."""
+    import traceback
+
+    from portkey_migrate.journal.trust import own_folder
+
+    root = own_folder()
+    frames = traceback.format_list(traceback.extract_tb(error.__traceback__))
+    try:
+        root.mkdir(mode=0o700, parents=True, exist_ok=True)
+        file = os.open(root / "unexpected.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        with os.fdopen(file, "a", encoding="utf-8") as log:
+            log.write(f"--- {type(error).__module__}.{type(error).__qualname__}\n{''.join(frames)}")
+    except OSError:
+        return None
+    return root / "unexpected.log"

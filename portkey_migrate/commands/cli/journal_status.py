@@ -1,0 +1,75 @@
+"""`status`, from the journal only, without the clusters, the plan or the lock."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from portkey_migrate.commands.cli import paths
+from portkey_migrate.commands.report.status import status_page
+from portkey_migrate.commands.report.status.status import Report
+from portkey_migrate.core.errors import MigrateError
+
+if TYPE_CHECKING:
+    from portkey_migrate.commands.report.drawing.pages import Page
+
+#: The number of subjects to list. The others are only counted. 200 subjects take 12 ms longer than 40.
+_PAGE = 200
+
+
+def read(home: str | None, state: str | None, *, utc: bool, only: str = "") -> Report:
+    """Reads the status. It also works before the first command. `only`: the subject that it is about."""
+    from portkey_migrate.journal import guard_file
+    from portkey_migrate.journal.read import load
+
+    state_folder = paths.state(state, home)
+    snapshot = load(state_folder, page=_PAGE, past=True, also=only)
+    tz = UTC if utc else None
+    if snapshot is None:
+        return status_page.nothing_begun(relative(state_folder), tz=tz)
+    guard = guard_file.load(state_folder)
+    return status_page.build(snapshot, state_folder=relative(state_folder), now=now_of(snapshot), tz=tz, only=only, guard=guard)
+
+
+def page_of(home: str | None, state: str | None, subject: str = "", *, utc: bool = False) -> Page | None:
+    """The page of all subjects, or of one. None: the journal does not know it."""
+    report = read(home, state, utc=utc, only=subject)
+    if not subject:
+        return report
+    found = next((status for status in (*report.apps, *report.phases, *report.others) if status.subject == subject), None)
+    if found is None:
+        return None
+    from portkey_migrate.commands.report.status.subject_page import SubjectPage
+
+    return SubjectPage(report, found)
+
+
+def down_apps(home: str | None, state: str | None, *, utc: bool = False) -> list[str]:
+    """A sentence for each app that is down now. It is added to another result, so errors of the journal are left out."""
+    try:
+        return read(home, state, utc=utc).down()
+    except (MigrateError, OSError):
+        return []
+
+
+def known_names(home: str | None, state: str | None) -> list[str]:
+    """Subjects for shell completion; none if the journal cannot be read, because completion must not print errors."""
+    try:
+        report = read(home, state, utc=True)
+        return [] if report.untrusted else report.names()
+    except Exception:  # noqa: BLE001 - the command itself reports the error when it runs
+        return []
+
+
+def now_of(snapshot: Any) -> datetime:
+    """The time by the clock of the journal. In the lab, which has its own clock, it is the newest time in the journal."""
+    return (None if snapshot is None or snapshot.world == "real" else status_page.newest(snapshot)) or datetime.now(UTC)  # noqa: TID251 - only for ages on a screen
+
+
+def relative(state_folder: Path) -> str:
+    """The folder, relative to the current one if possible."""
+    try:
+        return f"{state_folder.relative_to(Path.cwd())}/"
+    except ValueError:
+        return f"{state_folder}/"

@@ -1,0 +1,61 @@
+"""Next commands for a lab of `migrate lab up`. Its clock stands still between two commands, so a soak or a closed window needs `migrate lab wait`."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Sequence
+from datetime import datetime
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from portkey_migrate.core.text_durations import as_in_a_plan
+
+if TYPE_CHECKING:
+    from portkey_migrate.commands.session.session import Connections, Session
+    from portkey_migrate.core.errors import MigrateError
+
+_NEXT_IN_THE_PLAN = "Next in the plan: migrate advance"
+
+
+class LabHints(NamedTuple):
+    """For an open session. It changes nothing for real clusters, or in a rehearsal."""
+
+    state_folder: Path
+    connections: Connections
+
+    def add_to_error(self, error: MigrateError) -> None:
+        """For a refusal that only time ends."""
+        end = error.data.get("opens") or error.data.get("until")
+        if isinstance(end, datetime) and self._world():
+            error.hint = f"{self._wait(end)} && {error.hint}" if error.hint.startswith("migrate advance") else self._wait(end)
+
+    def add_to_result(self, lines: Sequence[str], id_: str, session: Session) -> Sequence[str]:
+        """The last line of a result says what comes next. `id_`: its subject; "" if all phases wait."""
+        last = lines[-1] if lines else ""
+        waits = "after the soak" in last.lower() or (not id_ and any("soaks until" in line for line in lines))
+        if not (waits or last == _NEXT_IN_THE_PLAN) or not (world := self._world()):
+            return lines
+        from portkey_migrate.commands.rehearsal.lab_session import is_for_single_apps
+
+        if not waits:
+            return [*lines[:-1], "Next: migrate lab verdict"] if is_for_single_apps(world) else lines
+        now, subjects = self.connections.ports.clock.now(), session.journal.subjects()
+        ends = {subject.id: subject.soak_until for subject in subjects if subject.soak_until is not None and subject.soak_until > now}
+        if not ends:
+            return lines
+        hint = f"To end the soak in the lab: {self._wait(ends.get(id_) or min(ends.values()))}"
+        return [*lines[:-1], hint, last] if id_ else [*lines, hint, "Then: migrate advance"]
+
+    def _world(self) -> str:
+        """From the name of the journal's folder, because the lab answers no control request while this command is connected to it."""
+        socket = os.environ.get("PORTKEY_MIGRATE_LAB")
+        if not socket:
+            return ""
+        from portkey_migrate.commands.rehearsal.lab_sockets import recorded_socket
+
+        return self.state_folder.name.rpartition("-")[0] if recorded_socket(self.state_folder) == socket else ""
+
+    def _wait(self, end: datetime) -> str:
+        minutes = max(math.ceil((end - self.connections.ports.clock.now()).total_seconds() / 60), 1)
+        return f"migrate lab wait {as_in_a_plan(60 * minutes)}"

@@ -1,0 +1,58 @@
+"""The last lines on a terminal, which show what is running now."""
+
+from __future__ import annotations
+
+import io
+import sys
+from collections.abc import Sequence
+
+from rich.live_render import LiveRender
+from rich.text import Text
+
+from portkey_migrate.commands.cli.closed_pipes import write_to_stderr
+from portkey_migrate.commands.report.drawing.terminal import plain_console, terminal_of
+
+_CUT = "..."
+_MOST = 12  # lines; those that have scrolled off the screen could not be cleared
+
+
+class LiveLines:
+    """Lines on stderr that are updated in place. rich's `Live` is not used, because it hides the cursor, also beyond a killed command."""
+
+    def __init__(self) -> None:
+        self._console = plain_console(file=io.StringIO(), force_terminal=True, color_system=None)
+        self._live = LiveRender("")
+        self._lines: Sequence[str] = ()
+
+    def show(self, lines: Sequence[str]) -> None:
+        """`lines` are already escaped."""
+        if lines == self._lines:
+            return
+        if not lines:
+            self.clear()
+            return
+        terminal = terminal_of(sys.stderr)
+        width = max(terminal.width - 1, len(_CUT) + 1)  # a line that fills the width wraps on some terminals, and could not be cleared
+        texts = [Text(terminal._replace(colour=False).print(line)) for line in lines[:_MOST]]
+        for text in texts:
+            if text.cell_len > width:
+                text.truncate(width - len(_CUT), overflow="crop")
+                text.append(_CUT)
+        self._console.size = (terminal.width, self._console.height)
+        live = LiveRender(Text("\n").join(texts))
+        with self._console.capture() as drawn:
+            self._console.print(live)
+        self._replace(live, lines, drawn.get())
+
+    def clear(self) -> None:
+        if self._lines:
+            self._replace(LiveRender(""), (), "")
+
+    def _replace(self, live: LiveRender, lines: Sequence[str], drawn: str) -> None:
+        """One write, because clearing first would flicker. It follows the drawing, in which a signal handler can have called `keep`."""
+        earlier, self._live, self._lines = self._live, live, lines
+        write_to_stderr(f"{earlier.position_cursor()}{drawn}")
+
+    def keep(self) -> None:
+        """Leaves the lines on the screen. The next ones begin at the cursor."""
+        self._live, self._lines = LiveRender(""), ()

@@ -1,0 +1,218 @@
+"""Shared by the verbs that change something: open a session, run the command, print the result."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable, Mapping
+from datetime import UTC
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from portkey_migrate.commands.cli import journal_status, paths, printing, progress_output, signals
+from portkey_migrate.commands.cli import subjects as cli_subjects
+from portkey_migrate.commands.cli.lab_hints import LabHints
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.drawing.pages import Lines
+from portkey_migrate.commands.report.progress.outcome import OutcomePage
+from portkey_migrate.core.errors import Interrupted, MigrateError, Usage
+
+if TYPE_CHECKING:
+    from portkey_migrate.commands.session.session import Options, Session
+    from portkey_migrate.journal.read import Snapshot
+
+
+class SharedOptions(NamedTuple):
+    """The options that these verbs share."""
+
+    home: str | None
+    state: str | None
+    kubeconfig: str | None = None
+    source_context: str | None = None
+    target_context: str | None = None
+    yes: bool = False
+    confirm: str = ""
+    no_input: bool = False
+    output: str = "table"
+    events: str = ""
+    utc: bool = False
+    unverified: bool | None = None
+    talos_is_off: bool = False
+    without_copy: bool = False
+    overwrite: bool = False
+
+    @property
+    def plan_folder(self) -> Path:
+        return paths.home(self.home)
+
+    @property
+    def state_folder(self) -> Path:
+        return paths.state(self.state, self.home)
+
+    def options(self) -> Options:
+        """Options for a session. Its libraries write logs, so logging is set up here."""
+        from portkey_migrate.commands.cli import cli_library_logs
+        from portkey_migrate.commands.session.session import Options
+
+        cli_library_logs.escape_messages()
+        return Options(
+            source_context=self.source_context or "",
+            target_context=self.target_context or "",
+            kubeconfig=self.kubeconfig or "",
+            yes=self.yes,
+            confirm=self.confirm,
+            talos_is_off=self.talos_is_off,
+            without_copy=self.without_copy,
+            overwrite=self.overwrite,
+            unverified=self.unverified,
+            prompt=progress_output.prompt(no_input=self.no_input),
+        )
+
+
+def shared_options(options: dict[str, Any]) -> SharedOptions:
+    """The shared options among the keywords of a verb."""
+    inherited = _inherited_option("home")
+    chosen = {name: value for name, value in options.items() if name in SharedOptions._fields}
+    chosen["home"] = chosen.get("home") or inherited
+    return SharedOptions(**{"state": None, **chosen})
+
+
+def _inherited_option(name: str) -> str | None:
+    """An option before the verb: `migrate -C DIR status`."""
+    import click
+
+    context = click.get_current_context(silent=True)
+    found: str | None = ((context.obj or {}) if context else {}).get(name)
+    return found
+
+
+def known_subject(shared: SharedOptions, subject: str | None, *, rolls_back: bool = False) -> str | None:
+    """The subject, if the plan or the journal knows it. An unknown one is an error before anything is opened or written."""
+    from portkey_migrate.commands.session import session
+    from portkey_migrate.commands.session.session_recorded_plan import load_for_rollback
+
+    plan = load_for_rollback(shared.plan_folder, shared.state_folder)[0] if rolls_back else session.load_plan(shared.plan_folder)
+    return cli_subjects.require_known(subject, plan.subjects(), lambda wanted: journal_knows(shared.state_folder, wanted))
+
+
+def known_app(shared: SharedOptions, subject: str | None) -> str:
+    """Like `known_subject`, for a verb that is only for apps."""
+    if subject is None or not subject.startswith("app/"):
+        raise Usage("this command is for one app: app NAME", hint="migrate status")
+    return known_subject(shared, subject) or subject
+
+
+def journal_knows(state_folder: Path, subject: str) -> bool:
+    """Whether the journal has the subject. One that was removed from the plan can still be rolled back."""
+    from portkey_migrate.journal.read import history
+
+    return bool(history(state_folder, subject))
+
+
+def run(verb: str, shared: SharedOptions, subject: str | None, do: Callable[[Session], Any]) -> int:
+    """Runs the command under the lock, with progress on stderr and the result on stdout. Returns the exit status."""
+    from dataclasses import replace
+
+    from portkey_migrate.commands.cli.cli_lost_terminal import LostTerminal
+    from portkey_migrate.commands.session import session
+
+    printer = progress_output.ProgressPrinter(utc=shared.utc, events=shared.events, wide=shared.output == "wide")
+    options, terminal = shared.options(), LostTerminal(shared.state_folder)
+    options = replace(options, prompt=printer.asking(options.prompt))
+
+    def show(event: Mapping[str, Any]) -> None:
+        terminal.on_event(event)
+        printer.show(event)
+
+    with session.open(shared.plan_folder, shared.state_folder, options, show, rolls_back=verb == "rollback", finishes=verb == "finish") as opened:
+        world = opened.connections.name
+        if words.world(world):
+            printer.show({"event": "note", "text": words.world(world)})
+        warn_unverified(shared.state_folder)
+        lab_hints = LabHints(shared.state_folder, opened.connections)
+        try:
+            with signals.finish_current_step(opened.stop), terminal.ends_downtime(opened.apps_down(), opened.stop):
+                outcome = do(opened)
+        except Interrupted as stopped:
+            outcome = _after_interrupt(stopped, opened, printer, options, subject)
+        except MigrateError as error:
+            lab_hints.add_to_error(error)
+            raise
+        finally:
+            printer.end()
+        lines = lab_hints.add_to_result(outcome.lines, outcome.subject, opened)
+    printer.finish(outcome.lines if shared.output in ("table", "wide") else ())
+    page = OutcomePage(verb, outcome.subject, outcome.state, outcome.exit, lines, outcome.error, world, is_short=printing.redraws())
+    printing.result(page, shared.output)
+    if outcome.error is not None:
+        from portkey_migrate.commands.report import failures
+
+        outcome.error.down = journal_status.down_apps(shared.home, shared.state, utc=shared.utc)
+        printing.notice(failures.Failure(outcome.error, tz=UTC if shared.utc else None, with_logs=sys.stderr.isatty()))
+    return int(outcome.exit)
+
+
+def _after_interrupt(error: MigrateError, opened: Session, printer: progress_output.ProgressPrinter, options: Options, subject: str | None) -> Any:
+    """After Ctrl-C: shows what is down and how to continue or roll back. During an outage it asks which of the two, if there is a terminal."""
+    typed = words.arguments(subject) if subject else ""
+    down = printer.down
+    if down and subject not in (None, "all") and options.prompt is not None:
+        choice = options.prompt(f"{subject} is down. Roll back to K3s now, or stop and leave it down? [rollback/stop] ").strip().lower()
+        if choice in ("r", "rollback", "b", "back"):
+            opened.transitions.stopping = False
+            return opened.rollback(subject, None)
+    if down and subject:
+        error.safe = f"{subject} is down until you run one of these two commands. {error.safe}"
+    if not error.hint:
+        advance, rollback = f"migrate advance {typed}".strip(), f"migrate rollback {typed}"
+        error.hint = rollback if subject == "all" else f"{advance}\n{rollback}" if subject else advance
+    raise error
+
+
+def warn_unverified(state_folder: Path) -> None:
+    """Warns if the TLS of a pinned cluster is not verified. Every command does so, because other operators may not know it."""
+    try:
+        snapshot = _journal(state_folder, page=0)
+    except MigrateError:
+        return  # the command itself reports what is wrong with the journal
+    if snapshot is not None and (warnings := words.unverified(snapshot.pins.values())):
+        printing.notice(Lines(tuple(warnings)))
+
+
+def warn_of_other_migration(error: MigrateError) -> None:
+    """For a command that is of use without the journal."""
+    printing.notice(Lines((f"Warning: {error.what}. {error.why}: {error.hint}",)))
+
+
+def states(state_folder: Path) -> dict[str, str]:
+    """Subject → state, from the journal; empty before the first move."""
+    from portkey_migrate.journal import seal
+
+    seal.refuse_untrusted(state_folder)  # the operator decides by these states
+    snapshot = _journal(state_folder)
+    return {subject.id: subject.state for subject in snapshot.subjects} if snapshot is not None else {}
+
+
+def recorded_methods(state_folder: Path) -> dict[str, str]:
+    """Subject → the method of its first move, unless it was rolled back to its first state."""
+    snapshot = _journal(state_folder)
+    return dict(snapshot.recorded) if snapshot is not None and not snapshot.untrusted else {}
+
+
+def recorded_strategies(state_folder: Path) -> dict[str, str]:
+    """Subject → the strategy of its first move, for those of `recorded_methods`."""
+    snapshot = _journal(state_folder)
+    subjects = snapshot.subjects if snapshot is not None and not snapshot.untrusted else ()
+    return {subject.id: subject.strategy for subject in subjects if snapshot is not None and subject.id in snapshot.recorded}
+
+
+def world_of(state_folder: Path) -> str:
+    """`real` or the lab, from the journal; without a journal from the environment."""
+    snapshot = _journal(state_folder, page=1)
+    return snapshot.world if snapshot is not None else "lab" if os.environ.get("PORTKEY_MIGRATE_LAB") else "real"
+
+
+def _journal(state_folder: Path, page: int | None = None) -> Snapshot | None:
+    from portkey_migrate.journal.read import load
+
+    return load(state_folder, page=page)

@@ -1,0 +1,27 @@
+"""`migrate adopt`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from portkey_migrate.commands.cli import options, run_command, subjects
+
+
+@click.command("adopt")
+@subjects.argument("app NAME", required=True)
+@options.confirmations
+@options.clusters
+@options.output("table", "wide", "json", "yaml", "name")
+@options.utc
+@options.folders
+def command(subject: tuple[str, ...], **values: Any) -> int:
+    """Records that you have moved an app by hand, after checking it.
+
+    The app has to be stopped on K3s, and to run and answer on Talos. Its data is not compared. `migrate` then blocks its Pods on K3s and
+    relays its users and callers to Talos, as far as K3s allows. The app is then `committed`.
+    """
+    shared = run_command.shared_options(values)
+    wanted = run_command.known_app(shared, subjects.parse(subject))
+    return run_command.run("adopt", shared, wanted, lambda session: session.adopt(wanted))

@@ -1,0 +1,69 @@
+"""`migrate graph`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from portkey_migrate.commands.cli import options, printing, run_command, subjects
+from portkey_migrate.commands.cli.subjects import KIND_NAMES
+from portkey_migrate.commands.report.diagram import Diagram, StateDiagram
+from portkey_migrate.commands.report.report_mermaid import state_diagram
+from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
+
+
+@click.command("graph")
+@subjects.argument()
+@options.output("table", "json", "yaml", "name", "markdown")
+@options.folders
+def command(subject: tuple[str, ...], **values: Any) -> int:
+    """Draws the states and guards of a kind (`graph app`), or of one subject with its current state marked, as a Mermaid diagram.
+
+    Without a subject it draws all kinds.
+    """
+    shared = run_command.shared_options(values)
+    wanted = subjects.parse(subject, kind_alone=True)
+    if wanted is None or wanted in KIND_NAMES:
+        printing.result(Diagram(tuple(_diagram_of_kind(kind) for kind in ([wanted] if wanted else KIND_NAMES))), shared.output)
+        return 0
+    diagram = _diagram_of_subject(shared, str(run_command.known_subject(shared, wanted)))
+    run_command.warn_unverified(shared.state_folder)
+    printing.result(Diagram((diagram,)), shared.output)
+    return 0
+
+
+def _diagram_of_kind(kind: str) -> StateDiagram:
+    from portkey_migrate.commands.cli import task_checks
+    from portkey_migrate.moves import kinds_init
+
+    life = kinds_init.lifecycle(kind, "")
+    return StateDiagram(kind, "", life.states, state_diagram(kind, life, among_steps=task_checks.of_kind(kind)))
+
+
+def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> StateDiagram:
+    from portkey_migrate.commands.cli import task_checks
+    from portkey_migrate.commands.session import session
+
+    plan, states = session.load_plan(shared.plan_folder), run_command.states(shared.state_folder)
+    kind, name = subject.split("/", 1)
+    method = run_command.recorded_methods(shared.state_folder).get(subject) or plan.method_of(subject)
+    strategy = run_command.recorded_strategies(shared.state_folder).get(subject) or plan.strategy_of(subject)
+    life = _lifecycle_of(kind, method, strategy, name)
+    current = states.get(subject, life.first)
+    return StateDiagram(subject, current, life.states, state_diagram(kind, life, current, task_checks.of_task(plan.entry(subject))))
+
+
+def _lifecycle_of(kind: str, method_name: str, strategy: str, name: str) -> Lifecycle:
+    """The states and the checks of one method. All of its kind if this version does not know the method."""
+    from portkey_migrate.core.model import App, Entry, Node, Task
+    from portkey_migrate.moves import kinds_init, methods
+
+    method = methods.method_for(method_name, strategy)
+    if method is None:
+        return kinds_init.lifecycle(kind, method_name)
+    entries: dict[str, Entry] = {"app": App(name, method_name, (), 0.0, 0.0), "node": Node(name, 100, "controlplane")}
+    life = kinds_init.lifecycle_of(method, entries.get(kind, Task(name, method_name)))
+    applicable = {state: {check.id for check in kinds_init.entry_checks(method, life, state)} for state in life.states}
+    arrows = (arrow._replace(checks=tuple(id_ for id_ in arrow.checks if id_ in applicable[arrow.dest])) for arrow in life.arrows)
+    return life._replace(arrows=tuple(arrows))

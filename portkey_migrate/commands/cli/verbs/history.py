@@ -1,0 +1,55 @@
+"""`migrate history`."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+import click
+
+from portkey_migrate.commands.cli import journal_status, options, printing, run_command, subjects
+from portkey_migrate.commands.report.status.history import History
+from portkey_migrate.core.errors import Usage
+
+
+@click.command("history")
+@subjects.argument()
+@click.option("--since", metavar="TIME", help="Only entries since a duration ago (2h, 3d) or since a date (2026-11-24).")
+@options.output("table", "wide", "json", "yaml", "name", "markdown")
+@options.utc
+@options.folders
+def command(subject: tuple[str, ...], since: str | None, **values: Any) -> int:
+    """Lists every move with its time, operator and result. For one subject it also lists the steps."""
+    from portkey_migrate.journal.read import history, load
+
+    shared = run_command.shared_options(values)
+    run_command.warn_unverified(shared.state_folder)
+    wanted = subjects.parse(subject)
+    journal = load(shared.state_folder, page=None)
+    if wanted is not None:
+        known = [subject.id for subject in journal.subjects] if journal is not None else []
+        # Without a journal, only the plan knows the names.
+        wanted = (
+            subjects.require_known(wanted, known, lambda id_: run_command.journal_knows(shared.state_folder, id_))
+            if known
+            else run_command.known_subject(shared, wanted)
+        )
+    now = journal_status.now_of(journal) if journal is not None else datetime.now(UTC)  # noqa: TID251 - only the time of a screen
+    after = _parse_since(since, now)
+    entries = history(shared.state_folder, wanted, after)
+    world, untrusted = (journal.world, journal.untrusted) if journal is not None else ("", "")
+    printing.result(History(wanted or "", entries, world, UTC if shared.utc else None, untrusted, after), shared.output)
+    return 0
+
+
+def _parse_since(since: str | None, now: datetime) -> datetime | None:
+    """`now`: by the clock of the journal, which in the lab is not the clock of this machine."""
+    if since is None:
+        return None
+    units = {"m": 60, "h": 3600, "d": 86400}
+    if since[:-1].isdigit() and since[-1] in units:
+        return now - timedelta(seconds=int(since[:-1]) * units[since[-1]])
+    try:
+        return datetime.fromisoformat(since).astimezone(UTC)
+    except ValueError:
+        raise Usage(f"--since {since!r} is neither a duration nor a date", hint="migrate history --since 2h") from None

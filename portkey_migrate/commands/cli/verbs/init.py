@@ -1,0 +1,53 @@
+"""`migrate init`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from portkey_migrate.commands.cli import options, paths, printing, run_command
+from portkey_migrate.commands.report.init import InitPage
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
+
+STRATEGIES = ROLLING, ALL_AT_ONCE
+
+
+@click.command("init")
+@click.option("--name", metavar="NAME", default="", help="The name of the plan. Default: the name of the folder.")
+@click.option(
+    "--example",
+    type=click.Choice(STRATEGIES),
+    is_flag=False,
+    flag_value=ROLLING,
+    default=None,
+    help="Write the plan for another cluster as an example, without reading yours.",
+)
+@click.option(
+    "--strategy",
+    type=click.Choice(STRATEGIES),
+    default=ROLLING,
+    help="`rolling` moves apps and machines one by one. `all-at-once` stops everything and converts all machines in one evening.",
+)
+@options.clusters
+@options.output("table", "json", "yaml", "name", "markdown")
+@options.folders
+def command(name: str, example: str | None, strategy: str, **values: Any) -> int:
+    """Reads your clusters and writes a plan for you to review.
+
+    It changes nothing in a cluster, and never a plan that exists: run again, it shows what has changed in the clusters since.
+    """
+    from portkey_migrate.commands.session import inspect
+
+    shared = run_command.shared_options(values)
+    folder = paths.home_or_here(shared.home)
+    state = paths.state(shared.state, shared.home, new=True)
+    result = (
+        inspect.write_example(folder, all_at_once=ALL_AT_ONCE in (example, strategy))
+        if example
+        else inspect.init(
+            folder, state, shared.options(), name, all_at_once=strategy == ALL_AT_ONCE, other_migration=run_command.warn_of_other_migration
+        )
+    )
+    printing.result(InitPage(result), shared.output)
+    return 0

@@ -1,0 +1,121 @@
+"""`migrate lab`."""
+
+from __future__ import annotations
+
+import sys
+from typing import Any
+
+import click
+
+from portkey_migrate.commands.cli import completion, options, paths, printing, run_command, subjects
+from portkey_migrate.commands.report.drawing.pages import Lines
+from portkey_migrate.commands.report.report_lab_start import WHOLE_EXAMPLE, LabStart
+from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.model import aliases
+from portkey_migrate.core.text import shell_line
+
+UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+
+
+@click.group("lab", no_args_is_help=True)
+def command() -> None:
+    """Starts simulated clusters on which every command works. No real cluster is used.
+
+    `lab up` prints two export lines. After you run them, `migrate status`, `migrate advance` and the other commands use the lab.
+    """
+
+
+@command.command("up")
+@click.option("--world", metavar="NAME|FILE", default="portkey", show_default=True, shell_complete=completion.worlds, help="The simulated clusters.")
+@click.option("--seed", type=int, default=1, show_default=True, help="The random seed for latencies, faults and requests.")
+@options.folders
+def up(world: str, seed: int, **values: Any) -> int:
+    """Starts the lab in the background and prints two export lines.
+
+    For the plan of `migrate init --example`, the world `portkey` has both clusters and 4 apps, so that one can move at once. `portkey-start-apps`
+    has only K3s with all 29 apps, for all phases. To try `migrate init`, use `attic`, `rack` or `solo`.
+
+    kubectl works on the simulated clusters too. Time passes in the lab only while `migrate` runs, and with `migrate lab wait 1h`.
+    """
+    from portkey_migrate.commands.rehearsal import lab_session
+
+    shared = run_command.shared_options(values)
+    exports = lab_session.up(world=world, seed=seed, folder=paths.home_or_here(shared.home))
+    printing.result(Lines(tuple(f"export {name}={shell_line([value])}" for name, value in exports.items())), "name")
+    next_ = lab_session.first_command(world) if paths.has_plan(shared.home) else "migrate init"
+    whole_plan = WHOLE_EXAMPLE if lab_session.is_for_single_apps(world) else ""
+    printing.notice(LabStart(world, seed, str(lab_session.kubeconfig(exports)), next_, whole_plan))
+    return 0
+
+
+@command.command("wait")
+@click.argument("duration", metavar="DURATION")
+def wait(duration: str) -> int:
+    """Lets time pass in the lab: 90s, 15m, 48h, 7d."""
+    passing = seconds(duration)
+    from portkey_migrate.commands.rehearsal import lab_session
+
+    printing.result(Lines((lab_session.wait(passing),)))
+    return 0
+
+
+@command.command("users")
+def users() -> int:
+    """Shows what users of the apps see now."""
+    from portkey_migrate.commands.rehearsal import lab_session
+
+    printing.result(Lines(tuple(lab_session.users())))
+    return 0
+
+
+@command.command("break")
+@click.argument("fault", metavar="FAULT")
+@subjects.argument()
+def break_(fault: str, subject: tuple[str, ...]) -> int:
+    """Breaks something: the name of a scenario, or KIND@N for a fault at the Nth mutating call from now.
+
+    A scenario affects one app: the one you name, or else the first one.
+    """
+    wanted = subjects.parse(subject)
+    from portkey_migrate.commands.rehearsal import lab_session
+
+    printing.result(Lines((lab_session.break_(aliases.scenario_or_fault(fault), wanted.partition("/")[2] if wanted else ""),)))
+    return 0
+
+
+@command.command("verdict")
+@options.output("table", "json", "yaml")
+def verdict(output: str) -> int:
+    """Reports what users saw during all moves so far. Exit 11 if something went wrong for them."""
+    from portkey_migrate.commands.rehearsal import lab_session
+    from portkey_migrate.commands.report.rehearsal import Rehearsal
+
+    page = Rehearsal(lab_session.verdict())
+    printing.result(page, output)
+    return page.exit
+
+
+@command.command("down")
+def down() -> int:
+    """Stops the lab. Its journal stays in state/lab/."""
+    from portkey_migrate.commands.rehearsal import lab_session
+
+    lab_session.down()
+    sys.stderr.write("The lab has stopped. Now run: unset PORTKEY_MIGRATE_LAB PORTKEY_MIGRATE_STATE\n")
+    return 0
+
+
+def seconds(text: str) -> float:
+    """Seconds of a duration such as `90s`, `15m`, `1h30m` or `7d`."""
+    total, number = 0.0, ""
+    for letter in text.strip():
+        if letter.isdigit() or letter == ".":
+            number += letter
+        elif letter in UNITS and number:
+            total, number = total + float(number) * UNITS[letter], ""
+        else:
+            break
+    else:
+        if not number and total:
+            return total
+    raise Usage(f"{text!r} is not a duration", why="a duration is a number and a unit: 90s, 15m, 48h, 7d", hint="migrate lab wait 7d")

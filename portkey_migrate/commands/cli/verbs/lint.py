@@ -1,0 +1,49 @@
+"""`migrate lint`. The loader raises the faults, so this verb shows only warnings."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from portkey_migrate.commands.cli import options, printing, run_command
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.plan_faults import Faults
+from portkey_migrate.core.model import aliases
+from portkey_migrate.core.model.tasks import method_text
+
+if TYPE_CHECKING:
+    from portkey_migrate.core.model import Plan
+
+ONLY_WARNINGS = 4
+
+
+@click.command("lint")
+@click.option("--strict", is_flag=True, help="Exit 4 if there are warnings.")
+@options.output("table", "wide", "json", "yaml", "name", "markdown")
+@options.folders
+def command(strict: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+    """Checks the plan in phases/ and lists faults and warnings as file:line:column. It connects to no cluster."""
+    from portkey_migrate.commands.session import session
+    from portkey_migrate.core.model import products
+    from portkey_migrate.core.plan import rules
+
+    shared = run_command.shared_options(values)
+    run_command.warn_unverified(shared.state_folder)
+    plan = session.load_plan(shared.plan_folder)
+    warnings = [*rules.lint(plan), *_changed_methods(plan, shared)]
+    without_commands = [name for name, task in plan.tasks.items() if task.method in aliases.TASKS_WITHOUT_COMMANDS]
+    printing.result(Faults(plan.name, len(plan.subjects()), warnings, without_commands, products(plan.platforms)), shared.output)
+    return ONLY_WARNINGS if strict and warnings else 0
+
+
+def _changed_methods(plan: Plan, shared: run_command.SharedOptions) -> list[str]:
+    """A warning for each entry whose method was changed after its first move. The subject keeps the recorded method until it is rolled back."""
+    entries = {**{f"app/{name}": app.where for name, app in plan.apps.items()}, **{f"task/{name}": task.where for name, task in plan.tasks.items()}}
+    strategies = run_command.recorded_strategies(shared.state_folder)
+    planned = {id_: method_text(plan.method_of(id_), plan.strategy_of(id_)) for id_ in entries}
+    return [
+        f"{entries[id_]}: method-is-the-recorded-one: {words.changed_method(id_, planned[id_], recorded)}"
+        for id_, method in run_command.recorded_methods(shared.state_folder).items()
+        if id_ in entries and planned[id_] != (recorded := method_text(method, strategies[id_]))
+    ]

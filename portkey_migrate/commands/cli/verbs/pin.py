@@ -1,0 +1,44 @@
+"""`migrate pin`."""
+
+from __future__ import annotations
+
+from datetime import UTC
+from typing import Any
+
+import click
+
+from portkey_migrate.commands.cli import options, printing, run_command
+from portkey_migrate.commands.report.pins import Pins
+from portkey_migrate.core.errors import Usage
+
+
+@click.command("pin")
+@click.option("--replace", is_flag=True, help="Pin the clusters of the current contexts instead. Asks for the name of the plan.")
+@click.option(
+    "--insecure-skip-tls-verify",
+    "unverified",
+    is_flag=True,
+    allow_from_autoenv=False,
+    help="With --replace: accept a server whose TLS certificate cannot be verified.",
+)
+@options.confirmations
+@options.clusters
+@options.output("table", "wide", "json", "yaml", "name")
+@options.utc
+@options.folders
+def command(replace: bool, unverified: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+    """Shows the two clusters of this migration. Every command refuses other clusters.
+
+    The first command that connects to them pins them. They can be replaced until an app, a node or a task has moved.
+    """
+    shared = run_command.shared_options({**values, "unverified": unverified})
+    if replace:
+        return run_command.run("pin", shared, None, lambda session: session.pin())
+    if unverified:
+        raise Usage("--insecure-skip-tls-verify needs --replace", hint="migrate pin --replace --insecure-skip-tls-verify")
+    from portkey_migrate.journal.read import load
+
+    snapshot = load(shared.state_folder, page=0)
+    page = Pins((), "") if snapshot is None else Pins(tuple(snapshot.pins.values()), snapshot.world, UTC if shared.utc else None, snapshot.untrusted)
+    printing.result(page, shared.output)
+    return 0

@@ -1,0 +1,48 @@
+"""`migrate preflight`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from portkey_migrate.commands.cli import journal_status, options, printing, run_command, subjects
+from portkey_migrate.commands.cli.lab_hints import LabHints
+from portkey_migrate.commands.report.preflight import Preflight
+
+REFUSED, ONLY_WARNINGS = 3, 4
+
+
+@click.command("preflight")
+@subjects.argument()
+@click.option("--strict", is_flag=True, help="Exit 4 if there are only warnings.")
+@options.clusters
+@options.output("table", "wide", "json", "yaml", "name", "markdown")
+@options.folders
+def command(subject: tuple[str, ...], strict: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+    """Runs every check of the next move, for one subject or for every app that can move.
+
+    For one subject, it also shows whether its needs, its soak or its window refuse the move at present. That does not change the exit status.
+    For an app that runs on Talos, it also measures how much was written since the switchover, and records that for `migrate status`.
+    Passed checks are only counted, and `-o wide` lists them.
+    It changes no cluster and never waits for another command. Exit 3 if a check blocks the move.
+    """
+    from portkey_migrate.commands.session import session
+
+    shared = run_command.shared_options(values)
+    wanted = run_command.known_subject(shared, subjects.parse(subject))
+    with session.view(shared.plan_folder, shared.state_folder, shared.options()) as viewer:
+        results = viewer.preflight(wanted)
+        viewer.record_written(results, shared.state_folder)
+        later = viewer.checks_during_move(wanted) if wanted else []
+        rules = viewer.rules(wanted) if wanted else {}
+        without_target = wanted is None and not viewer.subjects.phase_context("K3s").has_target
+        for refusal in filter(None, rules.values()):
+            LabHints(shared.state_folder, viewer.connections).add_to_error(refusal)
+    run_command.warn_unverified(shared.state_folder)
+    down = journal_status.down_apps(shared.home, shared.state)
+    page = Preflight(wanted or "every app", results, run_command.world_of(shared.state_folder), later, down, without_target, rules)
+    printing.result(page, shared.output)
+    if page.blocked_by:
+        return REFUSED
+    return ONLY_WARNINGS if strict and page.warned_by else 0

@@ -1,0 +1,106 @@
+"""The permissions that the plan needs, from the list that `permissions-suffice` asks for."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from portkey_migrate.commands.cli import options, printing, run_command
+from portkey_migrate.commands.report.roles import Manifest, Roles
+
+if TYPE_CHECKING:
+    from portkey_migrate.commands.session.session import Viewer
+    from portkey_migrate.core.cluster.context import Context
+    from portkey_migrate.moves.readiness.permissions import Permission
+
+
+@click.command("roles")
+@click.argument("side", type=click.Choice(["source", "target"]), required=False)
+@options.clusters
+@options.output("table", "json", "yaml", "name", "markdown")
+@options.folders
+def command(side: str | None, **values: Any) -> int:
+    """Prints the ClusterRoles, the Proxmox privileges and the Ceph capabilities that this plan needs.
+
+    With `source` or `target`, only the ClusterRole of that cluster, for `kubectl apply -f -`. Changes nothing.
+    """
+    from portkey_migrate.commands.session import session
+
+    shared = run_command.shared_options(values)
+    with session.view(shared.plan_folder, shared.state_folder, shared.options(), run_command.warn_of_other_migration) as viewer:
+        page = _roles(viewer)
+    run_command.warn_unverified(shared.state_folder)
+    if side is not None and page.incomplete:
+        printing.notice(page._replace(roles={}, optional_rules={}, optional=(), privileges=(), capabilities={}))
+    printing.result(Manifest(page.roles[side], page.optional_rules[side]) if side is not None else page, shared.output)
+    return 0
+
+
+def _roles(viewer: Viewer) -> Roles:
+    from portkey_migrate.commands.session import needed_calls
+    from portkey_migrate.moves.readiness import permissions
+    from portkey_migrate.systems.ceph import capabilities
+    from portkey_migrate.systems.kube.cluster_role import ALL_KINDS, cluster_role, further_rules, with_journal_copy, with_lease
+
+    contexts, incomplete = _contexts(viewer)
+    listed = {permission._replace(namespace="") for context in contexts for permission in permissions.permissions_of(context)}
+    listed |= {permission._replace(namespace="") for context in contexts for permission in permissions.optional_permissions(context)}
+    calls = needed_calls.calls_of_tasks(viewer.plan)
+    listed |= {permissions.Permission(verb, ref.system, ref.kind) for verb, ref in calls if ref.system in permissions.SIDES}
+    listed.add(permissions.Permission("list", "source", ALL_KINDS))  # to find the objects of each app, and for an export
+    required = {permission for permission in listed if not permission.without_it}
+    by_consequence: dict[str, list[Permission]] = {}
+    for permission in sorted(listed - required):
+        if permission._replace(without_it="") not in required:
+            by_consequence.setdefault(permission.without_it, []).append(permission)
+
+    def on(side: str, several: Iterable[Permission]) -> list[tuple[str, str, str]]:
+        return [(permission.verb, permission.kind, permission.subresource) for permission in several if permission.side == side]
+
+    volumes = [
+        volume for context in contexts if context.inventory is not None and permissions.uses_rbd(context) for volume in context.inventory.images
+    ]
+    pools = sorted({volume.pool for volume in volumes} - {""})
+    return Roles(
+        {side: with_journal_copy(with_lease(cluster_role(on(side, required)))) for side in permissions.SIDES},
+        {
+            side: [(what, further_rules(on(side, several), on(side, required))) for what, several in by_consequence.items() if on(side, several)]
+            for side in permissions.SIDES
+        },
+        [f"{', '.join(map(_short, several))}. Without it, {what}" for what, several in by_consequence.items()],
+        needed_calls.privileges_of(viewer.plan),
+        capabilities(pools, removes_entries=any(map(permissions.removes_blocklist_entries, contexts))) if volumes else {},
+        incomplete,
+    )
+
+
+def _short(permission: Permission) -> str:
+    return f"{permission.verb} {permission.kind}{f'/{permission.subresource}' if permission.subresource else ''} ({permission.side})"
+
+
+def _contexts(viewer: Viewer) -> tuple[list[Context], str]:
+    """The contexts of all apps and nodes that this version can move.
+
+    Nodes, and apps that cannot be read from the clusters, get the typical context of their method.
+    """
+    from portkey_migrate.commands.session import needed_calls
+    from portkey_migrate.core.errors import Refused, Unreachable, Usage
+
+    out, incomplete = [], ""
+    for name, app in viewer.plan.apps.items():
+        subject = viewer.subjects.find(f"app/{name}")
+        if not incomplete:
+            try:
+                context = viewer.subjects.context(subject)
+                context.planned_calls()  # they are read from the clusters when they are first used
+                out.append(context)
+                continue
+            except Refused:
+                pass  # only this app cannot be moved now
+            except (Unreachable, Usage) as error:
+                incomplete = error.what
+        out.append(needed_calls.typical_context(app, viewer.plan))
+    out += [needed_calls.typical_context(node, viewer.plan) for node in viewer.plan.nodes.values()]
+    return out, incomplete

@@ -1,0 +1,52 @@
+"""`migrate rollback`."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+import click
+
+from portkey_migrate.commands.cli import completion, options, printing, run_command, subjects
+from portkey_migrate.commands.report.rollback_runbooks import RollbackRunbooks
+from portkey_migrate.core.errors import Usage
+
+
+@click.command("rollback")
+@subjects.argument(required=True)
+@click.option(
+    "--to",
+    metavar="STATE",
+    shell_complete=completion.states,
+    help="The state to return to. An app returns to prepared; `planned` also deletes what was created on Talos.",
+)
+@click.option("--dry-run", is_flag=True, help="Show the rollback runbook and change nothing.")
+@click.option("--without-copy", is_flag=True, help="Do not copy volumes back: K3s starts with its files from before the move.")
+@click.option("--overwrite", is_flag=True, help="Copy volumes back without saving what that replaces on K3s, if there is no room for it.")
+@click.option("--talos-is-off", is_flag=True, help="State that Talos, or the machine of the app, is switched off. Nothing is copied back.")
+@click.option("--from-snapshots", is_flag=True, help="With `all`, as the last resort: stop all VMs, and restore those of K3s from their snapshots.")
+@options.confirmations
+@options.clusters
+@options.output("table", "wide", "json", "yaml", "name")
+@click.option("--events", type=click.Choice(["text", "jsonl"]), default="text", help="Format of the progress on stderr.")
+@options.utc
+@options.folders
+def command(subject: tuple[str, ...], to: str | None, dry_run: bool, from_snapshots: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+    """Rolls back an app, a node, a task or a phase; `all` rolls back everything.
+
+    An app returns to `prepared`: it runs on K3s, and stays on Talos without Pods. `--to planned` also deletes what was created on Talos.
+    """
+    shared = run_command.shared_options(values)
+    wanted = subjects.parse(subject, everything=True)
+    if wanted is None:
+        raise Usage("rollback needs a subject", hint="migrate rollback --help")
+    if from_snapshots and (wanted != "all" or to or dry_run or shared.without_copy or shared.overwrite):
+        why = "it restores all VMs of K3s together, and says what that loses before it asks"
+        raise Usage("--from-snapshots needs `all`, and takes no other option of a rollback", why=why, hint="migrate rollback all --from-snapshots")
+    run_command.known_subject(shared, wanted, rolls_back=True)
+    if dry_run:
+        printing.result(RollbackRunbooks.read(shared.state_folder, wanted, None if os.environ.get("PORTKEY_MIGRATE_LAB") else "real"), shared.output)
+        return 0
+    return run_command.run(
+        "rollback", shared, wanted, lambda session: session.restore_from_snapshots() if from_snapshots else session.rollback(wanted, to)
+    )

@@ -1,0 +1,125 @@
+"""`migrate state`."""
+
+from __future__ import annotations
+
+import getpass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from portkey_migrate.commands.cli import completion, options, paths, printing, progress_output, run_command
+from portkey_migrate.core.errors import Usage
+
+if TYPE_CHECKING:
+    from portkey_migrate.core.model import Side
+
+_SIDES: dict[str, Side] = {"k3s": "source", "talos": "target"}
+_passphrase_from = click.option(
+    "--passphrase-from", metavar="REFERENCE", default="", help="env:NAME, file:PATH or cmd:COMMAND. Default: `passphrase` in the settings, else ask."
+)
+
+
+@click.group("state", no_args_is_help=True)
+def command() -> None:
+    """Copies the journal off this computer, and restores it on another.
+
+    Once a passphrase is set, each move stores encrypted copies in both clusters. They contain the plan and the credentials of Talos.
+    """
+
+
+@command.command("backup", short_help="Stores an encrypted copy of the journal.")
+@click.argument("file", required=False, type=click.Path(path_type=Path), shell_complete=completion.files)
+@click.option("--new-passphrase", is_flag=True, help="Use another passphrase from now on.")
+@_passphrase_from
+@options.confirmations
+@options.clusters
+@options.output("table", "json", "yaml")
+@options.folders
+def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+    """Stores an encrypted copy of the journal.
+
+    It goes into both clusters, and into FILE. The first run sets the passphrase.
+    `age --decrypt FILE | tar xz` also opens the file.
+    """
+    from portkey_migrate.commands.report.progress.outcome import OutcomePage
+    from portkey_migrate.commands.session import session
+    from portkey_migrate.commands.session.connections import environment
+    from portkey_migrate.commands.session.recovery import backup as backups
+    from portkey_migrate.journal.writer import Journal
+    from portkey_migrate.moves.engine.transitions import Outcome
+
+    shared, file = run_command.shared_options(values), file and file.expanduser().absolute()
+    connections = environment(shared.options(), session.load_plan(shared.plan_folder))
+    has_journal = Journal.exists(shared.state_folder, connections.name)
+    if file is not None and not has_journal:
+        raise Usage(f"{shared.state_folder} has no journal", why="the first move creates it", hint="migrate state backup (sets the passphrase)")
+    passphrase, lines = backups.set_up(connections, passphrase_from, _asker(shared), file, replaces=new_passphrase)
+    connections.close()
+    later = "The clusters get a copy when a move begins."
+    if not has_journal:
+        printing.result(OutcomePage("backup", "", "", 0, (*lines, later)), shared.output)
+        return 0
+    return run_command.run(
+        "backup", shared, None, lambda opened: Outcome("", "", lines=(*lines, *(backups.back_up(opened, file, passphrase) or [later])))
+    )
+
+
+@command.command("restore", short_help="Restores the journal, and takes the migration over.")
+@click.argument("file", required=False, type=click.Path(path_type=Path), shell_complete=completion.files)
+@click.option("--newest", is_flag=True, help="If a cluster has a newer copy than FILE, restore that one.")
+@click.option("--repository", metavar="ADDRESS", default="", help="The restic repository for exports, if there is neither a plan nor a cluster.")
+@click.option("--newest-data", metavar="APP=k3s|talos", multiple=True, help="State where the data of an app is, if the clusters do not tell.")
+@click.option("--talos-is-off", is_flag=True, help="Go on although Talos does not answer.")
+@click.option("--insecure-skip-tls-verify", "unverified", is_flag=True, default=None, help="Accept servers whose certificate is not verified.")
+@_passphrase_from
+@options.confirmations
+@options.clusters
+@options.output("table", "json", "yaml")
+@options.folders
+def restore(file: Path | None, newest: bool, repository: str, newest_data: tuple[str, ...], passphrase_from: str, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+    """Restores the journal, and takes the migration over.
+
+    The copy comes from the clusters, or from FILE. The clusters show what was done after it. No app is changed. A folder without a plan also
+    gets the plan.
+    """
+    from portkey_migrate.commands.session.recovery.restore import Request, Restore
+    from portkey_migrate.commands.session.recovery.session_restored_apps import compare_with_clusters
+    from portkey_migrate.journal import journal_restoration
+    from portkey_migrate.journal.writer import Journal
+
+    shared, stated = run_command.shared_options(values), dict(map(_statement, newest_data))
+    if newest and file is None:
+        raise Usage("--newest needs a FILE", hint="migrate state restore")
+    home = paths.home_or_here(shared.home)
+    shared = shared._replace(home=str(home))
+    state = paths.state(shared.state, shared.home, new=True)
+    Journal.refuse_locked(state)
+    if file is not None or not journal_restoration.is_unfinished(state):
+        if stated and file is None and (state / "journal.db").exists():
+            raise Usage("--newest-data is not needed: no restore is unfinished", hint="migrate status")
+        request = Request(file and file.expanduser(), newest, repository, passphrase_from, _asker(shared))
+        Restore(home, state, shared.options(), request, progress_output.ProgressPrinter().show).run()
+    return run_command.run("restore", shared, None, lambda opened: compare_with_clusters(opened, stated))
+
+
+def _statement(text: str) -> tuple[str, Side]:
+    name, _, side = text.removeprefix("app/").partition("=")
+    if not name or side.lower() not in _SIDES:
+        raise Usage(f"--newest-data needs APP=k3s or APP=talos (got {text!r})", hint="migrate state restore --help")
+    return f"app/{name}", _SIDES[side.lower()]
+
+
+def _asker(shared: run_command.SharedOptions) -> Any:
+    return _ask_passphrase if shared.options().prompt is not None else None
+
+
+def _ask_passphrase(is_new: bool) -> str:  # noqa: FBT001 (the signature of `AskPassphrase`)
+    """A reference gives its value without the spaces around it, so a typed passphrase loses them too."""
+    try:
+        passphrase = getpass.getpass("New passphrase for copies of the journal: " if is_new else "Passphrase of the journal's copies: ").strip()
+        if is_new and getpass.getpass("The same again: ").strip() != passphrase:
+            raise Usage("the two passphrases differ", hint="migrate state backup")
+    except EOFError:
+        raise Usage("no passphrase was typed", hint="migrate state --help") from None
+    return passphrase

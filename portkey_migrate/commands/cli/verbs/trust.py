@@ -1,0 +1,50 @@
+"""`migrate trust`."""
+
+from __future__ import annotations
+
+from datetime import UTC
+from typing import Any
+
+import click
+
+from portkey_migrate.commands.cli import options, printing, run_command
+from portkey_migrate.commands.report.drawing.pages import Lines
+from portkey_migrate.core.errors import Usage
+
+
+@click.command("trust")
+@options.confirmations
+@options.output("table", "wide", "json", "yaml", "name")
+@options.utc
+@options.folders
+def command(**values: Any) -> int:
+    """Shows a journal that was not written on this machine, and accepts it.
+
+    Commands refuse a journal from a repository, another machine or a backup, and one that another program has changed: it could make them delete
+    objects that its author chose. To accept it, type the name of the plan, or give it with --confirm.
+    """
+    from portkey_migrate.commands.report.contents import Contents
+    from portkey_migrate.commands.session import session
+
+    shared = run_command.shared_options(values)
+    run_command.warn_unverified(shared.state_folder)
+    plan = session.load_plan(shared.plan_folder)
+    page = Contents.read(shared.state_folder, UTC if shared.utc else None)
+    printing.result(page, shared.output)
+    if page.untrusted:
+        _accept(shared, plan.name)
+    return 0
+
+
+def _accept(shared: run_command.SharedOptions, name: str) -> None:
+    from portkey_migrate.commands.session.session import Prompter
+    from portkey_migrate.journal.acceptance import accept
+    from portkey_migrate.systems.local.real import RealClock, RealIds
+
+    operator, hint = Prompter(shared.options(), None), f"migrate trust --confirm {name}"
+    if not operator.can_answer(severe=True, name=name):
+        raise Usage("the journal was not accepted: there is no terminal to type the name of the plan", hint=hint)
+    if not operator.confirm_typed("Commands will use this journal from now on.", name):
+        raise Usage("the journal was not accepted", hint=hint)
+    accept(shared.state_folder, RealClock(), RealIds())
+    printing.notice(Lines(("The journal is trusted now, and commands use it.", "Next: migrate status")))

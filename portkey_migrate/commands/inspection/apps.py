@@ -1,0 +1,141 @@
+"""Describes each app of the proposed assignment for its entry in the plan: how it is selected, its data, its hosts, and where it can run."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.apps.assignment.discovery_object_index import labels_of
+from portkey_migrate.apps.assignment.selection import Selecting
+from portkey_migrate.apps.network.apps_ingress_address import published_addresses
+from portkey_migrate.apps.network.routes import Backend, rules_of
+from portkey_migrate.core.model import Selector, value_at
+from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.plan.secrets import hide
+from portkey_migrate.data.discovery_mounts import Mount, pod_specs, volume_of
+from portkey_migrate.traffic.addresses.discovery_open_ports import can_move
+
+#: Ports of services that do not speak HTTP.
+_NOT_HTTP = frozenset({25, 53, 389, 636, 1883, 3306, 5432, 6379, 8883, 27017})
+_NOT_HTTP_NAMES = frozenset({"mqtt", "mqtts", "dns", "ldap", "ldaps", "smtp", "postgres", "postgresql", "mysql", "mariadb", "redis"})
+
+
+@dataclass(frozen=True)
+class Claim:
+    """A PersistentVolumeClaim of an app."""
+
+    namespace: str
+    name: str
+    storage: str  # see `ways.storage_of`
+    size: str
+    node: str = ""  # the only node that has the data
+    deletes: bool = False  # the data is deleted with the claim
+    backed_up: bool = False
+    way: str = ""
+
+
+@dataclass(frozen=True)
+class FoundHost:
+    """A host name."""
+
+    name: str
+    path: str | None  # answers with 2xx while the app works, by its readiness probe. None: it does not speak HTTP
+
+
+@dataclass(frozen=True)
+class FoundApp:
+    """Workloads that move together."""
+
+    name: str
+    workloads: tuple[ObjectKey, ...]
+    select: tuple[Selector, ...]  # for the plan; (): its name selects exactly these workloads
+    claims: tuple[Claim, ...]
+    folders: tuple[str, ...]  # of its nodes, without those for devices
+    hosts: tuple[FoundHost, ...]
+    calls: tuple[str, ...]  # other apps
+    nodes: tuple[str, ...]  # a node selector: the only nodes that can run it; (): any
+    addresses: tuple[str, ...]  # of its Services of type LoadBalancer
+    moving_addresses: tuple[str, ...] = ()  # those of them that move with it, if Talos has a pool
+
+    @property
+    def namespaces(self) -> tuple[str, ...]:
+        return tuple(dict.fromkeys(key.namespace for key in self.workloads))
+
+    @property
+    def installed(self) -> bool:
+        """Whether it belongs to a larger installation, of which each cluster has its own: an Alertmanager beside its Prometheus."""
+        return any(key.kind == "Alertmanager" for key in self.workloads)
+
+
+def describe_apps(assignment: Assignment, mounts: Sequence[Mount], gitops: str) -> list[FoundApp]:
+    """All apps of an assignment, by name. `gitops`: the product on K3s."""
+    selecting, mounts_by_app = Selecting(assignment.index, assignment.platform, gitops), defaultdict[str, list[Mount]](list)
+    for mount in mounts:
+        for name in mount.apps:
+            mounts_by_app[name].append(mount)
+    return [_describe(app, assignment, mounts_by_app[name], selecting) for name, app in assignment.apps.items()]
+
+
+def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount], selecting: Selecting) -> FoundApp:
+    called = (assignment.places[service].apps for workload in app.workloads for service in assignment.calls_of(workload))
+    services = (assignment.objects[key] for key in app.of_kind("Service"))
+    addresses = (place.get("ip") for service in services for place in value_at(service, "status.loadBalancer.ingress") or [])
+    own_services = [key for key in app.owned if key.kind == "Service"]
+    return FoundApp(
+        name=app.name,
+        workloads=app.workloads,
+        select=selecting.selectors_for(app.name, app.workloads),
+        claims=tuple(_claims(app, assignment, mounts)),
+        folders=tuple(mount.name for mount in mounts if mount.key == "hostPath"),
+        hosts=tuple(_hosts(app, assignment)),
+        calls=tuple(sorted({name for apps in called if app.name not in apps for name in apps})),
+        nodes=_nodes(app, assignment),
+        addresses=tuple(dict.fromkeys(filter(None, addresses))),
+        moving_addresses=tuple(published_addresses(assignment.objects[key])[0] for key in own_services if can_move(key, own_services, assignment)),
+    )
+
+
+def _claims(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount]) -> Iterator[Claim]:
+    by_name = {mount.name: mount for mount in mounts}
+    for key in app.claims:
+        mount = by_name[f"{key.namespace}/{key.name}"]
+        deletes = value_at(volume_of(assignment, key), "spec.persistentVolumeReclaimPolicy") == "Delete"
+        backed_up = any(companion.kind == "ReplicationSource" for companion in assignment.companions_of(key))
+        if mount.storage:
+            yield Claim(key.namespace, key.name, mount.storage, mount.size, mount.node, deletes, backed_up, mount.way)
+
+
+def _hosts(app: AssignedApp, assignment: Assignment) -> Iterator[FoundHost]:
+    """The host names that lead to the app. The shortest path of a host says which Service answers there."""
+    rules = [rule for route in app.routes for rule in rules_of(route, assignment.objects)]
+    first = {rule.host: rule for rule in sorted(rules, key=lambda rule: (not rule.backends, len(rule.path)), reverse=True)}
+    for host in dict.fromkeys(rule.host for rule in rules):
+        yield FoundHost(host, _probed_path(app, assignment, first[host].backends[0]) if first[host].backends else "/")
+
+
+def _probed_path(app: AssignedApp, assignment: Assignment, backend: Backend) -> str | None:
+    """The path that the readiness probe of the container behind a Service asks; `/` if that is not known, or if it could hold a token."""
+    ports = value_at(assignment.objects.get(backend.service), "spec.ports") or []
+    port = next((port for port in ports if backend.port in (port.get("name"), str(port["port"]))), None)
+    if port is None:
+        return "/"
+    target = port.get("targetPort", port["port"])
+    served = (workload for workload in app.workloads if backend.service in assignment.companions_of(workload))
+    for container in (container for workload in served for pods in assignment.pods_of(workload) for container in pods.spec["containers"]):
+        numbers = {declared.get("name"): declared["containerPort"] for declared in container.get("ports") or []}
+        probe = value_at(container, "readinessProbe.httpGet") or {}
+        if probe and numbers.get(probe.get("port"), probe.get("port")) == numbers.get(target, target):
+            path = f"/{str(probe.get('path') or '').removeprefix('/')}"
+            return path if hide(path) == path and " " not in path else "/"
+    return None if port.get("name") in _NOT_HTTP_NAMES or port["port"] in _NOT_HTTP else "/"
+
+
+def _nodes(app: AssignedApp, assignment: Assignment) -> tuple[str, ...]:
+    """The nodes with the labels that a Pod of the app asks for."""
+    selectors = (spec.get("nodeSelector") or {} for spec in pod_specs(assignment, app))
+    common = ("kubernetes.io/os", "kubernetes.io/arch")
+    wanted = {label: value for selector in selectors for label, value in selector.items() if not label.startswith(common)}
+    nodes = assignment.index.of_kind("Node") if wanted else ()
+    return tuple(node.name for node in nodes if wanted.items() <= labels_of(assignment.objects[node]).items())

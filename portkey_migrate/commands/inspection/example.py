@@ -1,0 +1,102 @@
+"""The shipped plan, which describes the migration of the cluster portkey, and the same migration in one evening."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+from portkey_migrate.core.plan import jsonschema
+
+FOLDERS = ("phases", "talos")
+_SCHEMA = "docs/plan.schema.json"  # the first line of each file of the plan names it, for editors
+#: Tasks of the shipped plan that only matter while both clusters run.
+_OF_BOTH_CLUSTERS = frozenset({"first-moves-went-well", "move-ingress-address", "k3s-may-end", "argocd-under-its-own-name"})
+#: They start after all others: one asks Vaultwarden for passwords, and two lead users to the apps.
+_LAST = ("global-secrets", "external-dns", "cloudflared")
+_STRATEGY = """
+all-at-once: # all apps are down until all machines run Talos
+  outage: 8h
+  window: Sat 18:00-20:00
+  exports: ~/portkey-exports # all data is on Ceph and NFS, so only the objects of K3s are exported
+
+etcd-snapshots:"""
+
+
+def example_folder() -> Path:
+    """The folder that contains the shipped `phases/` and `talos/`: part of the installed package, or the checkout from which it runs."""
+    package = Path(__file__).resolve().parents[2]
+    installed = package / "example"
+    return installed if installed.is_dir() else package.parent
+
+
+def texts(*, all_at_once: bool = False) -> dict[str, str]:
+    """The text of each file by its path."""
+    found = {f"{name}/{file.name}": file.read_text(encoding="utf-8") for name in FOLDERS for file in sorted((example_folder() / name).glob("*.yaml"))}
+    return {**(dict(_all_at_once(found)) if all_at_once else found), _SCHEMA: jsonschema.text()}
+
+
+def _all_at_once(rolling: dict[str, str]) -> Iterator[tuple[str, str]]:
+    """The same apps, machines and components, in another order."""
+    phases = [path for path in rolling if re.match(r"phases/\d", path)]
+    for path, text in rolling.items():
+        if path.endswith("migration.yaml"):
+            yield path, text.replace("\netcd-snapshots:", _STRATEGY, 1)
+        elif path not in phases:
+            yield path, text
+    yield phases[0], rolling[phases[0]]
+    rows = [row for path in phases[1:-1] for row in _rows(rolling[path])]
+    tasks = [row for row in rows if "task: " in row and not any(f"task: {name}" in row for name in _OF_BOTH_CLUSTERS)]
+    questions = [row for row in tasks if "\n    ask: " in row]
+    installs = [row for row in tasks if row not in questions]
+    apps = [row for row in rows if re.match(r"  - (\[?\{ )?app: ", row)]
+    names = [name for row in apps for name in re.findall(r"app: ([\w-]+)", row)]
+    nodes = re.findall(r"^  (metal\d): (.*)$", rolling["phases/migration.yaml"], re.MULTILINE)
+    old, new = ([name for name, entry in nodes if ("new:" in entry) == is_new] for is_new in (False, True))
+    network = [row for row in installs if re.search("task: (bootstrap-etcd|install-cilium)", row)]
+    platform = [row for row in installs if row not in network and not re.search("k3s-|talos-etcd-snapshot|download-charts", row)]
+    lines = [
+        "# yaml-language-server: $schema=../docs/plan.schema.json",
+        "# The evening in which everything moves. From begin-downtime on, all apps are down until they start on Talos.",
+        "goal: Everything runs on Talos",
+        "needs: { phase/0-ready: closed }",
+        "",
+        "do:",
+        "  - task: download-charts",
+        "  - [{ task: k3s-etcd-snapshot }, { task: pause-k3s-reboots }]",
+        *questions,
+        _each(names, "prepared"),
+        *(f"  - {{ node: {name}, to: installed }}" for name in new),
+        "  - task: begin-downtime # says how long it will be, and asks",
+        _each(names, "transferred"),
+        "  - task: export-k3s # its objects, with the values of Secrets",
+        f"  - {{ node: {old[0]}, to: installed }}",
+        *(re.sub(r"once, on \w+", f"once, on {old[0]}", row) for row in network),
+        *(f"  - {{ node: {name}, to: joined }}" for name in (*old, *new)),
+        "  - task: talos-etcd-snapshot",
+        *platform,
+        "  - task: names-lead-to-talos",
+        _each([name for name in names if name not in _LAST], "protected"),
+        _each([name for name in names if name in _LAST], "protected"),
+        _each(names, "committed"),
+        "",
+        "done-when: [talos-etcd-has-3-of-3, talos-nodes-are-ready]",
+        "soak: 7d",
+    ]
+    text = "\n".join(lines) + "\n"
+    yield "phases/1-all-at-once.yaml", text
+    last = rolling[phases[-1]]
+    rows = [row for row in _rows(last) if not any(f"task: {name}" in row for name in _OF_BOTH_CLUSTERS)]
+    head = re.sub(r"needs: .*", "needs: { phase/1-all-at-once: closed }", last.partition("\ndo:")[0])
+    yield "phases/2-cleanup.yaml", "\n".join([head, "do:", *rows]) + "\n"
+
+
+def _rows(text: str) -> list[str]:
+    """The items of `do`, with their comments."""
+    items = text.partition("\ndo:\n")[2]
+    items = re.split(r"\n(?=\S|$)", items)[0]
+    return [row.rstrip() for row in re.split(r"\n(?=  - )", items) if row.strip()]
+
+
+def _each(apps: list[str], state: str) -> str:
+    return f"  - [{', '.join(f'{{ app: {name}, to: {state} }}' for name in apps)}]"

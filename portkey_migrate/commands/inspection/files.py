@@ -1,0 +1,290 @@
+"""Writes the files of a plan: `phases/`, and what its commands apply in `talos/`."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from portkey_migrate.apps.assignment.discovery_object_index import CLAIM
+from portkey_migrate.apps.network.routes import ANY_HOST
+from portkey_migrate.apps.nodes.machine_data import CLAIMS
+from portkey_migrate.apps.nodes.placement import quantity
+from portkey_migrate.apps.objects.discovery_custom_kinds import proposed_kinds
+from portkey_migrate.commands.inspection import installs
+from portkey_migrate.commands.inspection.apps import FoundApp
+from portkey_migrate.commands.inspection.example import example_folder
+from portkey_migrate.commands.inspection.home import Home, describe, left_out
+from portkey_migrate.commands.inspection.inspection_addresses import free_range
+from portkey_migrate.commands.inspection.inspection_applications import for_talos
+from portkey_migrate.commands.inspection.inspection_components import namespace_of
+from portkey_migrate.commands.inspection.inspection_machines import Machine, roles
+from portkey_migrate.commands.inspection.installs import Item
+from portkey_migrate.commands.inspection.phases import Phase, Row, phases
+from portkey_migrate.commands.inspection.products import unusual_names
+from portkey_migrate.core.cluster.names import ARGOCD
+from portkey_migrate.core.cluster.workloads import PROMETHEUS
+from portkey_migrate.core.model import API_VERSION, Selector, value_at
+from portkey_migrate.core.model.talos_settings import PROPOSED_TALOS
+from portkey_migrate.core.model.ways import COPY
+from portkey_migrate.core.plan.secrets import is_secret_key
+from portkey_migrate.core.yaml_writer import decide, entry, value
+from portkey_migrate.machines.talos.disks import disk_for, image_bytes
+
+_KUBERNETES = "v1.35.0"
+_SMALLEST_DISK = 50  # GiB
+_TRAEFIK_VALUES = """\
+# The values for Traefik on Talos. They can contain secrets, so `migrate init` has not copied them. Add what this command prints for K3s:
+#   kubectl --namespace kube-system get helmchartconfig traefik --output 'jsonpath={.spec.valuesContent}'
+"""
+
+
+def files(home: Home) -> dict[str, str]:
+    """The text of each file, by its path beside `phases/`."""
+    out, before = {"phases/migration.yaml": migration(home), "phases/apps.yaml": apps(home)}, ""
+    for number, phase in enumerate(phases(home)):
+        name = f"{number}-{phase.name}"
+        out[f"phases/{name}.yaml"] = _phase(phase, before)
+        before = name
+    return out | dict(_manifests(home))
+
+
+# ---- migration.yaml ----
+
+
+def migration(home: Home) -> str:
+    source, target = home.products
+    lines = ["# Written by `migrate init` from what runs on K3s. Change whatever is wrong."]
+    lines += [f"schema: {API_VERSION}", entry("name", home.name), entry("timezone", home.timezone, "of all times in this plan"), ""]
+    for side, kind, products in (("source", "k3s", source), ("target", "talos", target)):
+        lines += [f"{side}:", f"  kind: {kind}", f"  gitops: {products.gitops}", f"  ingress: {products.ingress}"]
+        if (contents := home.source if side == "source" else home.target) is not None:
+            lines += [f"  {entry(key, name)}" for key, name in unusual_names(contents, products).items()]
+        if side == "source" and not home.converts_machines and (vms := {machine.name: machine.vm for machine in home.machines if machine.vm}):
+            lines += [f"  {entry('vms', vms, 'in Proxmox; each needs a snapshot before data moves')}"]
+        if side == "target" and home.converts_machines:
+            lines += [f"  {line}" for line in _new_cluster(home)]
+        lines.append("")
+    if home.all_at_once:
+        place = decide("a restic repository on another computer, such as rest:http://192.168.1.5:8000/home")
+        lines += ["all-at-once: # all apps are down until all machines run Talos", "  outage: 8h", f"  {entry('exports', place)}", ""]
+    if kinds := proposed_kinds(key for app in home.assignment.apps.values() for key in (*app.owned, *app.shared)):
+        lines += ["copy-kinds: # custom resources that move with their apps; remove a kind whose copy would act outside the cluster"]
+        lines += [*(f"  - {value(kind)}" for kind in kinds), ""]
+    if any(proposal.databases for proposal in home.proposals.values()):
+        lines += [entry("database-dumps", f"~/{home.name}-database-dumps", "on your machine")]
+    if home.converts_machines:
+        becomes = roles(home.machines)
+        lines += [
+            entry("etcd-snapshots", f"~/{home.name}-etcd-snapshots", "on your machine; contains secrets"),
+            "",
+            *(_WITHOUT_PROXMOX if not any(machine.vm for machine in home.machines) else ()),
+            "nodes: # in the order of their conversion",
+        ]
+        lines += [f"  {_node(machine, becomes[machine.name])}" for machine in home.machines]
+    else:
+        lines += [
+            *([""] if lines[-1] else []),
+            "# The machines of K3s stay as they are:",
+            *(f"# {one.name} ({one.address}): {one.description}" for one in home.machines),
+        ]
+    lines += _leave_behind(home)
+    if missing := list(left_out(home)):
+        lines += ["", "# `migrate lint` repeats each line until you delete it.", "doubts:", *(f"  - {value(one)}" for one in missing)]
+    return _text(lines)
+
+
+def _leave_behind(home: Home) -> list[str]:
+    """What no app takes along, as comments: giving it up is the operator's decision."""
+    names: dict[str, set[str]] = defaultdict(set)
+    for data in home.data_without_app:
+        names[data.key].add(data.name)
+    for key in home.assignment.unaccounted():
+        if key.kind == CLAIM:
+            names[CLAIMS].add(f"{key.namespace}/{key.name}")
+        else:
+            names["objects"].add(describe(key))
+    lines = [line for key, found in names.items() for line in (f"#   {key}:", *(f"#     - {value(name)}" for name in sorted(found)))]
+    return ["", "# No app takes this to Talos. Uncomment what may be lost with K3s.", "# leave-behind:", *lines] if lines else []
+
+
+_WITHOUT_PROXMOX = (
+    "# VMs of Proxmox VE? Add `proxmox` to your settings, delete phases/ and talos/, and run `migrate init` again.",
+    "# Other machines: Talos replaces K3s on their disk, unless you add `install-disk: /dev/NAME` with another disk. K3s then stays for a rollback.",
+)
+
+
+def _new_cluster(home: Home) -> Iterator[str]:
+    """What a Talos cluster needs that `migrate` creates."""
+    yield entry("vip", decide("a free address of your network for the API server"), "must differ from the address of K3s")
+    yield entry("pods", "10.44.0.0/16", "must differ from K3s; it cannot be changed later")
+    yield entry("services", "10.45.0.0/16")
+    yield entry("talos", PROPOSED_TALOS)
+    yield entry("kubernetes", _KUBERNETES)
+    platform = "nocloud" if any(machine.vm for machine in home.machines) else "metal"
+    example = f"factory.talos.dev/{platform}-installer/ID:{PROPOSED_TALOS}"
+    yield "machines: # what each Talos machine gets; a node can have its own values"
+    yield "  " + entry("installer", decide(f"the installer image that factory.talos.dev shows for your machines, such as {example}"))
+    yield "  " + entry("gateway", decide("the address of your router"))
+    yield "  " + entry("nameserver", decide("the address of your DNS server"))
+    if any(machine.vm for machine in home.machines):
+        nodes = home.source.all("Node")
+        architecture = value_at(nodes[0], "status.nodeInfo.architecture") or "amd64"
+        yield "  " + entry("iso", decide(f"the Talos ISO in Proxmox, such as local:iso/talos-nocloud-{architecture}.iso"))
+        yield "  " + entry("storage", decide("the storage in Proxmox for the new disks, such as local-lvm"))
+        claims = sum(quantity(mount.size) for mount in home.mounts if mount.way == COPY and mount.apps)
+        disk = max(disk_for(claims + image_bytes(nodes, home.source.all("Pod"))), _SMALLEST_DISK)
+        yield "  " + entry("disk", disk, "GiB; for all copied claims when they are full. `migrate preflight` measures them" if claims else "GiB")
+
+
+def _node(machine: Machine, becomes: str) -> str:
+    how: dict[str, Any] = {"vm": machine.vm} if machine.vm else {"mac": decide(f"the MAC address of {machine.name}")}
+    return entry(machine.name, {**how, "becomes": becomes}, machine.description)
+
+
+# ---- apps.yaml ----
+
+
+def apps(home: Home) -> str:
+    lines = ["# How each app moves. `migrate` reads from the cluster which workloads, volumes and Secrets an app has."]
+    lines += ["# `http` is the path that the app's readiness probe asks; without it `/`. `tell` is for the users of the app.", "defaults:"]
+    lines += ["  outage: 5m # if users are not on Talos by then, `migrate` rolls back", "  soak: 48h", "", "apps:" if home.apps else "apps: {}"]
+    for app in home.apps:
+        lines += app_entry(home, app)
+    return _text(lines)
+
+
+def app_entry(home: Home, app: FoundApp) -> list[str]:
+    """The lines of one app."""
+    proposal = home.proposals[app.name]
+    notes = [proposal.reason, f"it calls {', '.join(app.calls)}" if app.calls else "", f"it runs only on {', '.join(app.nodes)}" if app.nodes else ""]
+    notes += [f"clients reach it at {', '.join(app.addresses)}"] if app.addresses else []
+    lines = ["  " + entry(app.name, None, "; ".join(note for note in notes if note)), "    " + entry("method", proposal.method)]
+    if app.select:
+        lines.append("    " + entry("select", [_selector(selector) for selector in app.select]))
+    lines += ["    " + entry(key, setting) for key, setting in proposal.settings.items()]
+    if app.installed:
+        with_history = "Talos has it with 0 replicas. To give up the history of Prometheus, take that out of `select`"
+        alone = "each cluster has its own Prometheus, and on Talos its Alertmanager has 0 replicas"
+        lines.append(f"    installed: true # {with_history if any(key.kind == PROMETHEUS for key in app.workloads) else alone}")
+    if proposal.uncopied_folders:
+        advice = "Otherwise put their files into a volume claim"
+        question = f"[{', '.join(proposal.uncopied_folders)}] if the app does not need these folders of its K3s node. {advice}"
+        lines.append("    " + entry("leave-behind", decide(question)))
+    if (http := _http(app)) != "/":
+        lines.append(
+            "    " + entry("http", http, "null: it does not speak HTTP there" if not isinstance(http, str) and None in http.values() else "")
+        )
+    if proposal.method == "database":
+        lines.append("    outage: 10m")
+    lines += [f"    {line}" for line in _devices(home, app)]
+    if proposal.tell:
+        lines.append("    " + entry("tell", proposal.tell))
+    return lines
+
+
+def _selector(selector: Selector) -> dict[str, Any]:
+    return {"namespace": selector.namespace, **({"names": list(selector.names)} if selector.names else {})}
+
+
+def _devices(home: Home, app: FoundApp) -> Iterator[str]:
+    """What has to be done for an app that runs only on some nodes, probably because of a device."""
+    if not app.nodes:
+        return
+    if home.converts_machines and any(
+        device.startswith("usb") for machine in home.machines if machine.name in app.nodes for device in machine.devices
+    ):
+        mapping = decide("the name of the device's mapping in Proxmox (Datacenter, Resource Mappings)")
+        yield entry(
+            "usb",
+            {"node": decide([one.name for one in home.machines if one.name not in app.nodes]), "mapping": mapping},
+            "the Talos node that gets the device",
+        )
+    where = ", ".join(app.nodes)
+    yield "while-stopped:"
+    yield "  " + entry("talos", f"{app.name} ran only on {where}. Is its device connected to a Talos node that has the same label?")
+    yield "  " + entry("k3s", f"Is the device of {app.name} connected to {where} again?")
+
+
+def _http(app: FoundApp) -> str | dict[str, str | None]:
+    paths = {host.name.partition(".")[0]: host.path for host in app.hosts if ANY_HOST not in host.name}
+    if len(set(paths.values())) == 1 and (only := next(iter(paths.values()))):
+        return only
+    return {name: path for name, path in paths.items() if path != "/" and not is_secret_key(name)} or "/"
+
+
+# ---- phases ----
+
+
+def _phase(phase: Phase, before: str) -> str:
+    lines = [f"# {phase.comment}"] if phase.comment else []
+    lines.append(entry("goal", phase.goal))
+    if before:
+        lines.append(entry("needs", {f"phase/{before}": "closed"}))
+    lines += ["", "do:", *(f"  {line}" for row in phase.rows for line in _row(row))]
+    return _text(lines)
+
+
+def _row(row: Row) -> list[str]:
+    if isinstance(row, list):
+        return [f"- {value([item.values for item in row])}"]
+    first, *others = row.values.items()
+    if first[0] in ("node", "app"):
+        return [f"- {entry(first[0], first[1], '') if not others else value(row.values)}" + (f" # {row.comment}" if row.comment else "")]
+    return [f"- {entry(*first, row.comment)}", *(line for key, data in others for line in _task_key(key, data))]
+
+
+def _task_key(key: str, data: Any) -> list[str]:
+    if key == "run" and isinstance(data[0], list):
+        return ["  run:", *(f"    - {value(one)}" for one in data)]
+    return [f"  {entry(key, data)}"]
+
+
+# ---- what the commands apply ----
+
+
+def _manifests(home: Home) -> Iterator[tuple[str, str]]:
+    wanted = installs.wanted(home)
+    if privileged := [namespace_of(one, home.source) for one in wanted if one.privileged]:
+        label = {"pod-security.kubernetes.io/enforce": "privileged"}
+        documents = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": label}} for name in privileged]
+        yield "talos/namespaces.yaml", _documents("Namespaces whose Pods may use their node, as all Pods of K3s may.", documents)
+    found = free_range(home)
+    start, stop = found or (decide("the first free address"), decide("the last free address"))
+    if metallb := next((one for one in wanted if one.name == "metallb"), None):
+        place = {"name": "home", "namespace": namespace_of(metallb, home.source)}
+        addresses = ["-".join(found) if found else decide("addresses of your network that nothing else uses, as FIRST-LAST")]
+        pool = {"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": place, "spec": {"addresses": addresses}}
+        announce = {"apiVersion": "metallb.io/v1beta1", "kind": "L2Advertisement", "metadata": place, "spec": {"ipAddressPools": ["home"]}}
+        yield "talos/addresses.yaml", _documents("Addresses for Services on Talos. Nothing else in your network may use them.", [pool, announce])
+    if home.converts_machines:
+        blocks = [{"start": start, "stop": stop}]
+        pool = {"apiVersion": "cilium.io/v2alpha1", "kind": "CiliumLoadBalancerIPPool", "metadata": {"name": "talos"}, "spec": {"blocks": blocks}}
+        spec = {"externalIPs": True, "loadBalancerIPs": True}
+        policy = {"apiVersion": "cilium.io/v2alpha1", "kind": "CiliumL2AnnouncementPolicy", "metadata": {"name": "all"}, "spec": spec}
+        yield "talos/cilium.yaml", (example_folder() / "talos" / "cilium.yaml").read_text(encoding="utf-8")
+        yield "talos/load-balancer.yaml", _documents("Addresses for Services on Talos. Nothing else in your network may use them.", [pool, policy])
+    if installs.has_traefik_values(home):
+        yield installs.TRAEFIK_VALUES, _TRAEFIK_VALUES
+    applications, _ = installs.applications_of_apps(home)
+    if applications and home.products[1].gitops == ARGOCD and any(one.name == "argocd" for one in wanted):
+        yield (
+            "talos/apps.yaml",
+            _documents(
+                "The apps of K3s, for Argo CD on Talos. It syncs none of them by itself: `migrate` does when their turn comes.",
+                [for_talos(application) for application in applications],
+            ),
+        )
+
+
+def _documents(comment: str, documents: Sequence[dict[str, Any]]) -> str:
+    return f"# {comment}\n" + "---\n".join("".join(f"{entry(key, data)}\n" for key, data in one.items()) for one in documents)
+
+
+def _text(lines: Sequence[str]) -> str:
+    while lines and not lines[-1]:
+        lines = lines[:-1]
+    return "\n".join(lines) + "\n"
+
+
+__all__ = ["Item", "app_entry", "files"]

@@ -1,0 +1,198 @@
+"""Everything that `migrate init` knows about a home."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Any
+
+from portkey_migrate.apps.assignment.assignment import Assignment, propose
+from portkey_migrate.apps.assignment.discovery_object_index import CLAIM
+from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
+from portkey_migrate.apps.storage.nfs import share_of
+from portkey_migrate.commands.inspection.apps import FoundApp, describe_apps
+from portkey_migrate.commands.inspection.contents import Contents
+from portkey_migrate.commands.inspection.inspection_components import components
+from portkey_migrate.commands.inspection.inspection_machines import Machine, find_machines
+from portkey_migrate.commands.inspection.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, recognize
+from portkey_migrate.core.cluster.names import CEPH_RBD
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.ways import COPY, OPERATOR, REPLICATE
+from portkey_migrate.data.discovery_mounts import Mount, list_mounts
+from portkey_migrate.moves.proposed_methods import Proposal, propose_methods
+
+_ACCOUNT_FOR_THEM = "Before K3s ends, name each in `select` of an app or in `leave-behind`"
+
+
+@dataclass(frozen=True)
+class Home:
+    """`target` is None if the Talos cluster does not exist yet."""
+
+    name: str
+    timezone: str
+    source: Contents
+    target: Contents | None = None
+    vms: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # of Proxmox, by the name of the machine: {id, host, config}
+    charts: Mapping[str, str] = field(default_factory=dict)  # chart → the folder of the Git checkout that installs it
+    all_at_once: bool = False  # the strategy in which everything stops before the machines are converted
+    api_addresses: Collection[str] = ()  # the name and the IP addresses with which the kubeconfig reaches K3s
+
+    @cached_property
+    def assignment(self) -> Assignment:
+        return propose(self.source.cluster)
+
+    @cached_property
+    def mounts(self) -> list[Mount]:
+        return list_mounts(self.assignment, None)
+
+    @cached_property
+    def apps(self) -> list[FoundApp]:
+        return describe_apps(self.assignment, self.mounts, self.products[0].gitops)
+
+    @cached_property
+    def machines(self) -> list[Machine]:
+        return find_machines(self.source, self.apps, self.vms, self.api_addresses)
+
+    @cached_property
+    def products(self) -> tuple[Products, Products]:
+        """Of the source and of the target. What a new cluster lacks is installed as on K3s."""
+        source = recognize(self.source)
+        found = recognize(self.target) if self.target is not None else Products(NONE, NONE, "")
+        gitops, ingress = (there if there != NONE else here for here, there in zip(source[:2], found[:2], strict=True))
+        return source, Products(gitops, ingress, found.volumes or self._storage_for_talos(source.volumes))
+
+    def _storage_for_talos(self, storage: str) -> str:
+        """The storage of K3s, if it can be installed on Talos or outlasts K3s. Otherwise the disks of the nodes take the copies."""
+        is_usable = {"": True, LONGHORN: True, NFS: not self._nfs_ends_with_k3s, CEPH_RBD: not MachineData(self.source).ceph_machines()}
+        return storage if is_usable.get(storage) else LOCAL_PATH
+
+    @cached_property
+    def _nfs_ends_with_k3s(self) -> bool:
+        """Whether machines of K3s serve all NFS volumes."""
+        shares = [share for volume in self.source.all("PersistentVolume") if (share := share_of(volume))]
+        return bool(shares) and all(map(MachineData(self.source).nfs_machines, shares))
+
+    @cached_property
+    def data_without_app(self) -> list[Data]:
+        """Data on the machines that get Talos, which no app of the plan takes along and no app's `leave-behind` asks about."""
+        # The data of an operator's database is not offered for `leave-behind`: it moves with its app, or that app is refused.
+        copied = {
+            (CLAIMS, f"{claim.namespace}/{claim.name}") for app in self.apps for claim in app.claims if claim.way in (COPY, OPERATOR, REPLICATE)
+        }
+        known = copied | {(HOST_PATHS, folder) for app in self.apps for folder in app.folders}
+        return [data for data in MachineData(self.source).on_machines() if (data.key, data.name) not in known] if self.converts_machines else []
+
+    @cached_property
+    def proposals(self) -> dict[str, Proposal]:
+        drivers = {str(found.get("provisioner")) for found in self.target.all("StorageClass")} if self.target is not None else None
+        return propose_methods(self.assignment, drivers)
+
+    @property
+    def converts_machines(self) -> bool:
+        """Whether the plan creates the Talos cluster from machines of K3s. One machine must stay for K3s, unless everything stops before."""
+        return self.target is None and (len(self.machines) > 1 or self.all_at_once)
+
+    @cached_property
+    def missing(self) -> list[str]:
+        """Components that run on K3s and not on Talos."""
+        there = components(self.target) if self.target is not None else []
+        useless = ["nfs-subdir-external-provisioner"] if self._nfs_ends_with_k3s else []
+        return [name for name in components(self.source) if name not in (*there, *useless)]
+
+    def addresses(self, side: str) -> list[str]:
+        """The addresses of the ingress."""
+        contents = self.source if side == "source" else self.target
+        services = contents.all("Service") if contents is not None else ()
+        product = self.products[side == "target"].ingress
+        found = (one for one in services if product in one["metadata"]["name"] and value_at(one, "spec.type") == "LoadBalancer")
+        return [str(place["ip"]) for one in found for place in value_at(one, "status.loadBalancer.ingress") or [] if place.get("ip")]
+
+
+def warnings(home: Home) -> Iterator[str]:
+    """True sentences about the data of this home that its owner may not know, the most important first."""
+    claims = [(app.name, claim) for app in home.apps for claim in app.claims]
+    unsaved = dict.fromkeys(app for app, claim in claims if not claim.backed_up)
+    if unsaved:
+        yield f"No backup was found for the data of {_listed(unsaved)}. Only backups by VolSync were looked for."
+    nodes = {
+        node: dict.fromkeys(app for app, claim in claims if claim.node == node) for node in dict.fromkeys(claim.node for _, claim in claims) if node
+    }
+    for node, apps in nodes.items():
+        yield f"The data of {_listed(apps)} is only on the disk of {node}. If that disk fails, it is lost."
+    deleted = dict.fromkeys(app for app, claim in claims if claim.deletes)
+    if deleted:
+        yield f"The data of {_listed(deleted)} is deleted when its volume claim is deleted (reclaim policy Delete)."
+    yield from left_out(home)
+
+
+def left_out(home: Home) -> Iterator[str]:
+    """What the plan does not contain although it is needed, or although K3s may have it."""
+    if home.converts_machines and home.machines[0].data and not home.all_at_once:
+        first = home.machines[0]
+        yield (
+            f"{first.name} has to become a Talos machine before an app can move, but the data of {_listed(first.data)} is only on its disk. "
+            "Move this data to another machine of K3s first."
+        )
+    if lost := sorted({data.what for data in home.data_without_app}):
+        yield f"No app takes this data to Talos. Move it, or name it in `leave-behind`, before its machine is converted: {_listed(lost)}."
+    unaccounted = home.assignment.unaccounted()
+    if claims := [f"{key.namespace}/{key.name}" for key in unaccounted if key.kind == CLAIM]:
+        yield f"No app mounts these volume claims. {_ACCOUNT_FOR_THEM}: {_listed(claims)}."
+    if pods := [describe(key) for key in unaccounted if key.kind == "Pod"]:
+        yield f"No owner could start these Pods on Talos. Before K3s ends, delete them or name them in `leave-behind`: {_listed(pods)}."
+    if routes := [describe(key) for key in unaccounted if key.kind not in (CLAIM, "Pod")]:
+        yield f"These routes lead to no app. {_ACCOUNT_FOR_THEM}: {_listed(routes)}."
+    others = (key for key in home.assignment.keys("unassigned") if key not in home.assignment.index.owners and key.kind != "PersistentVolume")
+    if names := [describe(key) for key in others if not home.assignment.is_essential(key)]:
+        yield f"No app uses these objects, so they do not move unless `select` of an app names them: {_listed(names)}."
+    if home.source.unread:
+        unread = [f"{kind} ({reason})" for kind, reason in home.source.unread.items()]
+        yield f"The plan is made without the objects of these kinds, which could not be listed: {_listed(unread)}."
+
+
+def describe(key: ObjectKey) -> str:
+    """An object as `leave-behind` names it."""
+    return "/".join(filter(None, key))
+
+
+def _listed(names: Collection[str]) -> str:
+    return ", ".join(names)
+
+
+def summary(home: Home) -> dict[str, Any]:
+    """What is compared when `migrate init` runs again."""
+    return {
+        "apps": {
+            app.name: {
+                "volumes": {f"{one.namespace}/{one.name}": f"{one.size} on {one.storage}" for one in app.claims},
+                "hosts": sorted(host.name for host in app.hosts),
+                "workloads": sorted(f"{one.kind} {one.name}" for one in app.workloads),
+                "folders": list(app.folders),
+            }
+            for app in home.apps
+        },
+        "machines": sorted(machine.name for machine in home.machines),
+    }
+
+
+def changes(before: Mapping[str, Any], now: Mapping[str, Any]) -> Iterator[str]:
+    """What differs between two summaries, one sentence for each difference."""
+    yield from _lists("machine", before["machines"], now["machines"])
+    yield from _lists("app", before["apps"], now["apps"])
+    for name in sorted(before["apps"].keys() & now["apps"].keys()):
+        old, new = before["apps"][name], now["apps"][name]
+        yield from (
+            f"{name}: {one}"
+            for part in ("host", "workload", "volume", "folder")
+            for one in _lists(part, old.get(f"{part}s", new[f"{part}s"]), new[f"{part}s"])
+        )
+        for volume in sorted(old["volumes"].keys() & new["volumes"].keys()):
+            if old["volumes"][volume] != new["volumes"][volume]:
+                yield f"{name}: volume {volume} was {old['volumes'][volume]}, and is {new['volumes'][volume]}"
+
+
+def _lists(what: str, before: Sequence[str] | Mapping[str, Any], now: Sequence[str] | Mapping[str, Any]) -> Iterator[str]:
+    yield from (f"new {what} {name}" for name in sorted(set(now) - set(before)))
+    yield from (f"{what} {name} is gone" for name in sorted(set(before) - set(now)))

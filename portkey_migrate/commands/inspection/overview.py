@@ -1,0 +1,58 @@
+"""What `migrate inventory` says about K3s: its apps, objects, volumes and hosts. It has names only, and no content of any object."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.network.routes import ROUTE_KINDS, rules_of
+from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.kind_names import group_and_kind
+from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.data.discovery_mounts import list_mounts
+
+
+def overview(assignment: Assignment, plan: Plan, blockers: Mapping[str, Sequence[tuple[str, str]]]) -> dict[str, Any]:
+    """The content of the document. `blockers`: for each app, the id and the message of each check that blocks it."""
+    apps = [
+        {
+            "name": name,
+            "method": plan.apps[name].method,
+            "namespaces": list(app.namespaces),
+            "deployedBy": [str(key) for key in app.deployed_by],
+            "blockedBy": [{"check": check, "message": message} for check, message in blockers.get(name, ())],
+        }
+        for name, app in assignment.apps.items()
+    ]
+    return {
+        "apps": apps,
+        "objects": [_object(key, assignment) for key in assignment.places],
+        "volumes": [mount.data() for mount in list_mounts(assignment, plan)],
+        "hosts": _hosts(assignment),
+        "unread": dict(assignment.unread),
+    }
+
+
+def _object(key: ObjectKey, assignment: Assignment) -> dict[str, Any]:
+    (group, kind), place, index = group_and_kind(key.kind), assignment.places[key], assignment.index
+    role = "workload" if key in index.workloads else "route" if key.kind in ROUTE_KINDS else "claim"
+    details = {
+        "role": role if assignment.is_essential(key) else "",
+        "product": place.reason,
+        "owner": str(index.owners.get(key, "")),
+    }
+    described = {"group": group, "kind": kind, "namespace": key.namespace, "name": key.name, "assignment": place.assignment, "apps": list(place.apps)}
+    return described | {name: value for name, value in details.items() if value}
+
+
+def _hosts(assignment: Assignment) -> list[dict[str, Any]]:
+    """Each path of each route. A route that several apps share leads to some of them on each path."""
+    hosts = []
+    for key in assignment.index.of_kind(*ROUTE_KINDS):
+        apps = assignment.places[key].apps
+        for rule in rules_of(key, assignment.objects):
+            services = (assignment.places.get(backend.service) for backend in rule.backends)
+            served = sorted({app for service in services if service for app in service.apps if app in apps}) or list(apps)
+            hosts.append({"host": rule.host, "path": rule.path, "apps": served, "route": str(key)})
+    return sorted(hosts, key=lambda host: (host["host"], host["path"], host["route"]))

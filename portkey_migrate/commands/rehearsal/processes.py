@@ -1,0 +1,262 @@
+"""Starts the lab and `migrate` as processes, forked from one parent with all modules loaded: a command then starts in tens of milliseconds.
+
+The parent has one thread, no open journal and no connection, so a fork copies nothing that is in use.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import gc
+import importlib
+import json
+import os
+import select
+import signal
+import socket
+import sys
+import tempfile
+import traceback
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import IO, TYPE_CHECKING, Any, get_args
+
+from portkey_migrate.commands.cli.main import main
+from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.lab.connection.frames import Frame, Unpacker, pack
+
+if TYPE_CHECKING:
+    from portkey_migrate.lab.world import Simulation
+
+_CHUNK = 1 << 18
+_OBJECTS_PER_COLLECTION = 50_000  # most objects of a lab stay, and a command is short
+#: Each command of a rehearsal is a fork. What it would import itself costs a tenth of its time.
+_MODULES = (
+    "portkey_migrate.commands.cli.root",
+    "portkey_migrate.commands.cli.verbs.advance",
+    "portkey_migrate.commands.cli.verbs.plan",
+    "portkey_migrate.journal.writer",
+    "portkey_migrate.lab.connection.client",
+    "portkey_migrate.lab.connection.control_api",
+    "portkey_migrate.lab.connection.kubeconfig",
+    "portkey_migrate.lab.scenarios.catalog",
+    "portkey_migrate.lab.verdict.fingerprint",
+    "portkey_migrate.lab.verdict.judge",
+    "portkey_migrate.lab.worlds.builder",
+    "portkey_migrate.lab.worlds.catalog",
+    "portkey_migrate.commands.session.session",
+    "portkey_migrate.systems.k3s.hosts",
+    "portkey_migrate.systems.kube.api",
+    "portkey_migrate.systems.kube.certificates",
+    "portkey_migrate.systems.proxmox",
+    "portkey_migrate.systems.local.real",
+    "proxmoxer",
+    "structlog",
+    "transitions",
+)
+LAB, STATE = "PORTKEY_MIGRATE_LAB", "PORTKEY_MIGRATE_STATE"
+
+
+class LabEnded(MigrateError):
+    """The lab's process ended with an error. Its last output is in `data['trace']`."""
+
+    code = "PKM-1102"
+    exit = 11
+
+
+def import_modules() -> None:
+    """Imports all modules that the forked processes need, and builds what each of them would build again."""
+    for name in _MODULES:
+        importlib.import_module(name)
+    from portkey_migrate.core import items
+    from portkey_migrate.core.model import stored_values
+    from portkey_migrate.journal.queries import compile_queries
+    from portkey_migrate.moves import kinds_init, registry
+
+    inventories = [kind.inventory for kind in kinds_init.KINDS.values() if kind.inventory]
+    for class_ in (*registry.STEPS.values(), *get_args(items.Item), *inventories):
+        stored_values.decoder(class_)
+    compile_queries()
+
+
+def _fork(work: Callable[[], int], log: IO[str]) -> int:
+    """Forks. The child runs `work` and exits without the parent's clean-up. Returns its process id."""
+    sys.stdout.flush()
+    sys.stderr.flush()
+    pid = os.fork()
+    if pid:
+        return pid
+    gc.freeze()  # a collection would visit the objects of the parent, and so copy all its memory
+    gc.set_threshold(_OBJECTS_PER_COLLECTION)
+    code = 70
+    try:
+        code = work()
+    except BaseException:  # noqa: BLE001 (the child must never return into the parent's code)
+        traceback.print_exc(file=log)
+        log.flush()
+    finally:
+        with contextlib.suppress(Exception):
+            sys.stdout.flush()
+            sys.stderr.flush()
+        os._exit(code)
+
+
+@dataclass
+class Lab:
+    """A running lab, and the connection for control requests."""
+
+    pid: int
+    path: str  # the socket for `migrate`
+    connection: socket.socket
+    log: Path
+    _frames: list[Frame] = field(default_factory=list)
+    _unpacker: Unpacker = field(default_factory=Unpacker)
+
+    def ask(self, action: str, **parameters: Any) -> Any:
+        """Sends one control request. It is answered while all threads of `migrate` wait."""
+        try:
+            self.connection.sendall(pack({"do": action, **parameters}))
+            while not self._frames:
+                data = self.connection.recv(_CHUNK)
+                if not data:
+                    raise ConnectionError("closed")
+                self._frames += self._unpacker.feed(data)
+        except OSError:
+            log_text = self.log.read_text() if self.log.exists() else ""
+            raise LabEnded("the lab's process has ended", trace=log_text.strip()[-2000:], hint="migrate lab up") from None
+        header, body = self._frames.pop(0)
+        if "error" in header:
+            raise LabEnded(f"the lab could not {action}: {header['error']}", trace=header.get("trace", "")[-2000:], hint="migrate lint")
+        return json.loads(body) if body else None
+
+    def quit(self) -> None:
+        with contextlib.suppress(LabEnded, OSError):
+            self.ask("quit")
+        self.connection.close()
+        with contextlib.suppress(ChildProcessError):
+            os.waitpid(self.pid, 0)
+
+
+@contextlib.contextmanager
+def lab(make: Callable[[], Simulation], folder: Path, state: Path) -> Iterator[Lab]:
+    """Runs a lab in a separate process until the end of the block. `make` runs in that process."""
+    folder.mkdir(parents=True, exist_ok=True)
+    log = folder / "lab.log"
+    own_socket, lab_socket = socket.socketpair()
+    with tempfile.TemporaryDirectory(prefix="pm-") as socket_folder:  # the path of a Unix socket has at most 107 bytes; a state folder can be longer
+        path = f"{socket_folder}/lab.sock"
+
+        def work() -> int:
+            from portkey_migrate.lab.connection import kubeconfig
+            from portkey_migrate.lab.connection.server import Server
+
+            own_socket.close()
+            signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is meant for `migrate`
+            world = make()
+            kubeconfig.write(world, Path(socket_folder))
+            server = Server(world, path, state)
+            server.read_control_requests(lab_socket, ends_with_it=True)
+            server.serve()
+            return 0
+
+        with log.open("w") as log_file:
+            pid = _fork(work, log_file)
+        lab_socket.close()
+        running_lab = Lab(pid, path, own_socket, log)
+        try:
+            running_lab.ask("stats")  # returns once the lab has started
+            yield running_lab
+        finally:
+            running_lab.quit()
+
+
+@dataclass(frozen=True)
+class CommandResult:
+    """The result of one command."""
+
+    argv: tuple[str, ...]
+    code: int  # -9: killed
+    out: str
+    err: str
+
+    @property
+    def document(self) -> dict[str, Any]:
+        """The output of `-o json`; {} if the command was killed."""
+        try:
+            output: dict[str, Any] = json.loads(self.out)
+        except ValueError:
+            return {}
+        return output
+
+    @property
+    def error(self) -> dict[str, Any]:
+        document = self.document
+        return document if document.get("kind") == "Error" else document.get("error") or {}
+
+
+@dataclass
+class RunningCommand:
+    """One running command."""
+
+    pid: int
+    argv: tuple[str, ...]
+    out: Path
+    err: Path
+
+    def wait(self) -> CommandResult:
+        _, status = os.waitpid(self.pid, 0)
+        return self._result(status)
+
+    def kill(self) -> CommandResult:
+        """Sends SIGKILL. The kernel releases its lock and closes its sockets."""
+        os.kill(self.pid, signal.SIGKILL)
+        return self.wait()
+
+    def interrupt(self) -> None:
+        os.kill(self.pid, signal.SIGINT)
+
+    @property
+    def result_if_ended(self) -> CommandResult | None:
+        pid, status = os.waitpid(self.pid, os.WNOHANG)
+        return self._result(status) if pid else None
+
+    def result_within(self, seconds: float) -> CommandResult | None:
+        """None if it has not ended by then."""
+        descriptor = os.pidfd_open(self.pid)
+        try:
+            select.select([descriptor], [], [], seconds)
+        finally:
+            os.close(descriptor)
+        return self.result_if_ended
+
+    def _result(self, status: int) -> CommandResult:
+        return CommandResult(self.argv, os.waitstatus_to_exitcode(status), self.out.read_text(), self.err.read_text())
+
+
+def start(argv: Sequence[str], home: Path, state: Path, socket_path: str, *, folder: Path, stderr_fd: int | None = None) -> RunningCommand:
+    """Runs `migrate ARGV` in a new process. `stderr_fd`: writes its stderr to this file descriptor instead of a file."""
+    folder.mkdir(parents=True, exist_ok=True)
+    out, err = folder / "stdout", folder / "stderr"
+    env = {LAB: socket_path, STATE: str(state), "PORTKEY_MIGRATE_HOME": str(home)}
+    with err.open("w") as log_file:
+        return RunningCommand(_fork(lambda: _run(argv, env, out, err, stderr_fd), log_file), tuple(argv), out, err)
+
+
+def _run(argv: Sequence[str], env: Mapping[str, str], out: Path, err: Path, stderr_fd: int | None) -> int:
+    for name in [name for name in os.environ if name.startswith("PORTKEY_MIGRATE_") or name == "KUBECONFIG"]:
+        del os.environ[name]
+    os.environ.update(env)
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    devnull = os.open(os.devnull, os.O_RDONLY)
+    os.dup2(devnull, 0)
+    for number, path in ((1, out), (2, err)):
+        if number == 2 and stderr_fd is not None:  # noqa: PLR2004 (stderr)
+            os.dup2(stderr_fd, 2)
+            continue
+        os.dup2(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), number)
+    sys.stdin, sys.stdout, sys.stderr = os.fdopen(0), os.fdopen(1, "w"), os.fdopen(2, "w", buffering=1)
+    try:
+        code = main(list(argv))
+    except SystemExit as system_exit:
+        code = system_exit.code if isinstance(system_exit.code, int) else 1
+    return code

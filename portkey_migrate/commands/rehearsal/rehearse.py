@@ -1,0 +1,126 @@
+"""`migrate rehearse`: one rehearsal, or one for each crash point or call."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from portkey_migrate.commands.rehearsal import (
+    crash_points,
+    fault_at_each_call,
+    processes,
+    rehearsal_own_home,
+    rehearsal_world_plan,
+    run,
+    subjects,
+    whole_plan,
+)
+from portkey_migrate.commands.rehearsal.run import RehearsalRequest
+from portkey_migrate.commands.rehearsal.sampling import EVERYTHING, Sample
+from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.plan.faults import did_you_mean
+from portkey_migrate.moves import kinds_init
+
+SCENARIOS_ARE_LISTED = "docs/checks.md names a scenario for each check"
+
+
+def rehearse(
+    subject: str | None,
+    *,
+    seed: int = 1,
+    world: str = "",
+    to: str | None = None,
+    rollback_at: str | None = None,
+    kill: str | None = None,
+    scenario: str | None = None,
+    fault: str | None = None,
+    home: Path | None = None,
+    home_state: Path | None = None,
+    folder: Path | None = None,
+    draws: bool = True,
+    sample: Sample = EVERYTHING,
+) -> dict[str, Any]:
+    """Runs one rehearsal and returns the document of `migrate rehearse -o json`.
+
+    `home_state`: the folder in which `migrate init` may have described the clusters. `folder`: keeps all files there instead of in `state/lab/`.
+    `sample`: of the crash points.
+    """
+    from portkey_migrate.lab.worlds import catalog as worlds
+
+    if subject is None:
+        raise Usage("no subject is given", hint="migrate rehearse app speedtest")
+    world = world or rehearsal_own_home.world(home_state) or example_world(subject)
+    request = RehearsalRequest(subject, seed, world, to, rollback_at, scenario, fault, draws)
+    refuse_unknown_names(request)
+    home = home or run.session_home()
+    processes.import_modules()
+    with folders(home, request, folder) as (state, scratch):
+        facts = worlds.facts(world)
+        plan = subjects.load_plan(home)
+        left_out = rehearsal_own_home.left_out(facts, plan.apps if run.moves_machines(subject) else ())
+        if subject in left_out:
+            raise Usage(f"{subject} is not simulated", why=left_out[subject], hint="migrate rehearse all")
+        apps = {*facts["apps"], *facts.get("together", ())}
+        if subject.startswith("app/") and subject.removeprefix("app/") not in apps:
+            raise Usage(
+                f"the simulated clusters ({world}) do not have {subject}", why="`migrate init` describes your own for the lab", hint="migrate init"
+            )
+        if run.moves_machines(subject) or left_out or rehearsal_world_plan.names_other_places(plan):
+            home = rehearsal_world_plan.write(home, scratch / "plan", apps, left_out, rolls_back=rollback_at is not None)
+        if subject == whole_plan.ALL:
+            if to or scenario or kill:
+                raise Usage("`rehearse all` accepts only --seed, --world, --fault and --rollback-at PHASE", hint="migrate rehearse all")
+            document = whole_plan.rehearse(request, home, state, scratch)
+        elif kill is not None:
+            document = crash_points.rehearse(request, kill, home, scratch, sample)
+        elif fault is not None and fault.endswith("@all"):
+            document = fault_at_each_call.rehearse(request, home, scratch, sample)
+        else:
+            document = run.run_rehearsal(request, home, state, scratch)
+        return document | rehearsal_own_home.differences(facts, left_out)
+
+
+@contextmanager
+def folders(home: Path, request: RehearsalRequest, folder: Path | None) -> Iterator[tuple[Path, Path]]:
+    """The folders for the journal, which is kept, and for other files, which are kept only in a given folder."""
+    if folder is not None:
+        yield folder / "state", folder
+        return
+    with tempfile.TemporaryDirectory(prefix="pm-rehearse-") as scratch:
+        yield run.journal_folder(home, request.world, request.seed), Path(scratch)
+
+
+def refuse_unknown_names(request: RehearsalRequest) -> None:
+    """Raises `Usage` for an unknown name, before a process starts."""
+    from portkey_migrate.lab import faults
+    from portkey_migrate.lab.scenarios import catalog as scenarios
+    from portkey_migrate.lab.worlds import catalog as worlds
+
+    try:
+        worlds.facts(request.world)
+        faults.parse_faults([request.fault] if request.fault else [])
+    except (KeyError, ValueError) as error:
+        raise Usage(str(error.args[0]), hint="migrate rehearse app speedtest") from None
+    kind = request.subject.partition("/")[0]
+    for state in {request.to, request.rollback_at} - {None} if kind != whole_plan.ALL else ():
+        states = kinds_init.lifecycle(kind, "").states
+        if state not in states:
+            raise Usage(f"{kind} has no state {state}", why=f"the states are {', '.join(states)}", hint=f"migrate graph {request.subject}")
+    if request.scenario is not None and request.scenario not in scenarios.registry():
+        near = did_you_mean(request.scenario, scenarios.names())
+        raise Usage(f"there is no scenario {request.scenario}{near}", why=SCENARIOS_ARE_LISTED, hint="migrate rehearse app speedtest")
+
+
+def example_world(subject: str) -> str:
+    """The smallest world of the example that has the subject."""
+    from portkey_migrate.lab.worlds import catalog as worlds
+
+    if subject == whole_plan.ALL:
+        return whole_plan.WORLD
+    if run.moves_machines(subject):
+        return whole_plan.FEW_APPS
+    kind, _, name = subject.partition("/")
+    return "portkey" if kind != "app" or name in worlds.facts("portkey")["apps"] else "portkey-apps"

@@ -1,0 +1,83 @@
+"""`migrate rehearse all`: runs the whole plan in the lab as an operator does: `migrate advance` until all phases are closed, then `finish`."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from portkey_migrate.commands.rehearsal import run
+from portkey_migrate.commands.rehearsal.repeated_advance import advance_phases, states_of
+from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehearsal
+from portkey_migrate.core.cluster.names import FENCE
+from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.tasks import FINISH_TASK, FREE_K3S_DISKS
+from portkey_migrate.moves.kinds_node import NODE
+from portkey_migrate.moves.state_machines.phase import CLOSED, PENDING
+
+ALL = "all"
+WORLD = "portkey-start-apps"  # in which the shipped plan begins
+FEW_APPS = "portkey-start"  # the same, with four apps: for machines alone
+
+
+def rehearse(request: RehearsalRequest, home: Path, state: Path, scratch: Path) -> dict[str, Any]:
+    """The document of the rehearsal. `rollback_at`: a phase after which everything is rolled back."""
+    start = time.perf_counter()
+    with run.start_rehearsal(request, home, state, scratch) as rehearsal:
+        rehearsal.lab.ask("advance", seconds=run.WARM_UP_SECONDS)
+        if request.rollback_at is None:
+            if advance_phases(rehearsal) and _ends_k3s(rehearsal.plan) and _all_are_committed(rehearsal):
+                rehearsal.record_refusal(rehearsal.run_command("finish"))
+            return _document(rehearsal, start)
+        rehearsal.lab.ask("save", path=str(scratch / "before"), state=False)
+        if advance_phases(rehearsal, until=request.rollback_at):
+            result = rehearsal.run_command("rollback", ALL)
+            rehearsal.record_refusal(result)
+        return _document(rehearsal, start)
+
+
+def _ends_k3s(plan: Plan) -> bool:
+    """A plan that only moves apps leaves their names on K3s, so it cannot be finished."""
+    return any(node.new is None for node in plan.nodes.values()) or any(task.method == "names-lead-to-talos" for task in plan.tasks.values())
+
+
+def _all_are_committed(rehearsal: RunningRehearsal) -> bool:
+    """A plan can leave an app out of its phases, or stop it at an earlier gate."""
+    states = states_of(rehearsal)
+    return all(states.get(f"app/{name}") == "committed" for name in rehearsal.plan.apps)
+
+
+def _document(rehearsal: RunningRehearsal, start: float) -> dict[str, Any]:
+    states = states_of(rehearsal)
+    document = run.result_document(rehearsal, start)
+    phases = [{"name": phase.name, "state": states.get(f"phase/{phase.name}", PENDING)} for phase in rehearsal.plan.phases]
+    nodes = [{"name": name, "state": states.get(f"{NODE}/{name}", "")} for name in rehearsal.plan.nodes]
+    judgement = rehearsal.lab.ask("verdict", request={"apps": []})
+    lost = {side: sum(_caused_by_steps(one) for one in judgement["control_plane_outages"] if one["cluster"] == side) for side in ("source", "target")}
+    temporary = [name for name in judgement["leftovers"] if name.rpartition("/")[2].startswith("pm-")]
+    document |= {"phases": phases, "nodes": nodes, "quorum_lost_seconds": lost, "left_behind": temporary}
+    expected = PENDING if rehearsal.request.rollback_at else CLOSED
+    found = problems(states, [phase["name"] for phase in phases], expected, temporary)
+    if found and not document["blocked_by"] and document["verdict"] == "clean":
+        document |= {"verdict": "not-clean", "reasons": found}
+    return document
+
+
+def problems(states: Mapping[str, str], phases: Sequence[str], expected: str, left_behind: Sequence[str]) -> list[str]:
+    """What is wrong at the end, apart from the verdict of the lab. `expected`: the state in which all phases should be."""
+    others = [name for name in phases if states.get(f"phase/{name}", PENDING) != expected]
+    out = [f"these phases are not {expected}: {', '.join(others)}"] if others else []
+    if "done" in (states.get(FINISH_TASK), states.get(f"task/{FREE_K3S_DISKS}")):  # each removes what only a rollback needs
+        out += [f"not removed: {name}" for name in left_behind if not _is_fence_of_source(name)]
+    return out
+
+
+def _is_fence_of_source(name: str) -> bool:
+    """Such a fence outlasts the migration, so that a K3s that is still on starts no second copy of the app."""
+    return name.startswith("source/") and name.rpartition("/")[2].startswith(FENCE)
+
+
+def _caused_by_steps(outage: dict[str, Any]) -> float:
+    """Seconds without a quorum that a step has caused. The planned end of K3s does not count."""
+    return float(outage["seconds"]) if outage["cause"].startswith("migrate") and not outage["planned"] else 0.0

@@ -1,0 +1,54 @@
+"""`migrate doctor`: what works on the operator's machine, and the command that corrects what does not."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from portkey_migrate.commands.report import API_VERSION
+from portkey_migrate.commands.report.drawing import fixes, words
+from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Table
+from portkey_migrate.core import text_plurals
+
+#: The symbol and the word for each verdict.
+_SHOWN = {"ok": ("✔", "ok"), "skip": ("·", "not used"), "warn": ("!", "warning"), "block": ("✖", "problem"), "unknown": ("✖", "unknown")}
+
+
+class Doctor(NamedTuple):
+    """`findings`: each has a `topic` and a `result`, as checks return it."""
+
+    findings: Sequence[Any]
+    world: str = ""
+
+    @property
+    def problems(self) -> list[str]:
+        return [one.topic for one in self.findings if not one.result.passes]
+
+    def names(self) -> list[str]:
+        return self.problems
+
+    def document(self) -> dict[str, Any]:
+        return {
+            "apiVersion": API_VERSION,
+            "kind": "Doctor",
+            "world": self.world,
+            "problems": self.problems,
+            "findings": [
+                {"topic": one.topic, "verdict": one.result.verdict, "why": one.result.message, "fix": one.result.fix} for one in self.findings
+            ],
+        }
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        rows = tuple((*_SHOWN[one.result.verdict], one.topic, one.result.message) for one in self.findings)
+        columns = (MARK_COLUMN, Column("RESULT"), Column("TOPIC"), Column("DETAILS", folds=True, below=True))
+        out: list[Block] = [Line(words.world(self.world))] if words.world(self.world) else []
+        out += [Table(columns, rows), Line()]
+        for one in self.findings:
+            for n, line in enumerate(one.result.fix.split("\n") if one.result.fix else ()):
+                out += fixes.blocks(line, "fix " if n == 0 else "    ", f"{one.topic}: " if n == 0 else "")
+        if self.problems:
+            return [*out, Line(text_plurals.count(len(self.problems), "problem"), prefix="✖ "), Command("migrate doctor", "looks again", "then:")]
+        warnings = sum(one.result.verdict == "warn" for one in self.findings)
+        if warnings:
+            return [*out, Line(f"{text_plurals.count(warnings, 'warning')}, no problem", prefix="! ")]
+        return [*out, Line("everything works", prefix="✔ ")]

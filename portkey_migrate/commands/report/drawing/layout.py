@@ -1,0 +1,133 @@
+"""Pages as fixed-width text, drawn by rich.
+
+This module chooses the widths of columns, and shows a column that does not fit below its row, because rich would cut names to make a table fit.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import rich.table
+from rich.cells import cell_len, set_cell_size
+from rich.text import Text
+
+from portkey_migrate.commands.report.drawing.pages import Block, Column, Command, Line, Rule, Table, Verbatim
+from portkey_migrate.commands.report.drawing.report_wrapping import JOINER, fold, joined, longest_word
+from portkey_migrate.commands.report.drawing.terminal import Terminal, renderer
+
+_GAP = 2
+_LEAST = 16  # narrower prose is hard to read
+_LINES = 2  # longer notes go below their row
+_UNDER = 7
+
+
+def widths(table: Table, total: int) -> list[int]:
+    """The width of each column. A name keeps its width; prose columns share the rest, but never become narrower than their longest word."""
+    rows = [row for row in table.rows if not isinstance(row, Rule)]
+    out = [max([cell_len(column.title), *(cell_len(row[n]) for row in rows)]) for n, column in enumerate(table.columns)]
+    least = {
+        n: max([_LEAST, cell_len(column.title), *(longest_word(joined(row[n], total // 2)) for row in rows)])
+        for n, column in enumerate(table.columns)
+        if total and column.folds
+    }
+    while total and _width(out) > total:
+        shrinkable = [n for n, width in least.items() if out[n] > width]
+        if not shrinkable:
+            break
+        out[max(shrinkable, key=lambda n: out[n])] -= 1
+    return out
+
+
+def _width(columns: Sequence[int]) -> int:
+    return sum(columns) + _GAP * (len(columns) - 1) + 1
+
+
+def table(table_: Table, total: int) -> list[str]:
+    """A table with its titles. Columns that do not fit beside a row are shown below it."""
+    below = _below(table_, total)
+    kept = [n for n in range(len(table_.columns)) if n not in below]
+    columns = [table_.columns[n] for n in kept]
+    wide = widths(_part(table_, kept), total)
+    place = _width(wide) + _GAP  # the position of a text that fits beside its row
+    note = next((table_.columns[n].title for n in below if table_.columns[n].below), "")
+    titles = _row([column.title for column in columns], wide, total) if any(column.title for column in columns) else []
+    out = _beside(titles, [note], place, total) if note and place + len(note) <= total else titles
+    for row in table_.rows:
+        if isinstance(row, Rule):
+            out += [f" {line}" for line in fold(row.text, max(total - 1, 0))]
+            continue
+        out += _beside(_row([row[n] for n in kept], wide, total), _texts_below(table_, below, row), place, total)
+    return out
+
+
+def _beside(lines: list[str], texts: Sequence[str], place: int, total: int) -> list[str]:
+    """A row with the texts of the columns that do not fit: beside it if there is one short text, else below."""
+    if len(lines) == len(texts) == 1 and texts[0] and place + cell_len(texts[0]) <= total:
+        return [lines[0] + " " * (place - cell_len(lines[0])) + texts[0]]
+    return [*lines, *(" " * _UNDER + line for text in texts for line in fold(text, total - _UNDER))]
+
+
+def _part(table_: Table, kept: Sequence[int]) -> Table:
+    rows = tuple(row if isinstance(row, Rule) else tuple(row[n] for n in kept) for row in table_.rows)
+    return Table(tuple(table_.columns[n] for n in kept), rows)
+
+
+def _below(table_: Table, total: int) -> list[int]:
+    """The columns that go below their row: first the notes, then from the right until the rest fits. The first name stays."""
+    notes = [n for n, column in enumerate(table_.columns) if column.below]
+    wide = widths(table_, total)
+    if not total or (_width(wide) <= total and not _cramped(table_, wide, notes)):
+        return []
+    below = notes
+    names = [n for n, column in enumerate(table_.columns) if not column.marks and n not in notes]
+    while len(names) > 1 and _width(widths(_part(table_, [n for n in range(len(table_.columns)) if n not in below]), total)) > total:
+        below = [*below, names.pop()]
+    return sorted(below)
+
+
+def _cramped(table_: Table, wide: Sequence[int], notes: Sequence[int]) -> bool:
+    """Whether a note would take more than two lines beside its row."""
+    return any(len(fold(row[n], wide[n])) > _LINES for row in table_.rows if not isinstance(row, Rule) for n in notes)
+
+
+def _texts_below(table_: Table, below: Sequence[int], row: Sequence[str]) -> list[str]:
+    """The texts below a row. Short cells share a line. Each note has its own line, the first one without its title."""
+    used = [n for n in below if row[n] not in ("", "-")]
+    short = [f"{_label(table_.columns[n])}: {row[n]}" for n in used if not table_.columns[n].below]
+    first = next((n for n in below if table_.columns[n].below), None)
+    notes = [row[n] if n == first else f"{_label(table_.columns[n])}: {row[n]}" for n in used if table_.columns[n].below]
+    return [*([", ".join(short)] if short else []), *notes]
+
+
+def _label(column: Column) -> str:
+    """A title within a line."""
+    return column.title.lower().replace("k3s", "K3s")
+
+
+def _row(texts: Sequence[str], wide: Sequence[int], total: int) -> list[str]:
+    """A row with folded cells is a grid of its own, because rich has no cells that span columns, for rules and for texts below a row."""
+    if all(cell_len(cell) <= width for cell, width in zip(texts, wide, strict=True)):  # a grid takes 1 ms, and `status` has up to 200 rows
+        return [f" {(' ' * _GAP).join(map(set_cell_size, texts, wide))}".rstrip()]
+    grid = rich.table.Table.grid(*(rich.table.Column(width=width) for width in wide), padding=(0, _GAP, 0, 0), collapse_padding=False, pad_edge=True)
+    grid.add_row(*(Text(joined(cell, total // 2)) for cell in texts))
+    lines = renderer().render_lines(grid, renderer().options.update_width(_width(wide) + _GAP), pad=False)
+    return [f" {''.join(part.text for part in line)}".replace(JOINER, " ").rstrip() for line in lines]
+
+
+def text(blocks: Sequence[Block], terminal: Terminal) -> str:
+    """A page as text, folded at the width of the terminal. Commands are never folded."""
+    out: list[str] = []
+    for block in blocks:
+        match block:
+            case Line(content, indent, _, prefix):
+                out += fold(prefix + content, terminal.width, indent)
+            case Command(content, note, label):
+                head = f"{label} {content}" if label else content
+                note_text = f"      ({note})" if note else ""
+                fits = not terminal.width or not note or cell_len(head + note_text) <= terminal.width
+                out += [head + note_text] if fits else [head, *(" " * 6 + line for line in fold(f"({note})", terminal.width - 6))]
+            case Table():
+                out += table(block, terminal.width)
+            case Verbatim(lines, _):
+                out += lines
+    return terminal.print("\n".join(line.rstrip() for line in out))

@@ -1,0 +1,91 @@
+"""Times and short texts for screens: `2m 14s (limit 3m)`, `14:02:07`, `Sat 28 Nov 14:06`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import datetime, tzinfo
+from typing import Any
+
+from portkey_migrate.core.text_durations import duration
+
+
+def outage(seconds: float, limit: float) -> str:
+    """`2m 14s (limit 3m)`."""
+    return f"{duration(seconds)} (limit {duration(limit)})" if limit else duration(seconds)
+
+
+def down_since(since: datetime, now: datetime, tz: tzinfo | None, seconds: float, limit: float) -> str:
+    """`has been down since 14:01:29 (38s, limit 3m)`."""
+    within = f", limit {duration(limit)}" if limit else ""
+    return f"has been down since {clock(since, now, tz)} ({duration(seconds)}{within})"
+
+
+def ago(at: datetime, now: datetime) -> str:
+    return f"{duration(max((now - at).total_seconds(), 0))} ago"
+
+
+def clock(at: datetime, now: datetime, tz: tzinfo | None) -> str:
+    """The time, with the day if it is not today."""
+    local, local_now = at.astimezone(tz), now.astimezone(tz)
+    if local.date() == local_now.date():
+        return local.strftime("%H:%M:%S")
+    pattern = "%a %-d %b %H:%M" if local.year == local_now.year else "%a %-d %b %Y %H:%M"
+    return local.strftime(pattern)
+
+
+def moment(at: datetime, tz: tzinfo | None) -> str:
+    """Day and time, for pages that are read on another day."""
+    return at.astimezone(tz).strftime("%a %-d %b %Y %H:%M:%S")
+
+
+def utc(at: datetime | None) -> str | None:
+    """The time as text for a document, in UTC."""
+    if at is None:
+        return None
+    from datetime import UTC
+
+    return at.astimezone(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+def arguments(subject: str) -> str:
+    """The subject as arguments of a command: `app speedtest`."""
+    return subject.replace("/", " ", 1)
+
+
+def world(name: str) -> str:
+    """The first sentence of every screen of the lab; "" for real clusters."""
+    if name in ("", "real"):
+        return ""
+    if name.split(":", maxsplit=1)[0] == "lab":
+        seed = f", seed {name[4:]}" if name[4:] else ""
+        return f"This is the lab{seed}. No real cluster is used."
+    return f"This is {name}: test servers. No real cluster is used."
+
+
+def unverified(pins: Iterable[Any]) -> list[str]:
+    """A warning for each cluster whose certificate is not verified. The operator who accepted it may not be the one who reads the screen."""
+    return [
+        f"TLS of the {pin.role} cluster is not verified ({pin.server}). Another server in its place could receive your credentials."
+        for pin in pins
+        if not pin.verified
+    ]
+
+
+def changed_method(subject: str, planned: str, recorded: str) -> str:
+    """For a subject whose method changed in the plan after its first move."""
+    return f"The plan says {planned} for {subject}, which keeps {recorded} until it is completely rolled back."
+
+
+def not_planned(subject: str) -> str:
+    """For a subject that was removed from the plan after its first move."""
+    return f"{subject} is no longer in the plan. `migrate rollback {arguments(subject)}` still works, and an unfinished move can be completed."
+
+
+def untrusted(why: str) -> str:
+    """The first sentence about a journal that no command acts on; "" for one that is trusted."""
+    return f"Do not rely on this journal: {why}. No command acts on it." if why else ""
+
+
+def commands(hint: str) -> list[str]:
+    """The commands of a hint, which are separated by line breaks or ` | `."""
+    return [command.strip() for line in hint.split("\n") for command in line.split(" | ") if command.strip()]

@@ -1,0 +1,81 @@
+"""`migrate finish`: what it removes, what stays and which rollbacks end. Afterwards the same page is the closing report."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from typing import Any, NamedTuple
+
+from portkey_migrate.commands.report import API_VERSION
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, Table
+from portkey_migrate.core.text_durations import duration
+
+
+class Listed(NamedTuple):
+    """One thing that is removed or that stays."""
+
+    place: str
+    what: str
+    name: str
+
+
+class AppAtTheEnd(NamedTuple):
+    name: str
+    state: str
+    method: str
+    down_seconds: float  # of all its moves and rollbacks
+    has_moved: bool
+
+
+class Ending(NamedTuple):
+    plan: str
+    apps: Sequence[AppAtTheEnd]
+    machines: Sequence[str]
+    removed: Sequence[Listed]
+    stays: Sequence[Listed]
+    address: str  # the virtual address of K3s that Talos takes over; "": none
+    warnings: Sequence[str]
+    ended: datetime | None = None  # None: it has not happened yet
+    who: str = ""
+
+    def names(self) -> list[str]:
+        return [listed.name for listed in self.removed]
+
+    def document(self) -> dict[str, Any]:
+        return {
+            "apiVersion": API_VERSION,
+            "kind": "Ending",
+            "plan": self.plan,
+            "ended": words.utc(self.ended),
+            "apps": [{"name": app.name, "state": app.state, "method": app.method, "downSeconds": round(app.down_seconds, 3)} for app in self.apps],
+            "machines": list(self.machines),
+            "removed": [listed._asdict() for listed in self.removed],
+            "stays": [listed._asdict() for listed in self.stays],
+            "takesOver": self.address,
+            "warnings": list(self.warnings),
+        }
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        is_over = self.ended is not None
+        out: list[Block] = self._summary(self.ended) if self.ended is not None else []
+        out += [Line("Removed:" if is_over else "This is removed:", strong=True), *_grouped(self.removed), Line()]
+        out += [Line("This stays:", strong=True), *_grouped(self.stays), Line()]
+        if self.address:
+            out.append(Line(f"Talos {'has taken' if is_over else 'takes'} over {self.address}, the address of K3s' API. Its own address stays."))
+        if ending := [*(app.name for app in self.apps if app.has_moved), *self.machines]:
+            out.append(Line(f"These {'cannot' if is_over else 'can then no longer'} be rolled back: {', '.join(ending)}."))
+        return [*out, *(Line(f"Warning: {warning}.") for warning in self.warnings)]
+
+    def _summary(self, ended: datetime) -> list[Block]:
+        rows = tuple((app.name, app.state, app.method, duration(app.down_seconds) if app.down_seconds else "none") for app in self.apps)
+        head = Line(f"The migration {self.plan} from K3s to Talos was finished on {words.moment(ended, UTC)} UTC by {self.who}.", strong=True)
+        return [head, Line(), Table((Column("APP"), Column("STATE"), Column("METHOD"), Column("TOTAL DOWNTIME")), rows), Line()]
+
+
+def _grouped(several: Sequence[Listed]) -> list[Block]:
+    """One line for all that have the same place and kind."""
+    names: dict[tuple[str, str], list[str]] = {}
+    for listed in several:
+        names.setdefault((listed.place, listed.what), []).append(listed.name)
+    return [Line(f"{place}, {what}: {', '.join(of_group)}", indent=4, prefix="- ") for (place, what), of_group in names.items()]

@@ -1,0 +1,69 @@
+"""`migrate init`: what its reader may not know about their home, and what was written."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+from portkey_migrate.commands.report import API_VERSION
+from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
+from portkey_migrate.commands.report.report_lab_start import WHOLE_EXAMPLE
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.text import listed
+
+
+class InitPage(NamedTuple):
+    """`result`: see `commands/session/inspect.py`."""
+
+    result: Any
+
+    def names(self) -> list[str]:
+        return list(self.result.written)
+
+    def document(self) -> dict[str, Any]:
+        return {"apiVersion": API_VERSION, "kind": "Init", **self.result._asdict()}
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        result = self.result
+        out: list[Block] = [Line(f"{result.read}."), Line()]
+        out += [Line(one, prefix="! ") for one in result.warnings]
+        if result.not_simulated:
+            out.append(Line(f"`migrate rehearse` cannot simulate {', '.join(result.not_simulated)}.", prefix="! "))
+        out += [Line()] if result.warnings or result.not_simulated else []
+        if result.changes is not None:
+            return [*out, *self._changes()]
+        folders = {path.partition("/")[0]: None for path in result.written}
+        out.append(
+            Line(
+                f"wrote {text_plurals.count(len(result.written), 'file')} to {listed([f'{one}/' for one in folders])}. Read and change them.",
+                prefix="✔ ",
+            )
+        )
+        if result.kept:
+            out.append(Line(f"not changed, because they exist: {', '.join(result.kept)}", prefix="· "))
+        if not result.has_target:
+            text = "no Talos cluster was read. If you have one, delete phases/ and talos/, and run: migrate init --target-context NAME"
+            out.append(Line(text, prefix="· "))
+        if result.settings:
+            out.append(Line(f"wrote the contexts of your clusters to {result.settings}", prefix="✔ "))
+        if result.faults:
+            out.append(Line(f"the plan has {text_plurals.count(len(result.faults), 'fault')}, for example: {result.faults[0]}", prefix="! "))
+        if result.is_example:
+            return [*out, Line("To simulate its clusters in this shell:"), Command(f'eval "$(migrate lab up --world {WHOLE_EXAMPLE})"')]
+        return [*out, self._next()]
+
+    def _next(self) -> Command:
+        if self.result.undecided:
+            return Command("migrate lint", f"lists {text_plurals.count(self.result.undecided, 'value')} for you to decide")
+        if self.result.faults:
+            return Command("migrate lint", "lists all faults")
+        return Command("migrate preflight", "runs the checks; changes nothing")
+
+    def _changes(self) -> list[Block]:
+        if not self.result.changes:
+            same = "nothing has changed since the plan was written"
+            same = "phases/apps.yaml contains every app of K3s" if self.result.compares_apps_only else same
+            return [Line(same, prefix="✔ "), self._next()]
+        out: list[Block] = [Line("Since the plan was written:"), *(Line(one, prefix="~ ") for one in self.result.changes)]
+        if self.result.entries:
+            out += [Line(), Line("For phases/apps.yaml. Also add each app to a phase:"), Verbatim(tuple(self.result.entries), "yaml")]
+        return [*out, Line(), Line("phases/ was not changed.")]

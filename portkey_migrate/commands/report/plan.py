@@ -1,0 +1,123 @@
+"""`migrate plan` without a subject: the phases in order, with the state of each item."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from types import MappingProxyType
+from typing import Any, NamedTuple
+
+from portkey_migrate.commands.report import API_VERSION
+from portkey_migrate.commands.report.drawing import words as drawing_words
+from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.text import shell_line
+from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.state_machines.phase import PENDING
+
+_COLUMNS = (MARK_COLUMN, Column("SUBJECT"), Column("METHOD"), Column("STATE"), Column("GOAL"))
+_NOTE = Column("NOTE", folds=True, below=True)
+
+
+class PlanItem(NamedTuple):
+    """One item of a phase."""
+
+    phase: str
+    subject: str
+    method: str
+    state: str
+    to: str
+    reached: bool
+    parallel: bool  # runs in parallel with the item before it
+    runs: str = ""  # the operator's own commands
+
+    @property
+    def symbol(self) -> str:
+        return "✔" if self.reached else "○"
+
+
+class PlanOverview(NamedTuple):
+    """The plan from its files, with the states from the journal."""
+
+    plan: str
+    goals: tuple[tuple[str, str, str], ...]  # phase, its goal, its state
+    items: tuple[PlanItem, ...]
+
+    @classmethod
+    def of(cls, plan: Any, states: Mapping[str, str], only: str | None = None, recorded: Mapping[str, str] = MappingProxyType({})) -> PlanOverview:
+        """`recorded`: subject → the method of its first move, which overrides the method in the plan."""
+        phases = [phase for phase in plan.phases if only in (None, f"phase/{phase.name}")]
+        items = []
+        for phase in phases:
+            for row in phase.items:
+                for n, item in enumerate(row):
+                    kind, name = item.subject.split("/", 1)
+                    method = recorded.get(item.subject) or plan.method_of(item.subject)
+                    life = lifecycle(kind, method)
+                    now = states.get(item.subject, life.first)
+                    shown = "" if method == name else method  # the method of a task often only repeats its name
+                    own = getattr(plan.entry(item.subject), "commands", None)
+                    runs = "; ".join(shell_line(words) for words in own.run) if own is not None else ""
+                    items.append(PlanItem(phase.name, item.subject, shown, now, item.to, life.reached(now, item.to), n > 0, runs))
+        goals = tuple((phase.name, phase.goal, states.get(phase.id, PENDING)) for phase in phases)
+        return cls(plan.name, goals, tuple(items))
+
+    @property
+    def left(self) -> list[str]:
+        return [item.subject for item in self.items if not item.reached]
+
+    def names(self) -> list[str]:
+        return [item.subject for item in self.items]
+
+    def document(self) -> dict[str, Any]:
+        return {
+            "apiVersion": API_VERSION,
+            "kind": "Itinerary",
+            "plan": self.plan,
+            "phases": [
+                {
+                    "phase": name,
+                    "goal": goal,
+                    "state": state,
+                    "items": [
+                        {
+                            "subject": item.subject,
+                            "method": item.method,
+                            "state": item.state,
+                            "to": item.to,
+                            "there": item.reached,
+                            "built": True,  # an earlier release printed it
+                            "side_by_side": item.parallel,
+                        }
+                        for item in self.items
+                        if item.phase == name
+                    ],
+                }
+                for name, goal, state in self.goals
+            ],
+        }
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        heads = {name: f"{name} ({state}){f': {goal}' if goal else ''}" for name, goal, state in self.goals}
+        rows: list[tuple[str, ...] | Rule] = []
+        last = None
+        for item in self.items:
+            if item.phase != last:
+                rows.append(Rule(heads.get(item.phase, item.phase)))
+            last = item.phase
+            row = (item.symbol, item.subject, item.method, item.state, item.to)
+            rows.append((*row, _note(item)) if wide else row)
+        out: list[Block] = [
+            Line(
+                f"Plan {self.plan}: {text_plurals.count(len(self.goals), 'phase')}, {text_plurals.count(len(self.items), 'item')}, {len(self.left)} left"
+            ),
+            Line(),
+            Table((*_COLUMNS, _NOTE) if wide else _COLUMNS, tuple(rows)),
+        ]
+        following = next((item.subject for item in self.items if not item.reached), "")
+        more = [Command(f"migrate plan {drawing_words.arguments(following)}", "shows its steps, each with its undo", "or:  ")] if following else []
+        command = Command("migrate advance", "continues the next phase") if following else Command("migrate status", "names the next command")
+        return [*out, Line(), command, *more]
+
+
+def _note(item: PlanItem) -> str:
+    return ", ".join(text for text, true in (("in parallel with the item above", item.parallel), (f"runs {item.runs}", item.runs)) if true)

@@ -1,0 +1,45 @@
+"""`migrate lint`: faults and warnings of the plan, each with file, line and column."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from portkey_migrate.commands.report import API_VERSION
+from portkey_migrate.commands.report.drawing.pages import Block, Line
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.text import listed
+
+
+class Faults(NamedTuple):
+    """The warnings of a plan. Faults are raised when it is loaded."""
+
+    plan: str
+    subjects: int
+    warnings: Sequence[str]
+    tasks_without_commands: Sequence[str]
+    products: str
+
+    def names(self) -> list[str]:
+        return list(self.warnings)
+
+    def document(self) -> dict[str, Any]:
+        return {
+            "apiVersion": API_VERSION,
+            "kind": "Lint",
+            "plan": self.plan,
+            "subjects": self.subjects,
+            "faults": [],
+            "warnings": list(self.warnings),
+            "tasks_without_commands": list(self.tasks_without_commands),
+            "not_built": [],  # an earlier release printed it
+            "products": self.products,
+        }
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        out: list[Block] = [Line(warning, prefix="! ") for warning in self.warnings]
+        if self.tasks_without_commands:
+            names = listed(list(self.tasks_without_commands), len(self.tasks_without_commands) if wide else 4)
+            out.append(Line(f"these tasks need `run` and `done` before their turn: {names}", prefix="· "))
+        warnings = f", {text_plurals.count(len(self.warnings), 'warning')}" if self.warnings else ""
+        return [*out, Line(f"plan {self.plan}: {text_plurals.count(self.subjects, 'subject')}, {self.products}, no faults{warnings}", prefix="✔ ")]

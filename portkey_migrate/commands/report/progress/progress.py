@@ -1,0 +1,203 @@
+"""The long form of the progress, for a pipe and for `-o wide`: a line for each step, check, wait and outage."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from datetime import datetime, tzinfo
+from typing import Any
+
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.drawing.report_escaping import complete, shown
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.text_durations import duration
+
+_SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
+#: A wait is shown after this number of seconds. Most waits are shorter.
+FIRST_WAIT = 2.0
+_STAND_IN = re.compile("(undo-)?stand-in[:-]")
+
+
+class Progress:
+    """Turns the events of the engine into lines."""
+
+    def __init__(self, tz: tzinfo | None = None, *, wide: bool = False) -> None:
+        """`wide`: also names the entry checks that have passed or were skipped, and the steps of stand-ins."""
+        self._tz, self._wide = tz, wide
+        self._subject = ""
+        self._waiting: set[str] = set()  # waits that have a line
+        self._passed: list[tuple[str, str]] = []  # subject and check; they share one line, so that a failed one stands out
+        self._stand_ins = 0  # steps that have no line yet; a home has several for each Service
+        self._resumed: dict[str, int] = {}  # step without a result from the last run → its attempts then
+        self._warnings: set[tuple[str, str]] = set()  # subject and message
+        self._runbooks_named = False
+        self._limit = 0.0  # of the current outage
+
+    def lines(self, event: Mapping[str, Any]) -> list[str]:
+        """The lines to print for one event; none if there is nothing new."""
+        say = getattr(self, f"_on_{event.get('event', '')}", None)
+        if say is None:
+            return []
+        event = escaped(event)
+        self._limit = float(event.get("budget") or self._limit)  # also if an earlier command has begun the outage
+        if event.get("guard") and event.get("verdict") == "ok":
+            self._passed.append((str(event.get("subject") or ""), str(event["name"])))
+            return []
+        is_repeated = self._is_repeated_warning(event)
+        if event.get("guard") and (is_repeated or (event.get("verdict") == "skip" and not self._wide)):
+            return []
+        if not self._wide and event["event"] == "step" and event.get("verdict") == "ok" and _STAND_IN.match(event["name"]):
+            self._stand_ins += 1
+            return []
+        return self._with_subject({**event, "why": "as above"} if is_repeated else event, say)
+
+    def before_question(self) -> list[str]:
+        """The lines that count checks and steps. They are held back until another line follows."""
+        lines = [_passed(self._passed, with_names=self._wide)] if self._passed else []
+        lines += [f"  ✔ {text_plurals.count(self._stand_ins, 'step')} for stand-ins"] if self._stand_ins else []
+        self._passed, self._stand_ins = [], 0
+        return lines
+
+    def wait(self, event: Mapping[str, Any]) -> list[str]:
+        """The current state of a wait, for a terminal that updates one line; none while the wait is too short to show."""
+        return [_wait(escaped(event))] if float(event.get("for") or 0.0) >= FIRST_WAIT else []
+
+    def _is_repeated_warning(self, event: Mapping[str, Any]) -> bool:
+        if event["event"] != "check" or event.get("verdict") != "warn":
+            return False
+        warning = str(event.get("subject")), str(event.get("why"))
+        is_known = warning in self._warnings
+        self._warnings.add(warning)
+        return is_known
+
+    def _with_subject(self, event: Mapping[str, Any], say: Callable[[Mapping[str, Any]], list[str]]) -> list[str]:
+        subject = str(event.get("subject") or "")
+        head = [f"{subject}"] if subject and subject != self._subject and event["event"] != "begin" else []
+        lines = say(event)
+        if not lines:
+            return []
+        self._subject = subject or self._subject
+        if event["event"] == "begin":
+            head, lines = lines[:1], lines[1:]
+        return [*head, *self.before_question(), *lines]
+
+    def _on_begin(self, event: Mapping[str, Any]) -> list[str]:
+        back = event.get("direction") == "back"
+        lines = [f"{event['subject']}   {event['leaves']} -> {event['reaches']}{' (rollback)' if back else ''}"]
+        if event.get("automatic"):
+            lines.append(f"  Reason: {event['why']}")
+        if not back and not self._runbooks_named and _has_runbook(event["subject"]):
+            self._runbooks_named = True
+            lines.append("  Rollback steps are recorded in state/undo/")
+        if event.get("switchover") and not back:
+            lines.append("  The switchover follows. After it, `migrate` does not roll back automatically.")
+            lines.append(f"  To roll back: migrate rollback {words.arguments(event['subject'])}")
+        return lines
+
+    def _on_step(self, event: Mapping[str, Any]) -> list[str]:
+        return [self._done(event)]
+
+    def _on_check(self, event: Mapping[str, Any]) -> list[str]:
+        return [self._done(event)]
+
+    def _done(self, event: Mapping[str, Any]) -> str:
+        verdict = str(event.get("verdict", "ok"))
+        name = str(event.get("name", ""))
+        self._waiting.discard(name)
+        took = event.get("took")
+        attempt = event.get("attempt") or 0
+        again = f"   attempt {attempt}" if isinstance(attempt, int) and attempt > 1 else ""
+        seconds = duration(float(took)) if isinstance(took, int | float) else ""
+        why = str(event.get("why") or "")
+        word = "" if verdict == "ok" else f"{verdict}: "
+        line = f"  {_SYMBOLS.get(verdict, '·')} {name:<42} {seconds:>7}{again}" + (f"   {word}{why}" if why or word else "")
+        return line + self._after_resume(name, attempt) + _down(event)
+
+    def _after_resume(self, name: str, attempt: int) -> str:
+        """For the step that had no result in the last run: whether it had been applied then."""
+        before = self._resumed.pop(name, None)
+        if before is None:
+            return ""
+        return "   already applied, not repeated" if attempt == before else "   was not applied, applied now"
+
+    def _on_wait(self, event: Mapping[str, Any]) -> list[str]:
+        name = str(event.get("name", ""))
+        if name in self._waiting or float(event.get("for") or 0.0) < FIRST_WAIT:
+            return []
+        self._waiting.add(name)
+        return [_wait(event)]
+
+    def _on_resumed(self, event: Mapping[str, Any]) -> list[str]:
+        """Where the last run ended."""
+        line = f"  Continuing {event['subject']} {event['leaves']} -> {event['reaches']}, last run by {event.get('who') or 'unknown operator'}"
+        line += f", at step {event['step']} of {event['of']}"
+        sent = event.get("sent")
+        if not isinstance(sent, datetime):
+            return [f"{line} ({event['name']}), not started" if event["name"] else f"{line}, all steps done"]
+        self._resumed[str(event["name"])] = int(event.get("attempt") or 0)
+        reply = str(event.get("reply") or "")
+        result = "accepted, result not confirmed yet" if reply == "ok" else "refused or failed" if reply.startswith("refused") else "no reply"
+        return [f"{line} ({event['name']}), sent {words.clock(sent, sent, self._tz)}, {result}. Checking the result."]
+
+    def _on_state(self, event: Mapping[str, Any]) -> list[str]:
+        return [f"{event['subject']} is {event['state']}"]
+
+    def _on_down(self, event: Mapping[str, Any]) -> list[str]:
+        since = event.get("since")
+        if isinstance(since, datetime):
+            return [f"  ▌ {event['subject']} went down at {words.clock(since, since, self._tz)}"]
+        return [f"  ▌ {event['subject']} is down"]
+
+    def _on_up(self, event: Mapping[str, Any]) -> list[str]:
+        seconds = event.get("for", event.get("seconds"))
+        return [f"  ▏ Was down {words.outage(float(seconds), self._limit)}. Up again." if isinstance(seconds, int | float) else "  ▏ Up again."]
+
+    def _on_method(self, event: Mapping[str, Any]) -> list[str]:
+        return [f"  ! {words.changed_method(event['subject'], event['in_plan'], event['recorded'])}"]
+
+    def _on_upgraded(self, event: Mapping[str, Any]) -> list[str]:
+        return [f"  The journal was upgraded to format {event['format']}. A copy of the old file:", f"    {event['copy']}"]
+
+    def _on_commands(self, event: Mapping[str, Any]) -> list[str]:
+        """New commands of the plan. They are shown completely, because the operator confirms each of them."""
+        return ["  New commands in the plan:", *(f"    {complete(line)}" for line in event["commands"])]
+
+    def _on_output(self, event: Mapping[str, Any]) -> list[str]:
+        """The last lines of a command that has failed."""
+        return [f"  Last output of {event['name']} (complete: {event['file']}):", *(f"    {shown(line)}" for line in event["lines"])]
+
+    def _on_note(self, event: Mapping[str, Any]) -> list[str]:
+        return [f"  {event['text']}"]
+
+
+def escaped(event: Mapping[str, Any]) -> dict[str, Any]:
+    """Escapes text from outside, so that every mark in a line comes from `migrate`."""
+    return {key: shown(value) if isinstance(value, str) else value for key, value in event.items()}
+
+
+def _has_runbook(subject: str) -> bool:
+    """Whether the engine writes a rollback runbook for the subject: only if it can be prepared."""
+    from portkey_migrate.moves.kinds_init import lifecycle
+
+    return bool(lifecycle(subject.partition("/")[0], "").prepared)
+
+
+def _passed(checks: Sequence[tuple[str, str]], *, with_names: bool) -> str:
+    """Subjects that move in parallel have many checks in common, so each name is shown once."""
+    subjects, names = (list(dict.fromkeys(column)) for column in zip(*checks, strict=True))
+    of = f" ({', '.join(subjects)})" if len(subjects) > 1 else ""
+    return f"  ✔ {text_plurals.count(len(checks), 'check')} passed{of}" + (f": {', '.join(names)}" if with_names else "")
+
+
+def _wait(event: Mapping[str, Any]) -> str:
+    reason = f"waiting for {event['waits_for']}" if event.get("waits_for") else "waiting"
+    seconds = duration(int(float(event.get("for") or 0.0)))
+    return f"  ◐ {event.get('name', '')!s:<42} {seconds:>7}   {reason}: {event.get('why') or 'no reply yet'}{_down(event)}"
+
+
+def _down(event: Mapping[str, Any]) -> str:
+    """`   ▌ down 14s (limit 3m)`, on every line of an outage."""
+    seconds = event.get("down")
+    if not isinstance(seconds, int | float) or isinstance(seconds, bool):
+        return ""
+    return f"   ▌ down {words.outage(float(seconds), float(event.get('budget') or 0.0))}"

@@ -1,0 +1,209 @@
+"""The progress of a move on a terminal: one line for each activity (`activities.py`), and below them what is running now.
+
+Each line names its subject, so that subjects can move in parallel. `progress.py` has the long form, with a line for each step.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from datetime import datetime, tzinfo
+from typing import Any
+
+from rich.cells import cell_len
+
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.drawing.report_escaping import shown
+from portkey_migrate.commands.report.progress.activities import Activity, activity_of
+from portkey_migrate.commands.report.progress.progress import FIRST_WAIT, Progress, escaped
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.items import Check, Confirm, Question
+from portkey_migrate.core.text import listed
+from portkey_migrate.core.text_durations import duration
+
+_TITLE, _BAR = 28, 20  # columns
+
+
+@dataclass
+class _Subject:
+    """What one subject is doing."""
+
+    name: str
+    title: str = ""  # of the activity that has no line yet
+    seconds: float = 0.0  # since the last line
+    results: list[str] = field(default_factory=list)  # that the activity quotes
+    row: Activity = field(default_factory=Activity)  # of the row that runs
+    is_running: bool = False
+    asks: bool = False
+    changes: bool = False  # the row is a step
+    wait: Mapping[str, Any] = field(default_factory=dict)  # the latest event of the row's wait
+    passed: int = 0  # checks before its first line
+    titles: set[str] = field(default_factory=set)  # that have a line, in this direction
+    has_line: bool = False
+    is_going_back: bool = False
+    down: str = ""
+    limit: float = 0.0
+
+
+class ShortProgress:
+    """Turns the events of the engine into lines that stay, and lines that are replaced."""
+
+    def __init__(self, tz: tzinfo | None = None, width: int = 80) -> None:
+        self._tz, self._width = tz, width
+        self._subjects: dict[str, _Subject] = {}
+        self._notes = Progress(tz)  # for the events that are the same in both forms, without its headings
+        self._warned: dict[str, list[str]] = {}  # by message: the subjects that it is about
+        self._unreported: dict[str, list[str]] = {}  # by the check whose warning was shown for another subject
+
+    def lines(self, event: Mapping[str, Any]) -> list[str]:
+        """The lines that stay; none if there is nothing new."""
+        say = getattr(self, f"_on_{event['event']}", None)
+        if say is None:
+            return self._notes.lines({**event, "subject": ""})
+        event = escaped(event)
+        subject = self._subjects.setdefault(event["subject"], _Subject(event["subject"].rpartition("/")[2]))
+        if "since" in event:
+            subject.limit = float(event.get("budget") or 0.0)
+            subject.down = words.outage(float(event.get("down") or 0.0), subject.limit)
+        lines: list[str] = say(subject, event)
+        return lines
+
+    def live(self) -> list[str]:
+        """What is running now, and for how long users have been down."""
+        return [line for subject in self._subjects.values() if subject.is_running for line in self._running(subject)]
+
+    def before_question(self) -> list[str]:
+        """The lines that were held back, because the operator decides by them."""
+        lines = [line for subject in self._subjects.values() for line in self._passed(subject)]
+        lines += [f"! The warning of {check} also applies to {listed(names, len(names))}" for check, names in self._unreported.items()]
+        self._unreported = {}
+        return lines
+
+    def at_end(self) -> list[str]:
+        """After the last event, also if the command has failed or was interrupted."""
+        return [*(line for subject in self._subjects.values() for line in self._unfinished(subject)), *self.before_question()]
+
+    # ---- events ----
+
+    def _on_begin(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+        lines = self._unfinished(subject)
+        if not event.get("automatic"):
+            return lines
+        if event["why"].endswith(": the answer was no"):
+            return [*lines, f"· {subject.name}  Undoing the steps before the question"]
+        return [*lines, f"! {subject.name}  Automatic rollback. Reason: {event['why']}"]
+
+    def _on_resumed(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+        return [f"· {subject.name}  Continuing where {event.get('who') or 'the last command'} has stopped"]
+
+    def _on_row(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+        item, activity, back = event["item"], activity_of(event["item"]), event.get("direction") == "back"
+        if back != subject.is_going_back:
+            subject.is_going_back, subject.titles = back, set()
+        if isinstance(item, Check) and activity.title in subject.titles:
+            activity = Activity()  # it checks again what has a line already
+        subject.asks, subject.changes = isinstance(item, (Confirm, Question)), not isinstance(item, Check)
+        lines = self._finished(subject) if subject.asks or (subject.title and activity.title not in ("", subject.title)) else []
+        subject.title = shown(activity.title) or subject.title
+        subject.row, subject.wait, subject.is_running = activity, {}, not subject.asks
+        return [*lines, *(self._passed(subject) if activity.title else [])]
+
+    def _on_wait(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+        subject.wait = event
+        return []
+
+    def _on_step(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+        if subject.asks:  # an answer takes no time of the move, and a no is reported by the rollback or the error
+            subject.asks = False
+            return []
+        verdict, message = event["verdict"], event.get("why") or ""
+        subject.seconds += float(event.get("took") or 0.0)
+        subject.wait, subject.is_running = {}, True
+        if event.get("kept"):
+            return [] if subject.is_going_back else self._warning(subject, event)  # the result of a rollback lists what stays
+        if verdict == "warn":
+            return self._warning(subject, event)
+        if verdict not in ("ok", "skip"):
+            subject.is_running, subject.has_line = False, True
+            failure = self._end_line(subject, "✖", event["name"]) if subject.title else f"✖ {subject.name}  Failed: {event['name']}"
+            return [failure]  # the error or the rollback says why
+        subject.passed += event["event"] == "check" and verdict == "ok" and not (subject.has_line or subject.row.title or subject.is_going_back)
+        if subject.row.quotes and message:
+            subject.results.append(message.rpartition(", ")[2] if subject.row.only_the_end else message)
+        return []
+
+    _on_check = _on_step
+
+    def _on_state(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+        """The result of the command names the state."""
+        subject.is_running, subject.changes, subject.row = False, False, Activity()
+        return [*self._finished(subject), *self._passed(subject)]
+
+    def _on_down(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+        since = event.get("since")
+        when = f"went down at {words.clock(since, since, self._tz)}" if isinstance(since, datetime) else "is down"
+        return [*self._before_this_row(subject), f"▌ {subject.name}  {when}"]
+
+    def _on_up(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+        subject.down = ""
+        return [*self._finished(subject), f"▏ {subject.name}  is up again after {words.outage(float(event['for']), subject.limit)}"]
+
+    # ---- lines ----
+
+    def _warning(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+        message = event["why"] if event["event"] == "check" else f"{subject.row.title or event['name']}: {event['why']}"
+        warned = self._warned.setdefault(message, [])
+        if subject.name in warned:
+            return []
+        warned.append(subject.name)
+        if len(warned) > 1:
+            self._unreported.setdefault(event["name"], []).append(subject.name)
+            return []
+        return [*self._before_this_row(subject), f"! {subject.name}  {message}"]
+
+    def _before_this_row(self, subject: _Subject) -> list[str]:
+        """The line of the open activity, unless the row that runs is a part of it."""
+        return [] if subject.row.title else self._finished(subject)
+
+    def _passed(self, subject: _Subject) -> list[str]:
+        """Only the checks before the first change are counted. Later transitions repeat most of them."""
+        if subject.has_line or not subject.passed:
+            return []
+        subject.has_line = True
+        return [f"✔ {subject.name}  {text_plurals.count(subject.passed, 'check')} passed"]
+
+    def _finished(self, subject: _Subject) -> list[str]:
+        """Of several results none is shown, because it could be taken for their sum."""
+        return [self._end_line(subject, "✔", subject.results[0] if len(subject.results) == 1 else "")] if subject.title else []
+
+    def _unfinished(self, subject: _Subject) -> list[str]:
+        subject.is_running = False
+        return [self._end_line(subject, "✖", "not finished")] if subject.title else []
+
+    def _end_line(self, subject: _Subject, mark: str, result: str) -> str:
+        """A result that does not fit loses its last clauses. `migrate history` has all of it."""
+        line, clauses = _line(mark, subject, subject.title, subject.seconds), result.split(", ")
+        while clauses and cell_len(f"{line}  {', '.join(clauses)}") > self._width:
+            clauses.pop()
+        subject.titles.add(subject.title)
+        subject.title, subject.seconds, subject.results, subject.has_line = "", 0.0, [], True
+        return f"{line}  {', '.join(clauses)}".rstrip()
+
+    def _running(self, subject: _Subject) -> list[str]:
+        wait, waited = subject.wait, float(subject.wait.get("for") or 0.0)
+        line = _line("◐", subject, subject.title or ("Apply changes" if subject.changes else "Run checks"), int(subject.seconds + waited))
+        share = wait.get("progress")
+        lines = [line if share is None else f"{line}  {_bar(share, self._width - cell_len(line) - len('  100% '))}"]
+        if share is not None or waited >= FIRST_WAIT:
+            lines.append(f"    {wait.get('why') or 'no reply yet'}")
+        return [*lines, *([f"▌ {subject.name}  down for {subject.down}"] if subject.down else [])]
+
+
+def _line(mark: str, subject: _Subject, title: str, seconds: float) -> str:
+    return f"{mark} {subject.name}  {title:<{_TITLE}} {duration(seconds):>6}"
+
+
+def _bar(share: float, room: int) -> str:
+    share, width = min(max(share, 0.0), 1.0), min(max(room - 1, 0), _BAR)
+    full = int(share * width)
+    return f"{'█' * full}{'░' * (width - full)} {int(share * 100)}%"

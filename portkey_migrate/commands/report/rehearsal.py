@@ -1,0 +1,135 @@
+"""`migrate rehearse`: the verdict first, then what users saw."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.drawing.pages import Block, Column, Command, Line, Table
+from portkey_migrate.core.text import listed
+from portkey_migrate.core.text_durations import duration
+
+_EXITS = {"clean": 0, "blocked": 3}
+_NOT_CLEAN = 11
+_SYMBOLS = {"clean": "✔", "blocked": "✖", "not-clean": "✖"}
+
+
+class Rehearsal(NamedTuple):
+    """One rehearsal's document."""
+
+    result: Mapping[str, Any]
+
+    @property
+    def exit(self) -> int:
+        return _EXITS.get(str(self.result.get("verdict")), _NOT_CLEAN)
+
+    def _again(self) -> str:
+        """The command that repeats this run."""
+        options = [f"--{name.replace('_', '-').rstrip('-')} {value}" for name, value in (self.result.get("request") or {}).items() if value]
+        subject = words.arguments(str(self.result.get("subject") or ""))
+        world = f"--world {self.result.get('world')}" if self.result.get("world") not in (None, "portkey") else ""
+        return " ".join(part for part in ("migrate rehearse", subject, f"--seed {self.result.get('seed')}", world, *options, "-o json") if part)
+
+    def names(self) -> list[str]:
+        return [str(self.result.get("verdict", ""))]
+
+    def document(self) -> dict[str, Any]:
+        return dict(self.result)
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        result = self.result
+        verdict = str(result.get("verdict"))
+        place = "a simulation of your home" if "simplified" in result else result.get("world")
+        out: list[Block] = [
+            Line(words.world(f"lab:{result.get('seed')}")),
+            Line(
+                f"{verdict}: {result.get('subject') or 'all moves so far'} in {place}, seed {result.get('seed')}",
+                strong=True,
+                prefix=f"{_SYMBOLS.get(verdict, '·')} ",
+            ),
+        ]
+        out += [Line(str(reason), prefix="  ") for reason in result.get("reasons") or []]
+        if result.get("blocked_by"):
+            out.append(Line(f"blocked by {', '.join(result['blocked_by'])}: {result['refusal']}", prefix="  "))
+        apps = result.get("apps") or []
+        if apps:
+            columns = tuple(Column(title) for title in ("APP", "STATE", "SERVED BY", "WRITES", "LOST", "TWO WRITERS", "DOWN", "BY MIGRATE"))
+            out += [Line(), Table(columns, tuple(_app(app) for app in apps))]
+            out += [Line(f"{app.get('name')} waited {text}") for app in apps if (text := _waits(app))]
+        crashes = result.get("crashes") or {}
+        if crashes.get("points"):
+            text = ", ".join(
+                f"{crashes.get(key, 0)} {word}"
+                for key, word in (
+                    ("recovered", "recovered"),
+                    ("parked", "stopped for the operator"),
+                    ("double_effects", "double effects"),
+                    ("by_sigkill", "by SIGKILL"),
+                )
+            )
+            out += [
+                Line(),
+                Line(f"Crash points: {crashes['points']}; {text}"),
+                *(Line(str(one), prefix="  failed: ") for one in crashes.get("failed") or []),
+            ]
+        out += [Line(f"Fault: {_fault(fault)}") for fault in result.get("faults") or []]
+        left = [one for one in result.get("differences") or [] if wide or not one.get("allowed_by")]
+        out += [Line(f"Difference: {_plain(one)}") for one in left]
+        lab_time, real_time = (duration(float(result.get(key) or 0)) for key in ("virtual_seconds", "wall_seconds"))
+        if "simplified" in result:
+            out += [
+                Line(),
+                Line("The simulation shows your home as `migrate init` saw it, but simpler:"),
+                *(Line(one, prefix="  ") for one in result["simplified"]),
+            ]
+        reasons: dict[str, list[str]] = {}
+        for name, why in (result.get("not_simulated") or {}).items():
+            reasons.setdefault(why, []).append(words.arguments(name))
+        out += [Line(f"Not simulated: {', '.join(names)} ({why})") for why, names in reasons.items()]
+        took = f"{lab_time} of lab time in {real_time}, {result.get('api_calls', 0)} API calls"
+        out += [Line(), Line(took)]
+        if result.get("subject"):  # moves by hand cannot be repeated with one command
+            out.append(Command(self._again(), "repeats this run", "Again:"))
+        return out
+
+
+def _app(app: Mapping[str, Any]) -> tuple[str, ...]:
+    writes = app.get("acknowledged") or {}
+    serves = {"source": "K3s", "target": "Talos", "none": "none"}.get(str(app.get("serves")), "unknown")
+    seconds, budget = (float(app.get(key) or 0) for key in ("outage_seconds", "outage_budget_seconds"))
+    down = words.outage(seconds, budget) if seconds <= budget else f"{duration(seconds)} in all moves"  # the limit is that of one outage
+    return (
+        str(app.get("name")),
+        str(app.get("state")),
+        serves,
+        f"{writes.get('source', 0)} K3s, {writes.get('target', 0)} Talos",
+        str(app.get("lost_writes", "unknown")),
+        duration(float(app.get("double_writer_seconds") or 0)),
+        down,
+        duration(round(float(app.get("engine_outage_seconds") or 0), 2)),
+    )
+
+
+def _waits(app: Mapping[str, Any]) -> str:
+    """What the move waited for, the longest first."""
+    total: dict[str, float] = {}
+    for wait in app.get("waits") or []:
+        if isinstance(wait, Mapping):
+            what = str(wait.get("what") or wait.get("reason") or "something")
+            total[what] = total.get(what, 0.0) + float(wait.get("seconds") or 0)
+    longest = sorted(total.items(), key=lambda one: -one[1])
+    return listed([f"{duration(seconds)} for {what}" for what, seconds in longest], 6)
+
+
+def _fault(fault: Any) -> str:
+    """The fault, and the calls that it affected."""
+    if not isinstance(fault, Mapping) or "kind" not in fault:
+        return _plain(fault)
+    places = [str(hit.get("at", hit)) if isinstance(hit, Mapping) else str(hit) for hit in fault.get("hit") or []]
+    hit = listed(places) if places else "no call was affected"
+    return f"{fault['kind']} at {fault.get('counts', '')} call {fault.get('nth', '')}: {hit}".replace("  ", " ")
+
+
+def _plain(value: Any) -> str:
+    return ", ".join(f"{key} {inner}" for key, inner in value.items() if inner not in (None, "")) if isinstance(value, Mapping) else str(value)

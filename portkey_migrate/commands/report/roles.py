@@ -1,0 +1,101 @@
+"""`migrate roles`: the permissions that the plan needs in both clusters, in Proxmox and in Ceph."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from portkey_migrate.commands.report import API_VERSION
+from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
+from portkey_migrate.core import yaml_writer
+from portkey_migrate.core.model import CLUSTERS
+from portkey_migrate.core.text import shell_line
+from portkey_migrate.machines.proxmox.nodes_vm_privileges import paths_of
+
+_APPLY = {
+    "source": "migrate roles source | kubectl --context ADMIN_CONTEXT apply -f -",
+    "target": "migrate roles target | kubectl --context ADMIN_CONTEXT apply -f -",
+}
+_CLIENT = "portkey-migrate"
+
+
+#: What does not work without the rules, and the rules.
+OptionalRules = Sequence[tuple[str, Sequence[Mapping[str, Any]]]]
+
+
+class Manifest(NamedTuple):
+    """One ClusterRole, as `kubectl apply -f -` reads it."""
+
+    role: Mapping[str, Any]
+    optional: OptionalRules = ()
+
+    def document(self) -> dict[str, Any]:
+        return dict(self.role)
+
+    def names(self) -> list[str]:
+        return [f"clusterrole/{self.role['metadata']['name']}"]
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        name = self.role["metadata"]["name"]
+        head = (f"apiVersion: {self.role['apiVersion']}", f"kind: {self.role['kind']}", "metadata:", f"  name: {name}", "rules:")
+        return [Verbatim((*head, *_lines(self.role["rules"]), *self._comments()), "yaml")]
+
+    def _comments(self) -> list[str]:
+        """The optional rules. Without the first `#` of each line they are a part of the role."""
+        out = ["# These rules are optional. To add one, remove the # before its lines."] if self.optional else []
+        for what, rules in self.optional:
+            out += [
+                *textwrap.wrap(f"Without these rules, {what}:", 80, initial_indent="# ", subsequent_indent="# "),
+                *(f"#{line}" for line in _lines(rules)),
+            ]
+        return out
+
+
+def _lines(rules: Sequence[Mapping[str, Any]]) -> list[str]:
+    return [f"{'    ' if n else '  - '}{yaml_writer.entry(key, rule[key])}" for rule in rules for n, key in enumerate(rule)]
+
+
+class Roles(NamedTuple):
+    """All permissions of a plan. Empty `privileges` or `capabilities`: the plan does not need that system."""
+
+    roles: Mapping[str, Mapping[str, Any]]  # side → ClusterRole
+    optional_rules: Mapping[str, OptionalRules]  # by side; they are not part of the roles
+    optional: Sequence[str]  # the same permissions in words
+    privileges: Sequence[str]
+    capabilities: Mapping[str, str]
+    incomplete: str = ""  # why the clusters could not be read
+
+    def document(self) -> dict[str, Any]:
+        return {
+            "apiVersion": API_VERSION,
+            "kind": "Roles",
+            "clusterRoles": {side: dict(role) for side, role in self.roles.items()},
+            "optional": list(self.optional),
+            "proxmox": {"privileges": list(self.privileges)},
+            "ceph": {"capabilities": dict(self.capabilities)},
+            "incomplete": self.incomplete,
+        }
+
+    def names(self) -> list[str]:
+        return [f"{side}/{name}" for side, role in self.roles.items() for name in Manifest(role).names()]
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        out: list[Block] = []
+        if self.incomplete:
+            out += [
+                Line(f"The clusters could not be read: {self.incomplete}.", strong=True),
+                Line("What GitOps deploys is not known, so permissions to delete it are missing. Apply these roles, then run this command again."),
+                Line(),
+            ]
+        for side, role in self.roles.items():
+            out += [Line(f"{CLUSTERS[side]} ({side}):", strong=True), *Manifest(role, self.optional_rules[side]).blocks(wide=wide)]
+            out += [Command(_APPLY[side], label="Apply:"), Line()]
+        if self.privileges:
+            add = shell_line(["pveum", "role", "add", _CLIENT, "--privs", " ".join(self.privileges)])
+            grants = [f"pveum acl modify {path} --roles {_CLIENT} --users USER@REALM" for path in paths_of(self.privileges)]
+            out += [Line("Proxmox:", strong=True), Verbatim((add, *grants), "sh"), Line()]
+        if self.capabilities:
+            caps = [word for pair in self.capabilities.items() for word in pair]
+            out += [Line("Ceph:", strong=True), Verbatim((shell_line(["ceph", "auth", "get-or-create", f"client.{_CLIENT}", *caps]),), "sh")]
+        return out

@@ -1,0 +1,68 @@
+"""The rollback runbooks in `state/undo/`, which also work without `migrate`."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from portkey_migrate.commands.report import API_VERSION
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
+from portkey_migrate.core.errors import UnsafeFile
+from portkey_migrate.journal import file, seal, state_files
+
+
+class RollbackRunbooks(NamedTuple):
+    """The rollback runbook of one subject, or of all."""
+
+    subject: str
+    pages: tuple[tuple[str, str], ...]
+
+    @classmethod
+    def read(cls, state: Path, subject: str, world: str | None) -> RollbackRunbooks:
+        """Reads `undo/` beside the journal. A subject without a runbook has nothing to undo.
+
+        `world`: the expected environment. A journal from another one is refused. The journal of a lab has no seal, so its runbooks are shown only
+        while a lab is used.
+        """
+        seal_ = seal.refuse_untrusted(state, world)
+        folder = state / "undo" if file.path_of(state).exists() else None  # without a journal the author of a runbook is unknown
+        wanted = "*.md" if subject == "all" else f"{subject.replace('/', '-')}.md"
+        pages = sorted(folder.glob(wanted)) if folder is not None and folder.is_dir() else []
+        return cls(subject, tuple((page.name, _read(page, seal_)) for page in pages))
+
+    def names(self) -> list[str]:
+        return [name for name, _ in self.pages]
+
+    def document(self) -> dict[str, Any]:
+        return {
+            "apiVersion": API_VERSION,
+            "kind": "WayBack",
+            "subject": self.subject,
+            "pages": [{"name": name, "text": text} for name, text in self.pages],
+        }
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        if not self.pages:
+            return [
+                Line(f"{self.subject} has no commands for a rollback by hand. `migrate` writes them when it prepares an app."),
+                Command("migrate history", "shows what was changed; a rollback undoes it in the reverse order"),
+            ]
+        typed = words.arguments(self.subject)
+        to_planned = any(text.partition("\n")[0].endswith(" to planned") for _, text in self.pages)
+        return [
+            *(Verbatim(tuple(text.splitlines()), "text") for _, text in self.pages),
+            Line(),
+            Command(
+                f"migrate rollback {typed} --to planned" if to_planned else f"migrate rollback {typed}",
+                "runs these steps, and checks before each one",
+            ),
+        ]
+
+
+def _read(page: Path, seal_: seal.Seal | None) -> str:
+    text = state_files.read(page).decode()
+    if seal_ is not None and not seal_.has_signed(text):
+        why = "it is not signed with the key of this journal, so its commands could be harmful. The next `advance` or `rollback` writes it again"
+        raise UnsafeFile(f"{page} is not shown", why=why, hint="migrate history -o wide")
+    return text

@@ -1,0 +1,1 @@
+"""Where each subject is, as the journal alone says it."""

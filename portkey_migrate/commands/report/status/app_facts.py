@@ -1,0 +1,262 @@
+"""What the journal knows about the data of an app: each fact with its evidence and its age.
+
+A fact without a recorded check is shown as unknown or left out, and an estimate is marked as one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import datetime, tzinfo
+from typing import Any
+
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.status import report_active_writer
+from portkey_migrate.commands.report.status.report_rollback_end import RollbackEnd, source_nodes
+from portkey_migrate.commands.report.status.serving import CLUSTERS, OpenTransition, effect, is_restored
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.model.effects import POSTPONED
+from portkey_migrate.core.model.tasks import ADOPTED
+from portkey_migrate.core.text import listed
+from portkey_migrate.core.text_durations import duration
+from portkey_migrate.journal import outages
+
+WAITS_FOR_TALOS = "on Talos"  # the topic of what a rollback has postponed
+
+
+def collect(
+    snapshot: Any, subject: Any, moving: OpenTransition | None, serves: str, now: datetime, tz: tzinfo | None, end: RollbackEnd | None = None
+) -> tuple[tuple[str, str], ...]:
+    """Every fact of one app as (topic, text). `end`: since when it can no longer be rolled back without loss."""
+    past = snapshot.past.get(subject.id)
+    if past is None:
+        return ()
+    facts, reversible = _RecordedFacts(past, now, tz), not (snapshot.finish or snapshot.means(subject, "one_way"))
+    if subject.state == "forgotten":
+        return ()
+    if not reversible:  # the path through K3s and the snapshots that the rows tell of are gone
+        known = (("data", _data(facts, subject, moving, serves, begun=True)), ("rollback", "not possible"), ("backup", _backup(facts)))
+        return tuple((topic, text) for topic, text in (*known, ("last move", _last_move(facts))) if text)
+    if subject.method == ADOPTED:
+        return ("data", "moved by hand, and not compared"), ("rollback", f"stop it on Talos, copy its data back, then {_command(subject)}")
+    return tuple(
+        (topic, text)
+        for topic, text in (
+            ("data", _data(facts, subject, moving, serves, begun=not snapshot.means(subject, "first") and not snapshot.means(subject, "prepared"))),
+            ("users", _users(facts, serves)),
+            ("written", _written(facts, subject) if serves == "Talos" else ""),
+            ("rollback", _rollback(facts, subject, moving, serves, end)),
+            (WAITS_FOR_TALOS, _postponed(facts, subject)),
+            ("blocked", _blocked_client(facts)),
+            ("backup", _backup(facts)),
+            ("VM snapshot", _vm_snapshots(facts)),
+            ("kept", _leftovers(facts)),
+            ("last move", _last_move(facts)),
+        )
+        if text
+    )
+
+
+def source_node(past: Any) -> str:
+    """The node on K3s that last had the volume open; "" if no check recorded one."""
+    return source_node_in(past.rows) if past is not None else ""
+
+
+def source_node_in(rows: Sequence[Any]) -> str:
+    """Like `source_node`, for a list of rows."""
+    return listed(source_nodes(rows))
+
+
+class _RecordedFacts:
+    """The newest row, and the newest result of an entry check, for each effect."""
+
+    def __init__(self, past: Any, now: datetime, tz: tzinfo | None) -> None:
+        self.past, self.now, self.tz = past, now, tz
+        self._rows = {effect(row): row for row in past.rows}
+        self._entry_checks = {effect(one): one for one in past.check_records}
+
+    def row(self, *effects: str) -> Any | None:
+        """The newest completed row with one of these effects."""
+        found = [row for one in effects if (row := self._rows.get(one)) is not None]
+        return max(found, key=lambda row: (row.transition, row.n), default=None)
+
+    def entry_check(self, effect_: str) -> Any | None:
+        """The newest result of a check that ran before a move."""
+        return self._entry_checks.get(effect_)
+
+    def when(self, at: datetime) -> str:
+        return f"{words.clock(at, self.now, self.tz)} ({words.ago(at, self.now)})"
+
+    def when_done(self, row: Any) -> str:
+        return f"before the restore at {words.clock(row.done_at, self.now, self.tz)}" if is_restored(row) else self.when(row.done_at)
+
+
+def _values(row: Any) -> dict[str, Any]:
+    return dict(row.result.values) if row is not None and row.result is not None else {}
+
+
+def _data(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None, serves: str, *, begun: bool) -> str:
+    """Which checks of the data passed, where and when."""
+    if serves == "nobody":
+        before = source_node(facts.past)
+        opened = f"before the outage only {before} had the RBD image open; now " if before else ""
+        return f"{opened}{report_active_writer.describe(moving, node=before, past=facts.past)}"
+    check = facts.row("one-writer:target", "one-writer:source")
+    if check is None and (copied := facts.row("copies:target", "copies:source")) is not None:
+        to, started = CLUSTERS[effect(copied).partition(":")[2]], facts.row("starts:target")
+        if to != serves == "K3s" and started is not None and started.transition > copied.transition:
+            return "K3s has its files from before the move; what was written on Talos was not copied back"
+        return f"copied to {to}, where all files have the same checksums ({copied.result.message}); {facts.when_done(copied)}"
+    if check is None:
+        return "unknown: no check is recorded" if begun else "not checked yet"
+    side = effect(check).partition(":")[2]
+    answer = facts.row(f"answers:{side}", f"serves:{side}")
+    nodes = _values(check).get("nodes") or []
+    opened = f"only {listed([str(one) for one in nodes])} has the RBD image open" if nodes else str(check.result.message or "checked")
+    return f"{opened}, {answered(answer)}contents not checked; last check {facts.when_done(check)}"
+
+
+def answered(row: Any) -> str:
+    """`/alive answers 200, ` if a check of the app is recorded, else ""."""
+    values = _values(row)
+    return f"{values.get('path') or '/'} answers {values['value']}, " if values.get("value") else ""
+
+
+def _users(facts: _RecordedFacts, serves: str) -> str:
+    if serves == "nobody":
+        return "cannot use the app"
+    row = facts.row("serves:target", "serves:source")
+    if row is None:
+        return f"served by {serves}, not checked yet" if serves else ""
+    address = _values(row).get("address", "")
+    entry = f"the ingress of K3s{f' ({address})' if address else ''}"
+    if CLUSTERS.get(effect(row).partition(":")[2]) != serves:
+        return f"served by {serves}, not checked since the last change"
+    if row.name.startswith("app-runs-on-") or _values(row).get("without_route"):
+        return f"served by {serves}, without an ingress; last check {facts.when_done(row)}"
+    path = f", also through {entry}" if serves == "Talos" else f" through {entry}"
+    if _values(row).get("direct"):
+        path = f" at {address}"
+    return f"served by {serves}{path}; last check {facts.when_done(row)}"
+
+
+def _written(facts: _RecordedFacts, subject: Any) -> str:
+    """The last measurement of what was written since the switchover. One from before the latest rollback is about an earlier move."""
+    measured = facts.entry_check("written:target")
+    last_rollback = max((move.id for move in facts.past.moves if move.direction == "back"), default=0)
+    if measured is None or (measured.transition or 0) < last_rollback:
+        return f"since the switchover: not measured yet (`migrate preflight {words.arguments(subject.id)}` measures Ceph volumes and databases)"
+    return f"since the switchover: {measured.result.message}; measured {facts.when(measured.at)}"
+
+
+def _rollback(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None, serves: str, end: RollbackEnd | None) -> str:
+    """How the app can be rolled back, for how long it would be down, and until when this works."""
+    if moving is not None and moving.transition.direction == "back":
+        return "is running"
+    if serves == "Talos":
+        return _rollback_from_talos(facts, subject, end)
+    if moving is None:
+        return ""
+    if moving.transition.outcome == "parked":
+        return f"{_command(subject)}; K3s starts the app only after its old Pods have ended and {source_node(facts.past) or 'its node'} has responded"
+    return f"automatic if a step fails before the switchover{_expected_downtime(outages.last_automatic_rollback(facts.past.moves), facts)}"
+
+
+def _rollback_from_talos(facts: _RecordedFacts, subject: Any, end: RollbackEnd | None) -> str:
+    if end is not None and end.needs:
+        outlook = ", and its disks are destroyed" if end.is_final else f"; first `migrate rollback node {end.needs}`"
+        return f"{end.sentence(facts.now, facts.tz)}{outlook}"
+    guarantee, volumes = facts.past.moves[-1].guarantee, facts.past.moves[-1].found.get("volumes")
+    # Only RBD has a check of its clients. CephFS and shares have the same files on both clusters.
+    has_only_files = guarantee.get("data") == "same-volume" and volumes and not any(volume.get("image") for volume in volumes)
+    data = "same-files" if has_only_files else str(guarantee.get("data"))
+    same = {"same-volume": "same RBD image", "same-files": "same files", "copied": "with the files copied back"}.get(data, "")
+    if guarantee.get("data") == "none":
+        return f"{_command(subject)}; the app has no data to keep"
+    if not same or guarantee.get("writes") != "kept":
+        return f"{_command(subject)}; it is not known whether writes since the switchover are kept"
+    if data == "same-volume" and facts.row("one-writer:target") is None:
+        return "unknown: no check recorded that Talos uses the same RBD image as K3s"
+    takes = _expected_downtime(outages.last_rollback(facts.past.moves), facts)
+    if end is not None:
+        return f"{_command(subject)}, {same}{takes}. {end.sentence(facts.now, facts.tz)}"
+    return f"{_command(subject)}, {same}{takes}; possible until K3s ends or the image changes"
+
+
+def _command(subject: Any) -> str:
+    return f"`migrate rollback {words.arguments(subject.id)}`"
+
+
+def _expected_downtime(of_rollback: float | None, facts: _RecordedFacts) -> str:
+    """The end of a sentence about a rollback. It is empty until a downtime of the app has been measured."""
+    if of_rollback:
+        return f", expected downtime about {duration(of_rollback)} (last time)"
+    of_move = outages.last_move(facts.past.moves)
+    return f", expected downtime about {duration(of_move)} (as in its move)" if of_move else ""
+
+
+def _backup(facts: _RecordedFacts) -> str:
+    """The two newest backups that passed their check, the newest first. If there is none: the last failed check."""
+    known: list[tuple[datetime, str]] = []
+    for what, label in (("backed-up:target", "first backup on Talos"), ("backed-up:source", "safety backup before the outage")):
+        row = facts.row(what)
+        if row is not None:
+            snapshot = _values(row).get("snapshot")
+            known.append((row.done_at, f"{label} {facts.when_done(row)}{f', restic snapshot {snapshot}' if snapshot else ''}"))
+    fresh = facts.entry_check("scheduled-backup:source")
+    if fresh is not None and fresh.result.passes and fresh.result.values.get("ended"):
+        ended = datetime.fromisoformat(str(fresh.result.values["ended"]))
+        known.append((ended, f"last scheduled backup {facts.when(ended)}"))
+    elif fresh is not None and not known:
+        return f"{'' if fresh.result.passes else 'check failed: '}{fresh.result.message}; checked {facts.when(fresh.at)}"
+    return "; ".join(text for _, text in sorted(known, reverse=True)[:2])
+
+
+def _vm_snapshots(facts: _RecordedFacts) -> str:
+    """The VM snapshots, and the age of the oldest one."""
+    check = facts.entry_check("vm-snapshots:proxmox")
+    if check is None:
+        return ""
+    oldest = check.result.values.get("oldest")
+    made = f", the oldest from {facts.when(datetime.fromisoformat(str(oldest)))}" if oldest else ""
+    return f"{check.result.message}{made}; checked {facts.when(check.at)}"
+
+
+def _postponed(facts: _RecordedFacts, subject: Any) -> str:
+    """What a rollback could not do while Talos was off."""
+    latest = max((move.id for move in facts.past.moves), default=0)
+    count = sum(row.transition == latest and effect(row) == POSTPONED for row in facts.past.rows)
+    waiting = text_plurals.count(count, "step or check of the rollback waits", "steps and checks of the rollback wait")
+    return f"{waiting} for Talos, where the app may still run: migrate rollback {subject.id}" if count else ""
+
+
+def _leftovers(facts: _RecordedFacts) -> str:
+    """Objects that are kept for a rollback and use storage."""
+    points = [_snapshot_name(row) for row in facts.past.rows if effect(row).startswith("keeps-snapshot:")]
+    started, stopped = facts.row("backs-up:target"), facts.row("stops-backups:target")
+    parts = [f"RBD snapshots {listed(points, 6)}" if len(points) > 1 else f"RBD snapshot {points[0]}"] if points else []
+    # While the app runs on Talos, that repository holds its current backups.
+    if started is not None and stopped is not None and stopped.transition > started.transition:
+        parts.append("Talos's own restic repository (not in use now)")
+    return f"{', '.join(parts)}; can be deleted after the soak" if parts else ""
+
+
+def _blocked_client(facts: _RecordedFacts) -> str:
+    """A client that is still blocked from Ceph. A forgotten entry causes an outage when its address is used again."""
+    sent = [row for row in facts.past.rows if row.attempt]
+    added, removed = (next((row for row in reversed(sent) if effect(row) == what), None) for what in ("blocks-writer:source", "allows-writer:source"))
+    if added is None or (removed is not None and removed.transition > added.transition):
+        return ""
+    return f"{added.change.ref.name}, the old writer on K3s, cannot use Ceph since {facts.when_done(added)}; `migrate rollback` unblocks it"
+
+
+def _snapshot_name(row: Any) -> str:
+    """The name of the snapshot for `rbd`. A row that changed nothing has no recorded change."""
+    return f"{row.change.ref.namespace}/{row.change.ref.name}" if row.change is not None else str(row.name)
+
+
+def _last_move(facts: _RecordedFacts) -> str:
+    if not facts.past.moves:
+        return ""
+    move = facts.past.moves[-1]
+    way = f"{move.leaves} -> {move.reaches}" + ((" (automatic rollback)" if move.by_itself else " (rollback)") if move.direction == "back" else "")
+    return f"{move.who or 'unknown operator'}, {way}, started {facts.when(move.begun)}"

@@ -1,0 +1,145 @@
+"""`migrate history`: every move with its time, operator and result; for one subject also its steps."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import datetime, tzinfo
+from typing import Any, NamedTuple
+
+from portkey_migrate.commands.report import API_VERSION
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Line, Table
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.text_durations import duration
+
+_SYMBOLS = {"done": "✔", "rolled-back": "✖", "blocked": "✖", "parked": "✖", None: "◐"}
+_OUTCOMES = {"done": "done", "rolled-back": "rolled back", "blocked": "blocked", "parked": "stopped", None: "not finished"}
+_COLUMNS = (
+    MARK_COLUMN,
+    Column("ROW"),
+    Column("TIME"),
+    Column("TOOK"),
+    Column("MOVE OR STEP, AND RESULT", folds=True, below=True),
+)
+
+
+class History(NamedTuple):
+    """Entries of the journal, oldest first: moves, and checks that ran without one."""
+
+    subject: str
+    entries: Sequence[Any]
+    world: str = ""
+    tz: tzinfo | None = None
+    untrusted: str = ""  # why no command acts on this journal
+    since: datetime | None = None  # older entries are not shown
+
+    def names(self) -> list[str]:
+        return [str(one.move.transition.id) for one in self.entries if one.move is not None]
+
+    def document(self) -> dict[str, Any]:
+        return {
+            "apiVersion": API_VERSION,
+            "kind": "History",
+            "subject": self.subject,
+            "world": self.world,
+            "untrusted": self.untrusted,
+            "entries": [_entry(one) for one in self.entries],
+        }
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        if not self.entries:
+            when = f" since {words.moment(self.since, self.tz)}" if self.since is not None else " yet"
+            return [Line(f"The journal has no entries{' for ' + self.subject if self.subject else ''}{when}.")]
+        latest = max((one.move.transition.ended or one.at) if one.move is not None else one.at for one in self.entries)
+        rows: list[tuple[str, ...]] = []
+        for one in self.entries:
+            if one.move is None:
+                rows.append(self._refusal(one, latest))
+                continue
+            rows.append(self._transition(one.move.transition, latest))
+            if self.subject or wide:
+                rows += [self._row(row, latest) for row in one.move.rows if row.attempt or row.done_at]
+        head: list[Block] = [Line(sentence) for sentence in (words.world(self.world), words.untrusted(self.untrusted)) if sentence]
+        return [*head, Table(_COLUMNS, tuple(rows))]
+
+    def _refusal(self, one: Any, latest: datetime) -> tuple[str, ...]:
+        """Checks that ran without a move: they blocked it, or a preflight ran them."""
+        failed = [record for record in one.check_records if not record.result.passes]
+        warnings = sum(record.result.verdict == "warn" for record in one.check_records)
+        passed = f"{text_plurals.count(len(one.check_records) - warnings, 'check')} passed" + (
+            f", {text_plurals.count(warnings, 'warning')}" if warnings else ""
+        )
+        result = "; ".join(f"{record.check}: {record.result.message}" for record in failed) or passed
+        text = f"checks before a move: {result}"
+        return ("✖" if failed else "✔", "", words.clock(one.at, latest, self.tz), "-", text if self.subject else f"{one.subject} {text}")
+
+    def _transition(self, one: Any, latest: datetime) -> tuple[str, ...]:
+        way = f"{one.leaves} -> {one.reaches}" + (" (rollback)" if one.direction == "back" else "")
+        who = getattr(one, "who", "")
+        why = one.error or one.why
+        text = f"{way}{f' by {who}' if who else ''}, {_OUTCOMES.get(one.outcome, str(one.outcome))}" + (f": {why}" if why else "")
+        took = duration((one.ended - one.begun).total_seconds()) if one.ended else "-"
+        symbol = _SYMBOLS.get(one.outcome, "◐")
+        return (symbol, str(one.id), words.clock(one.begun, latest, self.tz), took, text if self.subject else f"{one.subject} {text}")
+
+    def _row(self, row: Any, latest: datetime) -> tuple[str, ...]:
+        """A step of a move. A crash leaves a step that was sent and has no reply."""
+        at = row.done_at or row.sent_at
+        answer = _result(row)
+        if row.done_at:
+            result = answer.get("why") or str(answer.get("verdict") or "").replace("ok", "")
+        else:
+            result = f"sent, result not confirmed yet, reply: {row.reply}" if row.reply else "sent, no reply"
+        took = duration((row.done_at - row.sent_at).total_seconds()) if row.done_at and row.sent_at else "-"
+        again = f", attempt {row.attempt}" if row.attempt > 1 else ""
+        when = words.clock(at, latest, self.tz) if at else ""
+        return ("", f"{row.transition}.{row.n}", when, took, f"{row.name}{again}{f': {result}' if result else ''}")
+
+
+def _result(row: Any) -> dict[str, Any]:
+    """The result of a row as a dict. `row.result` is a `CheckResult`, or a dict already."""
+    result = row.result
+    if result is None:
+        return {}
+    return dict(result) if isinstance(result, dict) else {"verdict": result.verdict, "why": result.message, "values": dict(result.values)}
+
+
+def _entry(one: Any) -> dict[str, Any]:
+    answers = [{"check": record.check, "verdict": record.result.verdict, "why": record.result.message} for record in one.check_records]
+    if one.move is None:
+        return {"subject": one.subject, "at": words.utc(one.at), "transition": None, "answers": answers}
+    return {"subject": one.subject, "at": words.utc(one.at), "transition": _move(one.move.transition, one.move.rows), "answers": answers}
+
+
+def _move(one: Any, rows: Sequence[Any]) -> dict[str, Any]:
+    return {
+        "id": one.id,
+        "subject": one.subject,
+        "leaves": one.leaves,
+        "reaches": one.reaches,
+        "direction": one.direction,
+        "method": one.method,
+        "strategy": one.strategy,
+        "who": getattr(one, "who", ""),
+        "byItself": bool(one.by_itself),
+        "begun": words.utc(one.begun),
+        "ended": words.utc(one.ended),
+        "outcome": one.outcome,
+        "error": one.error,
+        "why": one.why,
+        "downFrom": words.utc(one.down_from),
+        "downTo": words.utc(one.down_to),
+        "rows": [
+            {
+                "row": f"{row.transition}.{row.n}",
+                "name": row.name,
+                "attempt": row.attempt,
+                "sentAt": words.utc(row.sent_at),
+                "reply": row.reply,
+                "doneAt": words.utc(row.done_at),
+                "answer": _result(row),
+                "undo": [{"object": str(change.ref), "values": change.after} for change in row.undo],
+            }
+            for row in rows
+        ],
+    }

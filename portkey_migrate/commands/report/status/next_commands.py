@@ -1,0 +1,95 @@
+"""The next commands to type: the one that continues and the one that rolls back, each with what it does."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.status.app_facts import WAITS_FOR_TALOS
+from portkey_migrate.commands.report.status.serving import OpenTransition
+from portkey_migrate.commands.report.status.status import SubjectStatus
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE, FINISH_TASK
+
+Commands = list[tuple[str, str]]
+
+AT_FIRST = (
+    ("migrate plan", "shows all phases"),
+    ("migrate preflight", "runs the checks, changes nothing"),
+    ("migrate advance", "starts the first phase"),
+)
+ELSEWHERE = ("migrate state restore", "if it has begun on another computer")
+
+UNTRUSTED = (("migrate trust", "shows what commands would do with this journal, then asks whether to trust it"),)
+
+
+def commands(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTransition], *, locked: bool, can_return: bool = True) -> Commands:
+    """In this order: unfinished moves, subjects ready for the next step, failures, the next phase. `can_return`: K3s can start again."""
+    if locked:
+        return [("migrate status", "another command is still running")]
+    if FINISH_TASK in moving:
+        return [("migrate finish", "checks the last step, then continues")]
+    if any(one.subject == FINISH_TASK and one.symbol == "✔" for one in statuses):
+        return [("migrate guard", "checks that the apps answer")]
+    statuses = [one for one in statuses if one.subject != FINISH_TASK]
+    together = _all_at_once(statuses, moving, can_return=can_return)
+    return (
+        together or _unfinished(statuses, moving) or _ready(statuses, due=True) or _failed(statuses) or _ready(statuses, due=False) or _plan(statuses)
+    )
+
+
+def _all_at_once(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTransition], *, can_return: bool) -> Commands:
+    """If everything moves together, no app has commands of its own between its first state and its last one."""
+    begun = [one for one in statuses if one.strategy == ALL_AT_ONCE and one.state != one.first and one.symbol != "✔"]
+    if not begun:
+        return []
+    if any(one.transition.direction == "back" for one in moving.values()):
+        return [("migrate rollback all", "finishes the rollback")]
+    return [
+        ("migrate advance", "continues with all apps and machines"),
+        *([("migrate rollback all", "starts everything on K3s again")] if can_return else []),
+    ]
+
+
+def _unfinished(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTransition]) -> Commands:
+    """The app that is down longest, although its command may have died between two transitions; then a parked move before an interrupted one."""
+    down = sorted((one for one in statuses if one.down_since is not None), key=lambda one: -one.down_seconds)
+    parked = sorted(moving, key=lambda subject: moving[subject].transition.outcome != "parked")
+    for subject in [*(one.subject for one in down), *parked]:
+        typed = words.arguments(subject)
+        if subject in moving and moving[subject].transition.direction == "back":
+            return [(f"migrate rollback {typed}", "finishes the rollback")]
+        return [(f"migrate advance {typed}", "checks the last step, then continues"), (f"migrate rollback {typed}", "rolls back to K3s")]
+    return []
+
+
+def _ready(statuses: Sequence[SubjectStatus], *, due: bool) -> Commands:
+    for one in statuses:
+        if one.symbol == "‖" and one.subject.startswith("app/") and one.soaks != due:
+            typed = words.arguments(one.subject)
+            if any(topic == WAITS_FOR_TALOS for topic, _ in one.facts):
+                return [(f"migrate rollback {typed}", "completes the rollback when Talos answers")]
+            # Without `--to`, a prepared app stays prepared.
+            back = f"migrate rollback {typed} --to {one.first}" if one.prepared else f"migrate rollback {typed}"
+            return [
+                (f"migrate advance {typed}", f"later: {one.note}" if one.soaks else "next step"),
+                (back, "rolls back"),
+            ]
+    return []
+
+
+def _failed(statuses: Sequence[SubjectStatus]) -> Commands:
+    for one in statuses:
+        if one.symbol == "✖":
+            typed = words.arguments(one.subject)
+            if one.refused and one.subject.startswith("app/"):
+                return [(f"migrate preflight {typed}", "runs the checks again and shows the fixes"), (f"migrate advance {typed}", "tries again")]
+            again, happened = (f"migrate advance {typed}", "tries again"), (f"migrate history {typed}", "shows what happened")
+            return [again, happened] if one.refused else [happened, again]
+    return []
+
+
+def _plan(statuses: Sequence[SubjectStatus]) -> Commands:
+    open_ = any(one.subject.startswith("phase/") and one.symbol != "✔" for one in statuses)
+    if open_:
+        return [("migrate advance", "continues the next phase")]
+    return [("migrate finish", "ends the migration")] if all(one.symbol == "✔" for one in statuses if one.subject.startswith("app/")) else []

@@ -1,0 +1,299 @@
+"""`migrate status` and `migrate report`. They use only the journal."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Sequence
+from datetime import datetime, tzinfo
+from typing import Any, NamedTuple
+
+from portkey_migrate.commands.report import API_VERSION
+from portkey_migrate.commands.report.drawing import fixes as drawing_fixes
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table, Verbatim
+from portkey_migrate.commands.report.status.report_rollback_end import RollbackEnd
+from portkey_migrate.core import text_plurals
+
+INTERRUPTED = "Interrupted: "  # the beginning of the sentence about a move whose command has died
+_IN_A_DOWNTIME = ("rollback", "backup")  # topics of facts; the headline says where the data is
+_MOST_IN_A_DOWNTIME = 4  # rows, each of which can take three lines
+_ALL_DETAILS = "All details: migrate status -o wide"
+
+
+class SubjectStatus(NamedTuple):
+    """The current state of one subject."""
+
+    subject: str
+    state: str
+    symbol: str  # ✔ done · ◐ moving · ‖ waiting · ✖ needs the operator, or was rolled back · ○ not started
+    word: str  # the symbol as text
+    serves: str  # K3s | Talos | nobody; "" for subjects that are not apps
+    confirmed: bool = True  # whether a check has confirmed that users reach it on that cluster
+    down: str = ""  # "38s (limit 5m)"
+    back: str = ""  # how it can be rolled back
+    note: str = ""  # what it does, waits for, or why it stopped
+    method: str = ""
+    phase: str = ""
+    since: datetime | None = None
+    soak_until: datetime | None = None
+    down_since: datetime | None = None
+    down_seconds: float = 0.0  # of the newest outage, finished or not
+    budget: float = 0.0
+    waits_for_talos: bool = False  # it has stopped like all others, until all machines run Talos
+    facts: tuple[tuple[str, str], ...] = ()  # (topic, text) about its data
+    fixes: tuple[str, ...] = ()  # lines to commit or to type after a refusal, prose is folded, commands are not
+    prepared: bool = False  # a rollback without `--to` changes nothing more
+    first: str = ""  # the state of a complete rollback
+    soaks: bool = False  # only time opens its gate
+    refused: bool = False  # a check has refused its latest move
+    routed: str = ""  # like `serves`; for an app that is down, the cluster to which its route leads
+    rollback_end: RollbackEnd | None = None  # since when it can no longer be rolled back without loss
+    strategy: str = ""
+
+
+def waiting_apps(apps: Sequence[SubjectStatus], now: datetime | None, tz: tzinfo | None) -> str:
+    """`4 apps have been down since 14:01:29 (2h, limit 8h)`."""
+    longest = max(apps, key=lambda one: one.down_seconds)
+    since = longest.down_since
+    assert since is not None  # noqa: S101 (an app that waits is down)
+    has = words.down_since(since, now or since, tz, longest.down_seconds, longest.budget)
+    return f"{text_plurals.count(len(apps), 'app')} {has if len(apps) == 1 else has.replace('has been', 'have been')}"
+
+
+class Report(NamedTuple):
+    """The journal as a page."""
+
+    plan: str
+    world: str
+    state_folder: str  # the folder of the journal
+    now: datetime | None  # for the lab the newest time in the journal, because the lab has its own clock
+    headline: str
+    sentences: list[str]
+    phases: list[SubjectStatus]
+    apps: list[SubjectStatus]
+    others: list[SubjectStatus]  # subjects of other kinds that have started
+    totals: dict[str, dict[str, int]]
+    serving: dict[str, dict[str, int]]  # by cluster and state: the number of apps
+    next: list[tuple[str, str]]
+    holder: dict[str, Any]
+    clusters: dict[str, str]
+    subjects: int
+    tz: tzinfo | None = None
+    products: str = ""  # of both clusters
+    untrusted: str = ""  # why no command acts on this journal
+    not_working: tuple[str, ...] = ()  # the moved apps that did not answer `migrate guard`
+
+    def down(self) -> list[str]:
+        """A sentence for each app that is down, the longest outage first, and one for all that wait for the machines."""
+        waiting = [one for one in self.apps if one.waits_for_talos]
+        down = sorted((one for one in self.apps if one.down_since is not None and one not in waiting), key=lambda one: -one.down_seconds)
+        return [
+            *([f"{waiting_apps(waiting, self.now, self.tz)}: `migrate advance` or `migrate rollback all`."] if waiting else []),
+            *(
+                f"{one.subject} {words.down_since(one.down_since, self.now or one.down_since, self.tz, one.down_seconds, one.budget)}:"
+                f" `migrate advance {words.arguments(one.subject)}` or `migrate rollback {words.arguments(one.subject)}`."
+                for one in down
+                if one.down_since is not None
+            ),
+        ]
+
+    def names(self) -> list[str]:
+        return [one.subject for one in (*self.phases, *self.apps, *self.others)]
+
+    def document(self) -> dict[str, Any]:
+        return {
+            "apiVersion": API_VERSION,
+            "kind": "Report",
+            "plan": self.plan,
+            "world": self.world,
+            "products": self.products,
+            "state": self.state_folder,
+            "untrusted": self.untrusted,
+            "asOf": words.utc(self.now),
+            "headline": self.headline,
+            "sentences": self.sentences,
+            "phases": [_document(one) for one in self.phases],
+            "apps": [_document(one) for one in self.apps],
+            "others": [_document(one) for one in self.others],
+            "totals": self.totals,
+            "holder": self.holder,
+            "clusters": self.clusters,
+            "subjects": self.subjects,
+            "next": [{"command": command, "note": note} for command, note in self.next],
+        }
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        out: list[Block] = [Line(self.head)]
+        out += [Line(sentence) for sentence in (words.world(self.world), words.untrusted(self.untrusted)) if sentence]
+        down = sorted((one for one in self.apps if one.down_since is not None), key=lambda one: -one.down_seconds)
+        if down and not wide:
+            return [*out, *self._downtime(down), *self._next()]
+        out.append(Line(self.headline, strong=True))
+        if wide and self.products:
+            out.append(Line(f"Products: {self.products}."))
+        out += [Line(sentence) for sentence in self.sentences]
+        if self.phases:
+            out += [Line(), self._phases(wide=wide)]
+        shown = self.apps if wide else self._current_apps()
+        if shown or self.apps:
+            out += [Line(), self._apps(shown, wide=wide)]
+        for one in shown:
+            if one.facts and (wide or one.symbol == "✖"):
+                out += [Line(), _facts_table(one)]
+        for one in [*shown, *self.others]:
+            if one.fixes:
+                out += [Line(), Line(f"To fix {one.subject}:"), *_fixes(one.fixes)]
+        if self.others:
+            out += [Line(), self._others(wide=wide)]
+        return [*out, *self._next()]
+
+    def _next(self) -> list[Block]:
+        commands = [Command(command, note, "Next:" if n == 0 else "or:  ") for n, (command, note) in enumerate(self.next)]
+        return [Line(), *commands] if commands else []
+
+    def _downtime(self, down: Sequence[SubjectStatus]) -> list[Block]:
+        """Only what the operator needs to end it, on one screen of 24 lines. `down`: the longest downtime first."""
+        moving = [one for one in down if not one.waits_for_talos]
+        others = [one for one in (*self.apps, *self.others) if one.symbol in "✖◐" and one.down_since is None]
+        out: list[Block]
+        if len(moving) > 1:  # the headline and the sentences would have some lines for each app
+            out = [Line(f"{waiting_apps(down, self.now, self.tz)}.", strong=True)]
+            out += [Line(sentence) for sentence in self.sentences if not sentence.startswith(INTERRUPTED)]
+            return [*out, *_briefly([*moving, *others])]
+        out = [Line(self.headline, strong=True), *map(Line, self.sentences)]
+        if not moving:
+            return [*out, *_briefly(others)]
+        app = moving[0]
+        is_described = any(sentence.startswith(f"{INTERRUPTED}{app.subject} ") for sentence in self.sentences)
+        facts = (*([] if is_described or not app.note else [("now", app.note)]), *(fact for fact in app.facts if fact[0] in _IN_A_DOWNTIME))
+        if facts:
+            out += [Line(), _facts_table(app._replace(facts=facts))]
+        return [*out, Line(_ALL_DETAILS, prefix=" ")]
+
+    @property
+    def head(self) -> str:
+        """The first line: which journal this is, and of which time."""
+        parts = [self.plan or "not started", "K3s -> Talos"]
+        if self.now is not None:
+            parts.append(f"as of {words.moment(self.now, self.tz)}")
+        return "   ".join([*parts, self.state_folder])
+
+    def _phases(self, *, wide: bool) -> Table:
+        """The last closed phase, the open ones and the next one. The other closed and pending phases are only counted."""
+        shown = [one for one in self.phases if wide or one.state not in ("closed", "pending")]
+        closed = [one for one in self.phases if one.state == "closed"]
+        pending = [one for one in self.phases if one.state == "pending"]
+        rows = [(one.symbol, one.subject.split("/", 1)[1], one.state, one.note) for one in shown]
+        if not wide:
+            rows = [("✔", one.subject.split("/", 1)[1], one.state, "") for one in closed[-1:]] + rows
+            rows += [("○", one.subject.split("/", 1)[1], one.state, one.note) for one in pending[:1]]
+            left = {word: self.totals.get("phase", {}).get(word, 0) - 1 for word in ("closed", "pending")}
+            counted = [f"{number} more {word}" for word, number in left.items() if number > 0]
+            rows += [("", ", ".join(counted), "", "")] if counted else []
+        return Table((MARK_COLUMN, Column("PHASE"), Column("STATE"), Column("NOTE", folds=True, below=True)), tuple(rows))
+
+    def _others(self, *, wide: bool) -> Block:
+        """Subjects that are done are only counted, unless there is something to say about them."""
+        shown = [one for one in self.others if wide or one.symbol != "✔" or one.note]
+        rest = len(self.others) - len(shown)
+        counted = f"{rest}{' more' if shown else ''} {'task or node' if rest == 1 else 'tasks and nodes'} done"
+        if not shown:
+            return Line(counted, prefix="    ")
+        rows: list[tuple[str, ...] | Rule] = [(one.symbol, one.subject, one.state, one.note) for one in shown]
+        columns = (MARK_COLUMN, Column("SUBJECT"), Column("STATE"), Column("NOTE", folds=True, below=True))
+        return Table(columns, (*rows, Rule(f"   {counted}")) if rest else tuple(rows))
+
+    def _current_apps(self) -> list[SubjectStatus]:
+        """What is happening, the app that was completed last, and the next one."""
+        done = max((one for one in self.apps if one.symbol == "✔" and one.since), key=lambda one: str(words.utc(one.since)), default=None)
+        following = next((one for one in self.apps if one.symbol == "○"), None)
+        shown = [one for one in self.apps if one in (done, following) or one.symbol in "✖◐‖" or (one.note and one.symbol != "✔")]
+        return [one._replace(note="next") if one is following and not one.note else one for one in shown]
+
+    def _apps(self, shown: list[SubjectStatus], *, wide: bool) -> Table:
+        columns = COLUMNS + (WIDE_COLUMNS if wide else ())
+        used = [column for column in columns if wide or column.always or any(column.cell(one) for one in shown)]
+        used.sort(key=lambda column: column.title == "NOTE")  # the last column can be shown below its row
+        rows: list[tuple[str, ...] | Rule] = [tuple(column.cell(one) for column in used) for one in shown]
+        rest = self._not_shown(shown)
+        titled = tuple(Column(column.title, column.folds, below=column.title == "NOTE", marks=not column.title) for column in used)
+        return Table(titled, (*rows, Rule(f"   {rest}")) if rest else tuple(rows))
+
+    def _not_shown(self, shown: list[SubjectStatus]) -> str:
+        """The other apps by cluster: `27 more on K3s`."""
+        left = {cluster: sum(states.values()) - sum(one.routed == cluster for one in shown) for cluster, states in self.serving.items()}
+        places = {"K3s": "on K3s", "Talos": "on Talos"}
+        return ", ".join(f"{number} more {places.get(cluster, 'on an unknown cluster')}" for cluster, number in left.items() if number > 0)
+
+
+def _briefly(subjects: Sequence[SubjectStatus]) -> list[Block]:
+    """The first ones, those that need the operator before all others."""
+    shown = sorted(subjects, key=lambda one: one.symbol != "✖")[:_MOST_IN_A_DOWNTIME]
+    rows = tuple((one.symbol, one.subject, one.state, textwrap.shorten(one.note, 140, placeholder=" ...")) for one in shown)
+    table = Table((MARK_COLUMN, Column("SUBJECT"), Column("STATE"), Column("NOTE", folds=True, below=True)), rows)
+    more = f"{len(subjects) - len(shown)} more. " if len(subjects) > len(shown) else ""
+    last = Line(more + _ALL_DETAILS, prefix=" ")
+    return [Line(), table, last] if rows else [last]
+
+
+def _served_by(one: SubjectStatus) -> str:
+    served = "none" if one.serves == "nobody" else one.serves
+    return served if one.confirmed else f"{served} (not confirmed)"
+
+
+class StatusColumn(NamedTuple):
+    """A column of the table of apps. To add one, add a line to `COLUMNS`."""
+
+    title: str
+    cell: Any  # SubjectStatus → str
+    folds: bool = False
+    always: bool = True
+
+
+COLUMNS = (
+    StatusColumn("", lambda one: one.symbol),
+    StatusColumn("APP", lambda one: one.subject.split("/", 1)[1]),
+    StatusColumn("STATE", lambda one: one.state),
+    StatusColumn("SERVED BY", _served_by),
+    StatusColumn("DOWN", lambda one: one.down, always=False),
+    StatusColumn("BACK TO K3S", lambda one: one.back, folds=True, always=False),
+    StatusColumn("NOTE", lambda one: one.note, folds=True, always=False),
+)
+WIDE_COLUMNS = (
+    StatusColumn("METHOD", lambda one: one.method),
+    StatusColumn("PHASE", lambda one: one.phase),
+    StatusColumn("SINCE", lambda one: words.utc(one.since) or "-"),
+)
+
+
+def _fixes(lines: Sequence[str]) -> list[Block]:
+    if any(drawing_fixes.split(line)[0] for line in lines):
+        return [block for line in lines for block in drawing_fixes.blocks(line, "   ")]
+    return [Verbatim(tuple(f"    {line}" for line in lines))]  # a part of a file
+
+
+def _facts_table(one: SubjectStatus) -> Table:
+    """The facts about the data of an app, one in each row."""
+    return Table((Column(one.subject.split("/", 1)[1].upper()), Column("DETAILS", folds=True)), one.facts)
+
+
+def _document(one: SubjectStatus) -> dict[str, Any]:
+    return {
+        "subject": one.subject,
+        "state": one.state,
+        "status": one.word,
+        "serves": {"K3s": "source", "Talos": "target", "nobody": "none"}.get(one.serves),
+        "back": one.back,
+        "note": one.note,
+        "method": one.method,
+        "strategy": one.strategy,
+        "phase": one.phase,
+        "since": words.utc(one.since),
+        "soakUntil": words.utc(one.soak_until),
+        "downSince": words.utc(one.down_since),
+        "downSeconds": round(one.down_seconds, 3),
+        "downBudgetSeconds": one.budget,
+        "losslessRollbackEnded": {"at": words.utc(one.rollback_end.at), "why": one.rollback_end.why} if one.rollback_end else None,
+        "known": [{"about": topic, "said": text} for topic, text in one.facts],
+        "fix": list(one.fixes),
+    }

@@ -1,0 +1,336 @@
+"""Turns a snapshot of the journal into a Report. The same snapshot and time always give the same page."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from datetime import datetime, tzinfo
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.status import next_commands, report_rollback_end, serving
+from portkey_migrate.commands.report.status.report_rollback_end import RollbackEnd
+from portkey_migrate.commands.report.status.serving import OpenTransition
+from portkey_migrate.commands.report.status.status import INTERRUPTED, Report, SubjectStatus, waiting_apps
+from portkey_migrate.core import text_durations
+from portkey_migrate.core.model.effects import LOST_COMPUTER
+from portkey_migrate.core.model.tasks import FINISH_TASK, NOWHERE, method_text, waits_for_talos
+from portkey_migrate.core.text import listed
+from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN
+
+if TYPE_CHECKING:
+    from portkey_migrate.journal.guard_file import GuardRecord
+
+_GATES = {"operator": "ready for the next step", "soak": "soaking"}
+#: Effects that a check of an app's data confirms. They are the evidence of the first line.
+_OF_THE_DATA = ("backed-up:", "copies:", "one-writer:", "scheduled-backup:")
+_WORDS = {"✔": "done", "◐": "moving", "‖": "waiting", "✖": "needs you", "○": "not begun"}
+
+
+def nothing_begun(state_folder: str, plan: str = "", tz: tzinfo | None = None) -> Report:
+    """Before the first command there is no journal. This is not an error."""
+    return Report(
+        plan=plan, world="", state_folder=state_folder, now=None,
+        headline="No app has been moved.",
+        sentences=["There is no journal yet. The first `migrate advance` creates it."],
+        phases=[], apps=[], others=[], totals={}, serving={},
+        next=[*next_commands.AT_FIRST, next_commands.ELSEWHERE],
+        holder={}, clusters={}, subjects=0, tz=tz,
+    )  # fmt: skip
+
+
+def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None = None, only: str = "", guard: GuardRecord | None = None) -> Report:
+    """`now`: the current time. For the lab, the newest time in the journal. `only`: the subject that the next commands are for.
+
+    `guard`: what `migrate guard` has found.
+    """
+    moving = {move.transition.subject: OpenTransition(move.transition, move.rows) for move in snapshot.open}
+    known = {one.id: _MovesOfSubject(moving.get(one.id), _last(snapshot, one.id), snapshot.past.get(one.id)) for one in snapshot.subjects}
+    ends = report_rollback_end.ends(snapshot, guard)
+    statuses = [_subject_status(snapshot, subject, known[subject.id], now, tz, ends.get(subject.id)) for subject in snapshot.subjects]
+    serving_: dict[str, dict[str, int]] = {}
+    for serves, states in snapshot.serving.items():
+        for state, number in states.items():
+            of = serving_.setdefault(serving.CLUSTERS.get(serves, "unknown"), {})
+            of[state] = of.get(state, 0) + number
+    if snapshot.untrusted:  # its author could have written the commands
+        statuses = [one._replace(fixes=()) for one in statuses]
+    locked = bool(snapshot.held and snapshot.operator is not None)
+    if not only:  # nobody reads the same lines for each app of a whole cluster
+        statuses = [one._replace(facts=()) if one.waits_for_talos else one for one in statuses]
+    apps = [one for one in statuses if one.subject.startswith("app/")]
+    chosen = [one for one in statuses if one.subject == only] if only else statuses
+    moves = {id_: move for id_, move in moving.items() if id_ == only} if only else moving
+    found = {id_: guard.still_wrong(id_, known[id_].moves()) for id_ in known} if guard and guard.wrong and not snapshot.untrusted else {}
+    return Report(
+        plan=str(snapshot.plan.get("name", "")),
+        world=snapshot.world,
+        products=str(snapshot.plan.get("products", "")),
+        state_folder=state_folder,
+        now=now,
+        headline=_headline(apps, serving_, known, (now, tz), locked=locked),
+        sentences=_sentences(snapshot, moving, statuses, now, tz, locked=locked) + _found_by_guard(found, tz),
+        not_working=tuple(id_ for id_, findings in found.items() if DOWN in findings),
+        phases=[one for one in statuses if one.subject.startswith("phase/") and not (snapshot.finish and one.symbol == "○" and not only)],
+        apps=apps,
+        others=[one for one in statuses if not one.subject.startswith(("app/", "phase/")) and (one.symbol != "○" or one.subject == only)],
+        totals={kind: dict(states) for kind, states in snapshot.totals.items()},
+        serving=serving_,
+        next=next_commands.commands(chosen, moves, locked=locked, can_return=not snapshot.k3s_is_destroyed)
+        if not snapshot.untrusted
+        else list(next_commands.UNTRUSTED),
+        holder=_holder(snapshot.operator) if locked else {},
+        clusters={role: pin.uid for role, pin in snapshot.pins.items()},
+        subjects=snapshot.count,
+        tz=tz,
+        untrusted=snapshot.untrusted,
+    )
+
+
+def _found_by_guard(found: Mapping[str, Mapping[str, tuple[datetime, str]]], tz: tzinfo | None) -> list[str]:
+    """That an app was left down is in the journal, and is shown from there."""
+    findings = (finding for of_app in found.values() for kind, finding in of_app.items() if not kind.startswith(LEFT_DOWN))
+    return [f"{what} (found by `migrate guard`, {words.moment(at, tz)})." for at, what in findings]
+
+
+def newest(snapshot: Any) -> datetime | None:
+    """The newest time in the journal. It replaces the current time in the lab, which has its own clock."""
+    moves = [*snapshot.open, *snapshot.last.values()]
+    times = [time for move in moves for time in (move.transition.begun, move.transition.ended)]
+    times += [time for move in moves for row in move.rows for time in (row.sent_at, row.done_at)]
+    times += [subject.since for subject in snapshot.subjects] + [record.at for several in snapshot.refused.values() for record in several]
+    times += [past.check_records[-1].at for past in snapshot.past.values() if past.check_records]
+    return max((time for time in times if time is not None), default=None)
+
+
+def _last(snapshot: Any, subject: str) -> Any:
+    move = snapshot.last.get(subject)
+    return move.transition if move is not None else None
+
+
+class _MovesOfSubject(NamedTuple):
+    """The moves of one subject in the journal."""
+
+    moving: OpenTransition | None
+    last: Any
+    past: Any
+
+    def moves(self) -> Sequence[Any]:
+        """All moves if the history was loaded, else the latest ones."""
+        if self.past is not None:
+            return tuple(self.past.moves)
+        return [one for one in (self.last, self.moving.transition if self.moving else None) if one is not None]
+
+
+def _subject_status(snapshot: Any, subject: Any, known: _MovesOfSubject, now: datetime, tz: tzinfo | None, end: RollbackEnd | None) -> SubjectStatus:
+    moving, last, is_app = known.moving, known.last, subject.kind == "app"
+    since, seconds = serving.outage(known.moves(), now)
+    serves = "nobody" if since is not None else serving.CLUSTERS.get(subject.serves, "unknown") if is_app else ""
+    refused_by = [record for record in snapshot.refused.get(subject.id, ()) if not record.result.passes] if moving is None else []
+    symbol = "✖" if refused_by else _symbol(snapshot, subject, moving, last)
+    return SubjectStatus(
+        subject=subject.id,
+        state=subject.state,
+        symbol=symbol,
+        word=_WORDS[symbol],
+        serves=serves,
+        confirmed=not serving.switch_unconfirmed(moving),
+        down=_down(seconds, subject.outage, now_down=since is not None),
+        back=serving.rollback_note(snapshot, subject, serves, moving, end) if is_app else "",
+        note=_refused(refused_by, now, tz) if refused_by else _note(subject, moving, last, now, tz),
+        method=subject.method,
+        strategy=subject.strategy,
+        phase=subject.phase,
+        since=subject.since,
+        soak_until=subject.soak_until,
+        down_since=since,
+        down_seconds=seconds,
+        budget=subject.outage,
+        waits_for_talos=since is not None and moving is None and waits_for_talos(subject.state, subject.strategy),
+        facts=_facts(snapshot, subject, known, serves, now, tz, end) if known.past is not None else (),
+        fixes=tuple(line for record in refused_by for line in record.result.fix.split("\n") if line),
+        prepared=snapshot.means(subject, "prepared"),
+        soaks=subject.gate == "soak" and subject.soak_until is not None and subject.soak_until > now,
+        refused=bool(refused_by) or (moving is None and last is not None and last.outcome == "blocked"),
+        routed=serving.CLUSTERS.get(subject.serves, "unknown") if is_app else "",
+        rollback_end=end,
+        first=next(iter(snapshot.plan.get("kinds", {}).get(subject.kind, {}).get("first", ())), ""),
+    )
+
+
+def _facts(
+    snapshot: Any, subject: Any, known: _MovesOfSubject, serves: str, now: datetime, tz: tzinfo | None, end: RollbackEnd | None
+) -> tuple[tuple[str, str], ...]:
+    """Imported only when needed, because `status` has to answer fast."""
+    from portkey_migrate.commands.report.status import app_facts
+
+    return app_facts.collect(snapshot, subject, known.moving, serves, now, tz, end)
+
+
+def _symbol(snapshot: Any, subject: Any, moving: OpenTransition | None, last: Any) -> str:
+    if moving is not None:
+        return "✖" if moving.transition.outcome == "parked" else "◐"
+    if last is not None and last.outcome in ("rolled-back", "blocked"):
+        return "✖"
+    if snapshot.means(subject, "done"):
+        return "✔"
+    if snapshot.means(subject, "first"):
+        return "○"
+    return "‖" if subject.gate else "◐"
+
+
+def _down(seconds: float, budget: float, *, now_down: bool) -> str:
+    if not seconds and not now_down:
+        return ""
+    return f"{'' if now_down else 'was '}{words.outage(seconds, budget)}"
+
+
+def _note(subject: Any, moving: OpenTransition | None, last: Any, now: datetime, tz: tzinfo | None) -> str:
+    if moving is not None:
+        transition = moving.transition
+        number, name = moving.position
+        transition_text = f"{transition.leaves} -> {transition.reaches}" + (" (rollback)" if transition.direction == "back" else "")
+        position = f"{transition_text}, step {number} of {len(moving.rows)}, {name}"
+        return f"stopped: {transition.error}; {position}" if transition.outcome == "parked" else position
+    if last is not None and last.outcome in ("rolled-back", "blocked") and last.ended is not None:
+        verb = "rolled back" if last.outcome == "rolled-back" else "refused"
+        why = last.why or last.error
+        return f"{verb} {words.clock(last.ended, now, tz)}" + (f": {why}" if why else "")
+    if subject.soak_until is not None and subject.gate == "soak":
+        over = subject.soak_until <= now
+        return "soak finished" if over else f"soaks until {words.clock(subject.soak_until, now, tz)}"
+    if subject.gate == "expires" and subject.since is not None:
+        return f"{text_durations.age((now - subject.since).total_seconds())} old"
+    back = last is not None and last.direction == "back" and last.ended is not None
+    if back and last.by_itself:
+        return f"rolled back automatically {words.clock(last.ended, now, tz)}: {last.why}"
+    parts = [_GATES.get(subject.gate, str(subject.gate))]
+    parts += [f"rolled back {words.clock(last.ended, now, tz)}" + (f": {last.why}" if last.why else "")] if back else []
+    return "; ".join(part for part in parts if part)
+
+
+def _refused(refused_by: Sequence[Any], now: datetime, tz: tzinfo | None) -> str:
+    first = refused_by[0]
+    more = f" and {len(refused_by) - 1} more" if len(refused_by) > 1 else ""
+    return f"refused {words.clock(first.at, now, tz)} by {first.check}{more}: {first.result.message}"
+
+
+def _headline(
+    apps: Sequence[SubjectStatus],
+    totals: Mapping[str, Mapping[str, int]],
+    known: Mapping[str, _MovesOfSubject],
+    when: tuple[datetime, tzinfo | None],
+    *,
+    locked: bool,
+) -> str:
+    """What is down or needs the operator, then what moves, how many apps each cluster serves, and the last check of data."""
+    down = sum(one.serves == "nobody" and one.down_since is not None for one in apps)
+    routed = {side: sum(totals.get(side, {}).values()) for side in ("K3s", "Talos")}
+    for one in apps:  # an app that is down counts for no cluster, although its route may still lead to one
+        if one.down_since is not None and one.routed in routed:
+            routed[one.routed] -= 1
+    counts = ", ".join(f"{number} on {side}" for side, number in routed.items() if number)
+    waiting = [one for one in apps if one.waits_for_talos]
+    first = {one.subject: _first(one, known[one.subject], *when, locked=locked) for one in apps if one not in waiting}
+    others = [one.subject for one in apps if known[one.subject].moving is not None and not first.get(one.subject)]
+    is_asked = bool(others) and all(_is_at_a_question(known[id_].moving) for id_ in others)
+    label = "Unfinished move" if not locked else "Waiting for an answer" if is_asked else "Moving now"
+    moving = f"{label}: {listed(others)}." if others else ""
+    if not others and all(one.moving is None for one in known.values()) and not down:
+        moving = "No app is moving."
+    if waiting:
+        moving = f"{waiting_apps(waiting, *when)}, and will be until all machines run Talos. {moving}".strip()
+    return " ".join(part for part in (*first.values(), moving, f"Apps: {counts}." if counts else "", _last_check(known, *when)) if part)
+
+
+def _last_check(known: Mapping[str, _MovesOfSubject], now: datetime, tz: tzinfo | None) -> str:
+    pasts = [one.past for one in known.values() if one.past is not None]
+    rows = [row for past in pasts for row in past.rows if serving.effect(row).startswith(_OF_THE_DATA) and not serving.is_restored(row)]
+    times = [row.done_at for row in rows if row.done_at is not None]
+    times += [
+        record.at for past in pasts for record in past.check_records if serving.effect(record).startswith(_OF_THE_DATA) and record.result.passes
+    ]
+    return f"Last data check: {words.clock(max(times), now, tz)}." if times else ""
+
+
+def _first(one: SubjectStatus, known: _MovesOfSubject, now: datetime, tz: tzinfo | None, *, locked: bool) -> str:
+    """The sentence about an app that is down, that needs the operator, or that was rolled back automatically."""
+    moving = known.moving
+    parked = moving is not None and moving.transition.outcome == "parked"
+    if one.serves == "nobody":
+        from portkey_migrate.commands.report.status import app_facts, report_active_writer
+
+        down = words.down_since(one.down_since, now, tz, one.down_seconds, one.budget) if one.down_since else "is down"
+        then = "The move has stopped and needs you." if parked else _running(moving) if locked else "The move is not finished."
+        return f"{one.subject} {down}: {report_active_writer.describe(moving, node=app_facts.source_node(known.past), past=known.past)}. {then}"
+    if parked:
+        return f"The move of {one.subject} has stopped and needs you. It is unknown whether users can reach the app."
+    if moving is None and known.last is not None and known.last.by_itself and known.past is not None:
+        from portkey_migrate.commands.report import report_failure_summary
+
+        down = report_failure_summary.ended_downtime(known.moves(), known.last, one.budget)
+        return f"{report_failure_summary.rolled_back(one.subject, known.past.rows, known.last, now, tz)}{down}"
+    return ""
+
+
+def _is_at_a_question(moving: OpenTransition | None) -> bool:
+    return moving is not None and moving.position[1].partition("#")[0] in ("confirm", "question")
+
+
+def _running(moving: OpenTransition | None) -> str:
+    return "The move waits for an answer." if _is_at_a_question(moving) else "The move is running."
+
+
+def _sentences(
+    snapshot: Any, moving: Mapping[str, OpenTransition], statuses: Sequence[SubjectStatus], now: datetime, tz: tzinfo | None, *, locked: bool
+) -> list[str]:
+    out = words.unverified(snapshot.pins.values())
+    if locked:
+        lock = snapshot.operator
+        doing = f": {lock.doing}" if lock.doing else ""
+        out.append(f"A command by {lock.who}@{lock.host} (pid {lock.pid}) has been running since {words.clock(lock.since, now, tz)}{doing}.")
+    else:
+        out += [_interrupted(snapshot, one, now, tz) for one in moving.values() if one.transition.outcome != "parked"]
+    changed = (subject for subject in snapshot.subjects if subject.id in snapshot.replaced)
+    out += [words.changed_method(subject.id, snapshot.replaced[subject.id], method_text(subject.method, subject.strategy)) for subject in changed]
+    removed = (one for one in snapshot.subjects if one.position < 0 and one.id in snapshot.recorded and one.id != FINISH_TASK)
+    out += [words.not_planned(one.id) for one in removed if not snapshot.means(one, "done")]
+    out += _end_of_k3s(snapshot)
+    needs = [one.subject for one in statuses if one.word == "needs you" and one.subject in moving and not one.subject.startswith("app/")]
+    if needs:
+        out.append(f"{listed(needs)} {'needs' if len(needs) == 1 else 'need'} you.")
+    return out
+
+
+def _interrupted(snapshot: Any, one: OpenTransition, now: datetime, tz: tzinfo | None) -> str:
+    """Where a command ended that did not finish its move: who ran it, how far it came, and what is unknown."""
+    transition = one.transition
+    number, name = one.position
+    last = snapshot.operator
+    who = transition.who or (last.who if last is not None else "unknown operator")
+    who = f"{who}@{last.host}" if last is not None and last.who == who else who
+    open_ = one.unconfirmed_row
+    number = number if open_ is None else one.rows.index(open_) + 1  # the rows of a batch are sent together
+    start = f"{INTERRUPTED}{transition.subject} {transition.leaves} -> {transition.reaches} by {who}, step {number} of {len(one.rows)}"
+    if open_ is None or open_.sent_at is None:
+        return f"{start} ({name}) not started. Run the same command to continue."
+    result = "accepted, result not confirmed yet" if open_.reply == "ok" else "no reply"
+    sent = f"{'before ' if open_.sent_under == LOST_COMPUTER else ''}{words.clock(open_.sent_at, now, tz)}"
+    return f"{start} ({open_.name}) sent {sent}, {result}. The next command checks the result before it repeats the step."
+
+
+def _holder(lock: Any) -> dict[str, Any]:
+    return {"who": lock.who, "host": lock.host, "pid": lock.pid, "since": words.utc(lock.since), "doing": lock.doing}
+
+
+def _end_of_k3s(snapshot: Any) -> list[str]:
+    """After the end of K3s: how an app can still be rolled back."""
+    if snapshot.finish:
+        forgotten = [one.name for one in snapshot.subjects if one.serves == NOWHERE]
+        ended = f"The migration is {'finished' if snapshot.finish == 'done' else 'being finished'}: nothing can be rolled back to K3s."
+        return [ended, *([f"Forgotten: {listed(forgotten)}."] if forgotten else [])]
+    last = report_rollback_end.last_machine(snapshot)
+    if last is None:
+        return []
+    if report_rollback_end.k3s_is_destroyed(snapshot):
+        return ["K3s has ended and its disks are destroyed: nothing can be rolled back to K3s."]
+    return [f"K3s has ended. To roll an app back, first start K3s again: `migrate rollback {words.arguments(last.id)}`."]

@@ -1,0 +1,1 @@
+"""What the team and the users of the apps are told."""

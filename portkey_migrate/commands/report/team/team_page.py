@@ -1,0 +1,262 @@
+"""`migrate report` and `migrate serve`: the migration on one page, for users, then for the team, then for the operator.
+
+It contains what the journal has recorded and what the plan says. What neither knows is shown as unknown.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from datetime import datetime, tzinfo
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, Table
+from portkey_migrate.commands.report.plan import PlanOverview
+from portkey_migrate.commands.report.status import status_page
+from portkey_migrate.commands.report.status.status import Report, SubjectStatus
+from portkey_migrate.commands.report.team import report_timeline, user_notices
+from portkey_migrate.commands.report.team.report_timeline import Timeline
+from portkey_migrate.commands.report.team.user_notices import UserNotices
+from portkey_migrate.core.plan import rules
+from portkey_migrate.moves.kinds_init import lifecycle
+
+if TYPE_CHECKING:
+    from portkey_migrate.core.model import Plan
+    from portkey_migrate.journal.guard_file import GuardRecord
+    from portkey_migrate.journal.read import Snapshot
+
+#: The clusters in the order of the map.
+CLUSTERS = ("K3s", "Talos", "nobody", "unknown")
+#: The order of the apps: those that need attention first.
+_SYMBOLS = "✖◐‖✔"
+NO_NOTICE = "The plan does not say what users notice."
+_NO_PLAN = "Unknown, because the plan cannot be read."
+
+
+class PhaseProgress(NamedTuple):
+    status: SubjectStatus
+    goal: str
+    reached: int
+    items: int  # 0: unknown, because the plan cannot be read
+
+
+class TeamPage(NamedTuple):
+    """The migration at one moment."""
+
+    report: Report  # what `migrate status` shows
+    users: UserNotices
+    apps: tuple[SubjectStatus, ...]  # with those of the plan that the journal does not have yet
+    phases: tuple[PhaseProgress, ...]
+    nodes: tuple[SubjectStatus, ...]
+    serving: Mapping[str, tuple[str, ...]]  # cluster → apps
+    timeline: Timeline | None
+    rollback: tuple[str, ...]  # how long apps can be rolled back
+    accepted: Sequence[Any]  # plan.rules.PlanWarning
+    open_warnings: int | None  # None: the plan cannot be read
+    plan_error: str
+    now: datetime
+    tz: tzinfo | None
+
+    @property
+    def begun(self) -> list[SubjectStatus]:
+        """The apps that were begun. Those that need attention come first."""
+        begun = [app for app in self.apps if app.symbol in _SYMBOLS]
+        return sorted(begun, key=lambda app: _SYMBOLS.index(app.symbol))
+
+    @property
+    def finished(self) -> frozenset[str]:
+        """What a phone shows only on request: closed phases, and the apps and nodes that are done."""
+        return frozenset(status.subject for status in (*self.apps, *self.nodes, *(phase.status for phase in self.phases)) if status.symbol == "✔")
+
+    def names(self) -> list[str]:
+        return self.report.names()
+
+    def document(self) -> dict[str, Any]:
+        return {
+            **self.report.document(),
+            "users": self.users.document(),
+            "rollback": list(self.rollback),
+            "acceptedWarnings": [
+                {"rule": warning.rule, "phase": warning.phase, "message": warning.message, "reason": warning.reason} for warning in self.accepted
+            ],
+        }
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        blocks = self.report.blocks(wide=wide)
+        headline = next(n for n, block in enumerate(blocks) if isinstance(block, Line) and block.strong)  # after the warnings about the journal
+        return [*blocks[:headline], *self._for_users(), *blocks[headline:], *self._for_the_team()]
+
+    def _for_users(self) -> list[Block]:
+        out: list[Block] = [Line(f"{self.users.headline}.", strong=True), *(Line(sentence) for sentence in self.users.sentences)]
+        for down in self.users.down:
+            until = f"expected back by {self.clock(down.until)}" if down.until else f"end unknown. {down.why_unknown}"
+            out.append(
+                Line(f"{down.app}: down since {self.clock(down.since)}, {until}{'' if until.endswith('.') else '.'} {down.notice or self.no_notice}")
+            )
+        out += [Line(sentence) for sentence in self.past]
+        rows = tuple((move.app, self.when(move), move.notice or self.no_notice) for move in self.users.next)
+        return (
+            [*out, Line(), Table((Column("MOVES NEXT"), Column("WHEN"), Column("WHAT USERS NOTICE", folds=True, below=True)), rows), Line()]
+            if rows
+            else out
+        )
+
+    def _for_the_team(self) -> list[Block]:
+        out: list[Block] = [Line(), *(Line(sentence) for sentence in self.rollback)]
+        if self.plan_error:
+            out.append(Line(self.plan_error))
+        return [*out, *(Line(f"Accepted warning {warning.rule} ({warning.reason}): {warning.message}") for warning in self.accepted)]
+
+    @property
+    def past(self) -> list[str]:
+        """For users who noticed an outage and look at the page afterwards."""
+        out = []
+        for outage in self.users.past:
+            since, until = self.clock(outage.since), self.clock(outage.until)
+            out.append(f"{outage.app} was down {f'from {since} to {until}' if since != until else f'at {since}, for less than a minute'}.")
+        return [*out, *(f"The move of {app} was undone and will be tried again." for app in self.users.undone)]
+
+    @property
+    def no_notice(self) -> str:
+        """What stands for a missing text about what users notice."""
+        return _NO_PLAN if self.plan_error else NO_NOTICE
+
+    @property
+    def lab(self) -> str:
+        return words.world(self.report.world)
+
+    def date(self) -> str:
+        return self.now.astimezone(self.tz).strftime("%a %-d %b %Y, %H:%M")
+
+    @property
+    def zone(self) -> str:
+        """The time zone of the page, because the reader can be in another one."""
+        return str(self.tz or self.now.astimezone().tzname())
+
+    def clock(self, at: datetime) -> str:
+        return user_notices.clock(at, self.now, self.tz)
+
+    def when(self, move: user_notices.ComingMove) -> str:
+        return user_notices.when(move, self.now, self.tz)
+
+
+def build(
+    snapshot: Snapshot | None,
+    plan: Plan | None,
+    *,
+    now: datetime,
+    state_folder: str,
+    tz: tzinfo | None,
+    plan_error: str = "",
+    guard: GuardRecord | None = None,
+) -> TeamPage:
+    """`snapshot`: with all subjects, their past and all moves. `plan_error`: why there is no plan. `guard`: what `migrate guard` has found."""
+    if snapshot is None:
+        report, moves, parked = status_page.nothing_begun(state_folder, plan.name if plan else "", tz), {}, frozenset[str]()
+    else:
+        report = status_page.build(snapshot, state_folder=state_folder, now=now, tz=tz, guard=guard)
+        moves = _by_subject(snapshot.moves)
+        parked = frozenset(move.transition.subject for move in snapshot.open if move.transition.outcome == "parked")
+    has_ended = snapshot is not None and bool(snapshot.finish)
+    nodes = [node for node in report.others if node.subject.startswith("node/")]
+    known = report  # with the subjects of the plan
+    if plan is not None:
+        known = report._replace(apps=_with_planned(report.apps, plan, "app"), phases=_with_planned(report.phases, plan, "phase"))
+        nodes = _with_planned(nodes, plan, "node")
+    last = _last_k3s_node(plan, nodes) if plan is not None else None
+    if last is not None and last.symbol != "○" and not (has_ended or _k3s_is_destroyed(known)):
+        back = f"after {_name(last)} was rolled back"
+        known = known._replace(apps=[app._replace(back=back) if app.serves == "Talos" else app for app in known.apps])
+    found = rules.warnings(plan) if plan is not None else []
+    return TeamPage(
+        report=report,
+        users=user_notices.build(known, plan, moves, parked, now),
+        apps=tuple(known.apps),
+        phases=tuple(_phases(known, plan, snapshot)),
+        nodes=tuple(nodes),
+        serving={cluster: names for cluster in CLUSTERS if (names := tuple(_name(app) for app in known.apps if app.serves == cluster))},
+        timeline=report_timeline.build(_by_phase(known.phases, [*nodes, *known.apps]), moves, now, tz),
+        rollback=(*_rollback(known, last, plan, has_ended=has_ended), *_data_loss(known, now, tz)),
+        accepted=[warning for warning in found if warning.reason],
+        open_warnings=sum(not warning.reason for warning in found) if plan is not None else None,
+        plan_error=plan_error,
+        now=now,
+        tz=tz,
+    )
+
+
+def _name(status: SubjectStatus) -> str:
+    return status.subject.partition("/")[2]
+
+
+def _by_subject(moves: Sequence[Any]) -> dict[str, list[Any]]:
+    out: dict[str, list[Any]] = {}
+    for move in moves:
+        out.setdefault(move.subject, []).append(move)
+    return out
+
+
+def _with_planned(known: Sequence[SubjectStatus], plan: Plan, kind: str) -> list[SubjectStatus]:
+    """Adds the subjects of the plan that the journal does not have yet, in the order of the plan."""
+    by_id = {status.subject: status for status in known}
+    planned = [subject for subject in plan.subjects() if subject.startswith(f"{kind}/")]
+    added = {id_: _not_begun(id_, plan) for id_ in planned if id_ not in by_id}
+    return [by_id.get(id_) or added[id_] for id_ in planned] + [status for status in known if status.subject not in planned]
+
+
+def _not_begun(id_: str, plan: Plan) -> SubjectStatus:
+    kind, method = id_.partition("/")[0], plan.method_of(id_)
+    serves = "K3s" if kind == "app" else ""
+    return SubjectStatus(id_, lifecycle(kind, method).first, "○", "not begun", serves, method=method, phase=plan.phase_of(id_), routed=serves)
+
+
+def _by_phase(phases: Sequence[SubjectStatus], subjects: Sequence[SubjectStatus]) -> list[SubjectStatus]:
+    """Each phase, followed by its subjects."""
+    grouped = [status for phase in phases for status in (phase, *(subject for subject in subjects if subject.phase == _name(phase)))]
+    return grouped + [subject for subject in subjects if subject not in grouped]
+
+
+def _phases(report: Report, plan: Plan | None, snapshot: Snapshot | None) -> list[PhaseProgress]:
+    recorded = {phase["name"]: phase["goal"] for phase in (snapshot.plan.get("phases", ()) if snapshot is not None else ())}
+    if plan is None:
+        return [PhaseProgress(phase, recorded.get(_name(phase), ""), 0, 0) for phase in report.phases]
+    states = {record.id: record.state for record in snapshot.subjects} if snapshot is not None else {}
+    overview = PlanOverview.of(plan, states, recorded=snapshot.recorded if snapshot is not None else {})
+    goals = {name: goal for name, goal, _ in overview.goals}
+    out = []
+    for phase in report.phases:
+        items = [item for item in overview.items if item.phase == _name(phase)]
+        out.append(PhaseProgress(phase, goals.get(_name(phase), ""), sum(item.reached for item in items), len(items)))
+    return out
+
+
+def _rollback(report: Report, last: SubjectStatus | None, plan: Plan | None, *, has_ended: bool) -> list[str]:
+    """Until when apps can be rolled back. They need a machine that runs K3s, so the last one that leaves it is the limit."""
+    if has_ended:
+        return ["No app can be rolled back, because `migrate finish` has ended the migration."]
+    if all(app.serves != "Talos" for app in report.apps):
+        return ["No app runs on Talos yet."]
+    if _k3s_is_destroyed(report):
+        return ["No app can be rolled back, because the disks of K3s are destroyed."]
+    if last is None:
+        why = "the plan does not name every machine of K3s" if plan is not None else "the plan cannot be read"
+        return [f"It is unknown until when apps can be rolled back, because {why}."]
+    if last.symbol != "○":
+        return [f"No app can be rolled back now, because {_name(last)} was the last node of K3s. Roll back {_name(last)} first."]
+    return [f"Apps can be rolled back until {_name(last)}, the last node of K3s, is converted in phase {last.phase}. No date is set."]
+
+
+def _k3s_is_destroyed(report: Report) -> bool:
+    return any(app.rollback_end is not None and app.rollback_end.is_final for app in report.apps)
+
+
+def _data_loss(report: Report, now: datetime, tz: tzinfo | None) -> list[str]:
+    """The apps that can be rolled back, but not without risk."""
+    return [f"{app.rollback_end.sentence(now, tz)}." for app in report.apps if app.rollback_end is not None and not app.rollback_end.needs]
+
+
+def _last_k3s_node(plan: Plan, nodes: Sequence[SubjectStatus]) -> SubjectStatus | None:
+    """None: the phases do not convert every machine of K3s."""
+    converted = {f"node/{name}" for name, node in plan.nodes.items() if node.new is None}
+    moved = [item.subject for phase in plan.phases for row in phase.items for item in row if item.subject in converted]
+    return next(node for node in nodes if node.subject == moved[-1]) if moved and set(moved) == converted else None

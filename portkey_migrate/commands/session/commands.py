@@ -1,0 +1,303 @@
+"""Runs the commands that the plan defines. Their output is shown, and kept in `state/runs/` without secrets.
+
+Each command inherits a lock of its task. If `migrate` is killed, the lock shows that the command is still running, so it is not started again.
+Downloaded charts are kept in `state/charts/`. A command that installs one of them gets that file in place of the repository.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import re
+import tempfile
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, NamedTuple, TextIO
+
+from portkey_migrate.apps.platform.steps_chart import CHART
+from portkey_migrate.core.errors import Blocked, Interrupted, NoReply, NoTarget, SendRefused, UnknownName, Usage
+from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.core.model.tasks import PLACEHOLDER
+from portkey_migrate.core.plan import secrets
+from portkey_migrate.core.ports import TIMED_OUT, Attended, Ports
+from portkey_migrate.core.text import shell_line, shell_word, visible
+from portkey_migrate.journal import state_files
+from portkey_migrate.moves.engine.engine_events import EventHandler
+from portkey_migrate.systems import helm
+from portkey_migrate.systems.kube.kube_masking import masked_text
+from portkey_migrate.systems.settings import KubeContext, Settings
+
+_DONE_TIMEOUT = 60.0  # seconds for the command in `done`
+_DOWNLOAD_ATTEMPTS, _DOWNLOAD_PAUSE = 3, 2.0  # seconds between them
+_LAST_LINES = 12  # shown after a failure
+_LONGEST = 5000  # characters of a line; the search for secrets takes too long in longer ones
+#: A line of the recap, which has one for each machine (facts/ansible#a-playbook-without-hosts).
+_HOST_IN_RECAP = re.compile(r"\S+\s+: ok=\d+\s")
+_COLOUR = re.compile(r"\x1b\[[0-9;]*m")
+#: Helm refuses a release whose last installation was killed (facts/platform-components#helm).
+_RELEASE_IS_PENDING = "another operation (install/upgrade/rollback) is in progress"
+#: Commands that describe what has to exist, so that a second run changes nothing else.
+_REPEATABLE = (("kubectl", "apply"), ("helm", "upgrade"))
+#: What they report if a connection fails (facts/platform-components#connections-that-fail).
+_CONNECTION_FAILED = re.compile(
+    r"connection (to the server \S+ was )?refused|connection reset|no route to host|i/o timeout|TLS handshake timeout|deadline exceeded|EOF$"
+    r"|failed calling webhook"
+)
+
+
+class CommandFailed(SendRefused):
+    """A command has failed. It may have done a part."""
+
+    def __init__(self, status: int, message: str, *, connection_failed: bool) -> None:
+        super().__init__(status, "", message)
+        self.args = (message,)
+        self.connection_failed = connection_failed
+
+
+class _Run(NamedTuple):
+    """What the commands of one attempt share."""
+
+    task: str
+    ends: float  # the time at which the current command is stopped
+    lock: int
+    log: TextIO
+    path: Path  # of the log
+
+
+@dataclass
+class Commands:
+    """Implements `ports.System`. Each object is a task of the plan."""
+
+    ports: Ports
+    settings: Settings
+    plan_folder: Path
+    state: Path
+    contexts: Callable[[], Mapping[str, KubeContext]]  # of the clusters that exist
+    say: EventHandler = lambda _: None
+    stopping: Callable[[], bool] = lambda: False
+    _secrets: tuple[str, ...] | None = field(default=None, repr=False)
+
+    def read(self, ref: Ref) -> Observation:
+        """Raises `Blocked` while a process of an earlier run is alive."""
+        with self._lock(ref.name):
+            return Observation(None)
+
+    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
+        raise UnknownName(f"there is no list of {kind}")
+
+    def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
+        """Nothing reports a change: the caller polls."""
+
+    def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
+        return [self._filled(words) for words in change.sent_only.get("run", ())]
+
+    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
+        """Runs a command that changes nothing (task, words).
+
+        `exit` returns its exit status and its last line. `release`, for a `helm history`, also the status of the release; "": there is none.
+        """
+        if question not in ("exit", "release"):
+            raise UnknownName(f"unknown question for commands: {question!r}")
+        lines: deque[str] = deque(maxlen=_LAST_LINES)
+        attended = self._attended(lambda line: lines.append(line) if line.strip() else None)
+        ran = self.ports.run(self._filled(values["words"]), _DONE_TIMEOUT, "", attended)
+        self._raise_if_stopped(ran.code, values["task"])
+        ended = {"code": ran.code, "last-line": self._masked(lines[-1] if lines else ran.stderr.strip())}
+        return ended if question == "exit" else {**ended, "status": helm.status_in_history(lines)}
+
+    def send(self, change: Change, seen: Observation, token: str) -> str:
+        """Runs the commands in order. `timeout` is for all of them together.
+
+        Raises `NoReply` if only a connection has failed and all commands can be repeated, and `CommandFailed` after any other failure.
+        """
+        task, ends = change.ref.name, self.ports.clock.monotonic() + float(change.sent_only["timeout"])
+        with self._lock(task) as lock, self._log(task) as (log, path):
+            run = _Run(task, ends, lock, log, path)
+            if change.ref.kind == CHART:
+                self._download_and_render(run, change.sent_only["chart"], change.sent_only["kubernetes"])
+                return ""
+            commands = change.sent_only["run"]
+            for words in commands:
+                try:
+                    self._run(run, self._with_downloaded_chart(words))
+                except CommandFailed as error:
+                    if error.connection_failed and all(map(_is_repeatable, commands)):
+                        raise NoReply(error.message) from None
+                    raise
+        return ""
+
+    # ---- charts ----
+
+    def _download_and_render(self, run: _Run, command: Sequence[str], kubernetes: str) -> None:
+        """Helm keeps the dependencies of the operator's own chart in its folder, and the installation finds them there."""
+        (installation,) = helm.installations([command])
+        state_files.make_folder(self._charts)
+        archive = self._charts / installation.archive
+        with tempfile.TemporaryDirectory(dir=self._charts) as scratch:
+            if installation.has_repository and not state_files.is_there(archive):
+                self._download(run, installation.pull(scratch))
+                for file in Path(scratch).glob("*.tgz"):
+                    state_files.replace(archive, file.read_bytes())
+        self._download(run, installation.template(str(archive) if installation.has_repository else installation.chart, kubernetes))
+
+    def _download(self, run: _Run, words: Sequence[str]) -> None:
+        """Tries again after a failed connection. Rendered objects can contain secrets, so they go neither to the screen nor to the log."""
+        for attempts_left in reversed(range(_DOWNLOAD_ATTEMPTS)):
+            try:
+                return self._run(run, words, until="---")
+            except CommandFailed as error:
+                if not (error.connection_failed and attempts_left):
+                    raise
+                self.ports.clock.sleep(_DOWNLOAD_PAUSE)
+        return None
+
+    def _with_downloaded_chart(self, command: Sequence[str]) -> Sequence[str]:
+        installation = helm.installation(command)
+        if installation is None or not installation.has_repository or not state_files.is_there(self._charts / installation.archive):
+            return command
+        return installation.from_archive(str(self._charts / installation.archive))
+
+    # ---- one command ----
+
+    def _run(self, run: _Run, words: Sequence[str], until: str = "") -> None:
+        """`until`: the line from which on the output is dropped."""
+        task, ends, lock, log, path = run
+        clock, program = self.ports.clock, os.path.basename(words[0])  # noqa: PTH119 (a word of a command, not a path of ours)
+        began, last, hosts, dropping = clock.monotonic(), deque[str](maxlen=_LAST_LINES), False, False
+        unmasked = deque[str](maxlen=_LAST_LINES)  # the same lines as in `last`, for decisions only
+
+        def output(line: str) -> None:
+            nonlocal hosts, dropping
+            dropping = dropping or bool(until and line == until)
+            if line and dropping:
+                return
+            if line:
+                hosts = hosts or bool(_HOST_IN_RECAP.match(line))
+                unmasked.append(_COLOUR.sub("", line))
+                last.append(self._masked(line))
+                log.write(f"{last[-1]}\n")
+            why, passed = last[-1] if last else "no output yet", clock.monotonic() - began
+            self.say({"event": "wait", "subject": f"task/{task}", "name": f"run:{task}", "why": why, "for": passed, "waits_for": program})
+
+        log.write(f"$ {self._masked(shell_line(self._filled(words)))}\n")
+        left = max(ends - began, 0.0)
+        ran = self.ports.run(self._filled(words), left, "", self._attended(output, lock))
+        took = clock.monotonic() - began
+        log.write(f"{clock.now():%Y-%m-%d %H:%M:%S} UTC: exit status {ran.code} after {took:.0f} s\n")
+        self._raise_if_stopped(ran.code, task)
+        problem = ""
+        if ran.code == TIMED_OUT:
+            problem = f"{program} was stopped after {took:.0f} s, the limit in the plan"
+        elif ran.code:
+            problem = f"{program} has failed with exit status {ran.code}"
+        elif not hosts and any(word.endswith("ansible-playbook") for word in words):
+            problem = f"{program} matched no machine"
+        if problem:
+            lines = list(last) or [self._masked(line) for line in ran.stderr.splitlines()[-_LAST_LINES:]]
+            self.say({"event": "output", "subject": f"task/{task}", "name": f"run:{task}", "lines": lines, "file": str(path)})
+            reported = list(unmasked) or ran.stderr.splitlines()[-_LAST_LINES:]
+            if any(_RELEASE_IS_PENDING in line for line in reported):
+                problem += ", because an earlier installation was interrupted. If none is running, remove the release with `helm uninstall`"
+            connection_failed = any(_CONNECTION_FAILED.search(line) for line in reported)
+            raise CommandFailed(ran.code, f"{problem}{f': {_reason(lines)}' if lines else ''}", connection_failed=connection_failed)
+
+    def _raise_if_stopped(self, code: int, task: str) -> None:
+        if code and self.stopping():
+            safe = "Nobody knows how far its command came. The next command checks whether the task is done."
+            raise Interrupted(f"run:{task} was interrupted", safe=safe)
+
+    def _attended(self, output: Callable[[str], None], lock: int | None = None) -> Attended:
+        return Attended(
+            # Ansible's other output formats have no recap that we could read.
+            {"KUBECONFIG": self.settings.shared_kubeconfig(self.contexts()), "ANSIBLE_STDOUT_CALLBACK": "default", "ANSIBLE_NOCOLOR": "1"},
+            self.settings.repo or "/", output, self.stopping, lock,
+        )  # fmt: skip
+
+    def _filled(self, words: Sequence[str]) -> Sequence[str]:
+        """The words with the values of their placeholders."""
+        return [PLACEHOLDER.sub(lambda found: self._value(found[1]), word) for word in words]
+
+    def _value(self, name: str) -> str:
+        if name == "plan":
+            return str(self.plan_folder)
+        if name != "repo":
+            contexts = self.contexts()
+            if name not in contexts:
+                raise NoTarget("a command of the plan needs Talos, and no context is set for it", hint="migrate preflight --target-context NAME")
+            return contexts[name].name
+        if not self.settings.repo:
+            edit = f"$EDITOR {shell_word(self.settings.path)}"
+            raise Usage(
+                "a command needs your Git checkout, and the setting `repo` is missing", why=f"add to {self.settings.path}: repo: /PATH", hint=edit
+            )
+        return self.settings.repo
+
+    def _masked(self, text: str) -> str:
+        """The text without secrets, colours and control characters."""
+        if len(text) > _LONGEST:
+            return f"(a line of {len(text)} characters)"
+        text = visible(_COLOUR.sub("", text).expandtabs())
+        if self._secrets is None:
+            self._secrets = self.settings.secret_values(self.ports.run, self.contexts())
+        for secret in self._secrets:
+            text = text.replace(secret, secrets.HIDDEN)
+        return secrets.hide(masked_text(text, ()))
+
+    # ---- files ----
+
+    @property
+    def _charts(self) -> Path:
+        return self.state / "charts"
+
+    @property
+    def _runs(self) -> Path:
+        return self.state / "runs"
+
+    @contextmanager
+    def _lock(self, task: str) -> Iterator[int]:
+        """Locks the task. The kernel releases the lock when the last process that has inherited it ends."""
+        state_files.make_folder(self._runs)  # also refuses a link, which a cloned repository can contain
+        path = self._runs / f"{task}.lock"
+        fd = state_files.opened(path, os.O_RDWR | os.O_CREAT)
+        try:
+            try:
+                fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                pids = _users_of(path)
+                what = f"a command of {task} is still running: process {', '.join(pids) or 'unknown'}"
+                raise Blocked(what, why="an earlier `migrate` has started it. Wait until it has ended, or end it") from None
+            yield fd
+        finally:
+            os.close(fd)
+
+    @contextmanager
+    def _log(self, task: str) -> Iterator[tuple[TextIO, Path]]:
+        """A new file `TASK-N.log`."""
+        known = (re.fullmatch(rf"{re.escape(task)}-(\d+)\.log", file.name) for file in self._runs.iterdir())
+        path = self._runs / f"{task}-{max((int(one[1]) for one in known if one), default=0) + 1}.log"
+        with os.fdopen(state_files.opened(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL), "w", encoding="utf-8", buffering=1) as file:
+            yield file, path
+
+
+def _reason(lines: Sequence[str]) -> str:
+    """The last line, without the advice that Helm adds to an error in a template."""
+    return next((line for line in reversed(lines) if not line.startswith("Use --debug flag")), lines[-1])
+
+
+def _is_repeatable(words: Sequence[str]) -> bool:
+    return any(Path(words[0]).name == program and command in words for program, command in _REPEATABLE)
+
+
+def _users_of(path: Path) -> list[str]:
+    """The ids of the processes that have the file open, except this one."""
+    found = []
+    for link in Path("/proc").glob("[0-9]*/fd/*"):
+        try:
+            if link.readlink() == path.resolve() and link.parts[2] != str(os.getpid()):
+                found.append(link.parts[2])
+        except OSError:  # the process has ended, or belongs to another user
+            continue
+    return sorted(set(found))

@@ -1,0 +1,381 @@
+"""Connects to the real systems, or to the lab. Only this module chooses between them."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from portkey_migrate.commands.session import end_of_k3s
+from portkey_migrate.commands.session.prompts import Options, Prompter
+from portkey_migrate.core.errors import NoKubeconfig, NoTarget, Unreachable, WrongCluster
+from portkey_migrate.core.model import Change, Plan
+from portkey_migrate.core.model.talos_settings import taken_over_address
+from portkey_migrate.core.ports import Ports, System
+from portkey_migrate.journal.rows import Pin
+from portkey_migrate.machines.talos import tasks_bootstrap
+from portkey_migrate.moves.engine.clusters import SIDES
+from portkey_migrate.moves.engine.engine_pins import Pins
+from portkey_migrate.moves.kinds_node import last_server
+from portkey_migrate.systems.local.local_logged_ports import logged
+
+if TYPE_CHECKING:
+    from portkey_migrate.systems.kube.api import Kube
+    from portkey_migrate.systems.settings import KubeContext, Settings
+
+LAB = "PORTKEY_MIGRATE_LAB"  # the lab's socket, set by the operator or by a rehearsal
+
+
+class Systems(dict[str, System]):
+    """The connected systems by name. Those in `makers` are connected on first use."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.makers: dict[str, Callable[[], System]] = {}
+
+    def __missing__(self, name: str) -> System:
+        if name not in self.makers:
+            raise KeyError(name)
+        return self.setdefault(name, self.makers[name]())
+
+
+class Unanswered:
+    """A cluster that does not answer now, because its last machine is being converted, was rolled back or is off. Only what needs it fails."""
+
+    has_ended = True  # read by `Context.sides`
+
+    def __init__(self, kube: Kube, connect: Callable[[], System]) -> None:
+        """`connect` is tried again at each call: a rollback can start the cluster. It raises `Unreachable` or `WrongCluster`."""
+        self._kube, self._connect = kube, connect
+
+    def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
+        return self._kube.manual_commands(change)
+
+    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
+        """How `kubectl` reaches the cluster is known without it."""
+        return (self._kube if question == "kubectl" else self._connect()).ask(question, **values)
+
+    def __getattr__(self, name: str) -> Callable[..., Any]:
+        def call(*args: Any, **kwargs: Any) -> Any:
+            return getattr(self._connect(), name)(*args, **kwargs)
+
+        return call
+
+
+@dataclass
+class Connections:
+    """The ports of one command, and its connections to the systems."""
+
+    name: str  # real | lab:<seed>
+    ports: Ports
+    settings: Settings
+    plan: Plan
+    hmac_key: bytes = b""
+    unverified: frozenset[str] = frozenset()  # sides whose TLS certificate does not have to be verified
+    pins: Callable[[], Mapping[str, Pin]] = dict
+    last_server: Callable[[], str] = lambda: ""  # the last K3s server, if its conversion was begun: then K3s can be gone
+    k3s_may_be_gone: Callable[[], bool] = lambda: False  # nothing can return to K3s, so only what needs it fails
+    k3s_is_never_asked: Callable[[], bool] = lambda: False
+    patient: bool = True  # False: one short attempt for each read of Proxmox
+    talos_is_off: bool = False  # the operator says so: only what needs the target fails
+    restores_k3s: bool = False  # the command stops and starts K3s: only what needs the source fails
+    make_commands: Callable[[], System] | None = None  # creates the system that runs the plan's commands; None: this command runs none
+    close: Callable[[], None] = lambda: None  # for a command that connects again: the time of a lab stands still while a connection is idle
+    _systems: Systems = field(default_factory=Systems)
+    _identity: dict[str, tuple[str, str]] = field(default_factory=dict)
+    _kubes: dict[str, Kube] = field(default_factory=dict)
+    _k3s_is_gone: bool = False
+
+    def __post_init__(self) -> None:
+        makers = self._systems.makers
+        makers["proxmox"] = lambda: _proxmox(self.settings, self.ports, patient=self.patient)
+        makers["hosts"] = lambda: _hosts(self, self._systems)
+        makers["databases"] = self._databases
+        makers["cloudnative-pg"] = self._postgres_clusters
+        makers["copies"] = self._copies
+        makers["talos"] = lambda: _talos(self.settings, self.ports, self.plan)
+        makers["registry"] = lambda: _registry(self.ports)
+        makers["exports"] = self._exports
+
+    def use(self, journal: Any, *, finishes: bool = False) -> None:
+        """Reads the pins of this journal. A task can pin the cluster that it has created. `finishes`: the command is `migrate finish`."""
+        self.k3s_may_be_gone = lambda: (finishes and "target" in journal.pins()) or end_of_k3s.k3s_may_be_gone(journal)
+        if taken_over_address(self.plan):  # the kubeconfig of K3s may lead to Talos
+            self.k3s_is_never_asked = lambda: end_of_k3s.finish_has_begun(journal)
+        else:  # a repeated `migrate finish` removes the Lease that an interrupted one has left
+            self.k3s_is_never_asked = lambda: not finishes and end_of_k3s.is_finished(journal)
+        self.pins = journal.pins
+        self.last_server = lambda: last_server(journal)
+        self._systems.makers["pins"] = lambda: Pins(journal, self.ports.clock, self.created_cluster)
+
+    def set_unverified(self, options: Options, pins: Mapping[str, Pin]) -> None:
+        """Sets the sides whose TLS certificate does not have to be verified, from the command's option or else from the pins."""
+        pinned = frozenset(side for side, pin in pins.items() if not pin.verified)
+        self.unverified = pinned if options.unverified is None else frozenset(SIDES) if options.unverified else frozenset()
+
+    def reconnect(self, hmac_key: bytes) -> None:
+        """Drops all connections. New ones compare Secrets by HMACs with the journal's key."""
+        self.hmac_key = hmac_key
+        for known in (self._systems, self._identity, self._kubes):
+            known.clear()
+
+    def connect(self) -> tuple[Mapping[str, System], Mapping[str, tuple[str, str]]]:
+        """Connects the clusters that exist, on first use. Returns the systems and the identity of each cluster.
+
+        The target can begin to exist during a command, and a rollback can end it.
+        """
+        sides = tuple(side for side in self._existing_sides() if side != "source" or not self._is_without_k3s())
+        if sides != tuple(self._kubes) or self._source_has_ended() or self._source_has_returned():
+            self._connect(sides)
+        return self._systems, self._identity
+
+    def contexts(self) -> dict[str, KubeContext]:
+        """The contexts of the clusters that exist. Raises `NoKubeconfig` if there is none for one of them."""
+        return {side: self.context(side) for side in self._existing_sides() if side != "source" or not self._is_without_k3s()}
+
+    def context(self, side: str) -> KubeContext:
+        """The context of one cluster. Raises `NoTarget` if that does not exist yet."""
+        return self._created_context() if side == "target" and self._creates_target else self.settings.contexts((side,))[side]
+
+    def kube(self, side: str) -> Kube:
+        """A connection to one cluster that is independent of the other one and of the pins."""
+        return self._kube(side, self.context(side))
+
+    def created_kube(self, kubeconfig: Path) -> Kube:
+        """A connection to the target with a kubeconfig that Talos has made, wherever that file is."""
+        from portkey_migrate.systems.settings import created_context
+
+        return self._kube("target", created_context(kubeconfig))
+
+    def system(self, name: str) -> System:
+        """A system that can be used before the clusters are connected: proxmox, hosts or talos."""
+        return self._systems[name]
+
+    def created_cluster(self) -> Mapping[str, Any]:
+        """The identity of the cluster that `migrate` has created, as its API server reports it."""
+        kube = self._kube("target", self._created_context())
+        uid, ca = kube.identity()
+        version = f"Talos {self.plan.target.facts.get('talos', '')}, Kubernetes {kube.ask('version').get('gitVersion', '')}"
+        return {"uid": uid, "ca": ca, "version": version, **kube.ask("connection")}
+
+    # ---- inside ----
+
+    def _postgres_clusters(self) -> System:
+        from portkey_migrate.data.cloudnative_pg.system import PostgresClusters
+
+        return PostgresClusters(self._systems, self.ports.clock, self.ports.run, lambda side: self.context(side).kubectl)
+
+    def _databases(self) -> System:
+        from portkey_migrate.apps.storage.helper_pods import HelperPods
+        from portkey_migrate.data.databases.servers import Databases
+
+        folder = self.settings.folder(self.plan.database_dumps) if self.plan.database_dumps else None
+        return Databases(self.ports.run, lambda side: self.context(side).kubectl, folder, HelperPods(self._systems, self.ports.clock))
+
+    def _copies(self) -> System:
+        from portkey_migrate.data.copy.copies import Copies
+
+        return Copies(self._systems, self.ports.clock, self.hmac_key)
+
+    def _exports(self) -> System:
+        from portkey_migrate.data.exports.repository import Exports
+        from portkey_migrate.systems.kube.exported import export
+        from portkey_migrate.systems.talos.private_folder import PrivateFolder
+
+        place = self.plan.all_at_once.exports if self.plan.all_at_once is not None else ""
+        place = str(self.settings.folder(place)) if place.startswith("~") else place
+        restic, backup = self.settings.words("exports", "restic"), self.settings.credentials_backup
+        return Exports(
+            self._systems, self.ports.clock, self.ports.run, restic, place, PrivateFolder(self.settings.credentials(self.plan.name)),
+            lambda: self.ports.ids.hex(32), lambda: export(self._kubes["source"]), PrivateFolder(backup) if backup is not None else None,
+        )  # fmt: skip
+
+    def _exported(self, side: str) -> Kube:
+        """K3s as it was exported. Reads of its objects go on after its end."""
+        from portkey_migrate.systems.kube.exported import ExportedKube
+
+        context = replace(self.context(side), unverified=side in self.unverified)
+        kube = ExportedKube(side, context, self.ports.transport, self.ports.clock, hmac_key=self.hmac_key, peers=self._kubes)
+        return kube.use(self._systems["exports"].ask("objects")["text"])
+
+    def _is_without_k3s(self) -> bool:
+        """Whether K3s has ended for good, and its kubeconfig is deleted or it has not answered."""
+        if not self._k3s_is_gone and self.k3s_may_be_gone():
+            try:
+                self.context("source")
+            except NoKubeconfig:
+                self._k3s_is_gone = True
+            self._k3s_is_gone = self._k3s_is_gone or self.k3s_is_never_asked()
+        return self._k3s_is_gone
+
+    def _source_has_returned(self) -> bool:
+        """Whether a rollback has started K3s again during this command."""
+        has_ended = getattr(self._systems.get("source"), "has_ended", False) and not self._k3s_is_gone
+        return has_ended and self.plan.all_at_once is not None and not self.last_server()
+
+    @property
+    def _creates_target(self) -> bool:
+        """Whether a task of the plan creates the target. An operator who names a context has one already."""
+        return bool(tasks_bootstrap.task_of(self.plan)) and not self.settings.names_target
+
+    def _existing_sides(self) -> tuple[str, ...]:
+        """K3s alone until a task has created Talos, or the operator has named its context."""
+        return tuple(SIDES) if self.settings.names_target or "target" in self.pins() else ("source",)
+
+    def _created_context(self) -> KubeContext:
+        from portkey_migrate.systems.settings import created_context
+        from portkey_migrate.systems.talos.api import KUBECONFIG
+
+        kubeconfig = self.settings.credentials(self.plan.name) / KUBECONFIG
+        if "target" not in self.pins() and not kubeconfig.is_file():
+            self._refuse_target()
+        if not kubeconfig.is_file():
+            why = f"{self.settings.path} names none, and {kubeconfig} does not exist"
+            raise NoKubeconfig("no context is set for the target", why=why, hint="migrate preflight --target-context NAME")
+        return created_context(kubeconfig)
+
+    def _kube(self, side: str, context: KubeContext) -> Kube:
+        from portkey_migrate.systems.kube.api import Kube
+
+        checked = replace(context, unverified=side in self.unverified)
+        return Kube(side, checked, self.ports.transport, self.ports.clock, hmac_key=self.hmac_key, peers=self._kubes)
+
+    def _connect(self, sides: tuple[str, ...]) -> None:
+        """Connects new clusters, and drops one that was rolled back. After an error nothing has changed, so the next call tries again."""
+        known = {side: kube for side, kube in self._kubes.items() if not getattr(kube, "has_ended", False)}
+        kubes, identity, systems = dict[str, "Kube"](), dict[str, tuple[str, str]](), dict[str, Any]()
+        for side, context in self.contexts().items():
+            kube = None
+            try:
+                kubes[side] = kube = known.get(side) or self._kube(side, context)
+                identity[side] = self._identity.get(side) or kube.identity()
+                systems[side] = kube
+            except (Unreachable, NoKubeconfig) as error:
+                if side == "source" and self.k3s_may_be_gone() and not error.data.get("status"):
+                    self._k3s_is_gone = True  # but not if it has answered, for example to an expired certificate
+                    kubes.pop(side, None)
+                    continue
+                if kube is None or not isinstance(error, Unreachable):
+                    raise
+                if not ((self.last_server() or self.restores_k3s) if side == "source" else self._creates_target or self.talos_is_off):
+                    error.data = {**error.data, "cluster": side}
+                    raise
+                if side == "source" and self.plan.all_at_once is not None and not self.restores_k3s:
+                    systems[side] = exported = self._exported(side)
+                    kubes[side] = exported
+                    continue
+                systems[side] = Unanswered(kube, partial(self._connect_again, side, kube))
+        self._kubes.clear()
+        self._kubes.update(kubes)  # the clusters know each other by this dict
+        self._identity = identity
+        for side in SIDES:
+            self._systems.pop(side, None)
+        makers = self._systems.makers
+        makers["target"] = self._refuse_target
+        self._systems.update({"source": end_of_k3s.Gone(), **systems})
+        self._systems["ceph"] = _ceph(self.settings, self.ports)
+        if self.make_commands is not None:
+            makers["commands"] = self.make_commands
+
+    def _source_has_ended(self) -> bool:
+        """Whether K3s has stopped answering during this command, because its last server was converted."""
+        source = self._kubes.get("source")
+        if source is None or "source" not in self._identity or not self.last_server():
+            return False
+        try:
+            source.identity()
+        except Unreachable:
+            del self._identity["source"]
+            return True
+        return False
+
+    def _connect_again(self, side: str, kube: Kube) -> System:
+        """The cluster, if it answers by now and is the pinned one."""
+        try:
+            identity, pin = kube.identity(), self.pins().get(side)
+        except Unreachable as error:
+            error.data = {**error.data, "cluster": side}
+            if side == "source" and (server := self.last_server()):
+                error.hint = f"migrate rollback node {server} (starts K3s again)"
+            raise
+        if pin is not None and identity != (pin.uid, pin.ca_sha256):
+            raise WrongCluster(f"the {side} is not the pinned cluster", why=f"pinned is {pin.context}, {pin.server}", hint="migrate pin")
+        self._identity[side] = identity
+        self._systems[side] = kube
+        return kube
+
+    def _refuse_target(self) -> NoReturn:
+        if task := tasks_bootstrap.task_of(self.plan):
+            raise NoTarget("the target does not exist yet", why=f"task {task} creates it", hint="migrate advance")
+        raise NoTarget("no context is set for the target", why="name it when Talos runs", hint="migrate preflight --target-context NAME")
+
+
+def environment(options: Options, plan: Plan) -> Connections:
+    """Connects to the lab if its socket is in the environment, else to the real systems. The plan's name selects the settings."""
+    from portkey_migrate.systems.settings import load_settings
+
+    socket = os.environ.get(LAB)
+    if socket:
+        from portkey_migrate.lab.connection.client import Lab
+        from portkey_migrate.systems.local.real import RealIds
+
+        lab = Lab(socket)
+        ids = lab.ids if hasattr(lab, "ids") else RealIds()
+        answers = replace(options, prompt=lab.hears(options.prompt)) if options.prompt is not None else options
+        ports = Ports(lab.clock, lab.tasks, lab.transport, lab.run, ids, Prompter(answers, lab.prompt), lab.committed)
+        own = Path(socket).with_name("settings.yaml")  # not in state/: settings can name commands, and a cloned repository may contain that folder
+        return Connections(
+            lab.world, logged(ports), load_settings(plan.name, options, file=own), plan, talos_is_off=options.talos_is_off, close=lab.connection.close
+        )
+    from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTasks, RealTransport
+
+    ports = Ports(RealClock(), RealTasks(), RealTransport(), RealRun(), RealIds(), Prompter(options, None))
+    return Connections("real", logged(ports), load_settings(plan.name, options), plan, talos_is_off=options.talos_is_off)
+
+
+def _registry(ports: Ports) -> System:
+    from portkey_migrate.systems.registry import Registry
+
+    return Registry(ports.transport)
+
+
+def _talos(settings: Settings, ports: Ports, plan: Plan) -> System:
+    from portkey_migrate.systems.talos.api import Talos
+
+    return Talos(
+        ports.run, ports.clock, plan, talosctl=settings.talosctl, credentials=settings.credentials(plan.name), backup=settings.credentials_backup,
+        snapshots=settings.folder(plan.etcd_snapshots),
+    )  # fmt: skip
+
+
+def _proxmox(settings: Settings, ports: Ports, *, patient: bool) -> System:
+    """Called on first use, so only commands that need Proxmox read its token and fail without its settings."""
+    from portkey_migrate.systems.proxmox.api import Proxmox
+
+    account = settings.proxmox(ports.run)
+    return Proxmox(account.url, account.token, ports.transport, ports.clock, fingerprint=account.fingerprint, patient=patient)
+
+
+def _hosts(connections: Connections, systems: Systems) -> System:
+    """The machines of K3s, through ssh or the QEMU guest agent."""
+    from portkey_migrate.systems.k3s.hosts import Hosts, over_guest_agent, over_ssh
+    from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
+
+    settings, ports, folder = connections.settings, connections.ports, connections.plan.etcd_snapshots
+    words = settings.hosts()
+    run = (
+        over_ssh(ports.run, words)
+        if words is not None
+        else over_guest_agent(systems["proxmox"].ask, {node.name: node.vm for node in connections.plan.nodes.values()})
+    )
+    return Hosts(run, ports.clock.sleep, SnapshotCopies(settings.folder(folder) if folder else None), words)
+
+
+def _ceph(settings: Settings, ports: Ports) -> System:
+    """Ceph, through the commands `rbd` and `ceph`. The settings can run them on another host: `ceph: {rbd: [ssh, HOST, rbd], …}`."""
+    from portkey_migrate.systems.ceph import Ceph
+
+    return Ceph(ports.run, settings.command("rbd"), settings.command("ceph"))

@@ -1,0 +1,336 @@
+"""Examines the operator's machine and its access to the systems of a migration. Changes nothing, and needs neither a journal nor the new cluster."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from email.utils import parsedate_to_datetime
+from http import HTTPStatus
+from pathlib import Path
+from typing import IO, Any, NamedTuple
+
+from portkey_migrate.apps.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of
+from portkey_migrate.commands.session import notifications
+from portkey_migrate.commands.session.connections import Connections, environment
+from portkey_migrate.commands.session.end_of_k3s import is_finished
+from portkey_migrate.commands.session.needed_calls import privileges_of
+from portkey_migrate.commands.session.other_migrations import other_migration_in
+from portkey_migrate.commands.session.plan_files import load_plan
+from portkey_migrate.commands.session.prompts import Options
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import MigrateError, NoKubeconfig, NoTarget, Unreachable
+from portkey_migrate.core.model import CLUSTERS, Plan
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.core.ports import Attended, CommandResult, RunAttended
+from portkey_migrate.core.text import shell_line, shell_word
+from portkey_migrate.data.exports.repository import EXPORTS, is_supported, least_version
+from portkey_migrate.journal import seal
+from portkey_migrate.journal.queries import ReadOnlyJournal
+from portkey_migrate.machines.proxmox.nodes_vm_privileges import missing
+from portkey_migrate.moves import registry
+from portkey_migrate.systems.local.installation import command_for_extras
+
+LIMIT = 5.0  # seconds for one command or request
+_CLOCK_LIMIT = 10.0  # seconds; certificates of the new cluster are valid from the time of this machine
+_MIB = 2**20
+_JOURNAL_SPACE, _SNAPSHOT_SPACE = 200 * _MIB, 2048 * _MIB  # a phase makes several snapshots of some hundred MiB
+_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
+Version = tuple[int, ...]
+
+
+class Finding(NamedTuple):
+    topic: str
+    result: CheckResult
+
+
+def examine(folder: Path, state: Path, options: Options) -> tuple[list[Finding], str]:
+    """What was found, and the name of the world: real, or a lab."""
+    plan = load_plan(folder)
+    connections = environment(replace(options, prompt=None), plan)
+    connections.patient = False
+    connections.ports = replace(connections.ports, run=_limited(connections.ports.run))
+    journal = None
+    with suppress(MigrateError):  # without a trusted journal, every server has to be verified
+        seal.refuse_untrusted(state, connections.name)
+        journal = ReadOnlyJournal(state)
+        connections.use(journal)
+        connections.set_unverified(options, journal.pins())
+    return Examination(plan, connections, state, journal).run(), connections.name
+
+
+def _limited(run: RunAttended) -> RunAttended:
+    def limited(
+        argv: Sequence[str], timeout: float, stdin: str | IO[bytes] = "", attended: Attended | None = None, stdout: IO[bytes] | None = None
+    ) -> CommandResult:
+        return run(argv, min(timeout, LIMIT), stdin, attended, stdout)
+
+    return limited
+
+
+@dataclass
+class Examination:
+    plan: Plan
+    connections: Connections
+    state: Path
+    journal: ReadOnlyJournal | None = None  # None: it is not trusted
+    _nodes: list[Mapping[str, Any]] = field(default_factory=list)  # of K3s
+    _versions: dict[str, str] = field(default_factory=dict)  # of Kubernetes, by cluster
+
+    def run(self) -> list[Finding]:
+        """Looks at all systems at once. Which machines K3s has, and which versions the clusters have, is known after that."""
+        if self.journal is not None and is_finished(self.journal):  # only `guard` and `status` are left
+            found = self._side_by_side({"Talos kubeconfig": lambda: self._cluster("target")})
+            found = [Finding("K3s", skip("the migration is finished")), *found, Finding("notifications", self._notifications())]
+            return [*found, next(self._folders()), Finding("command migrate", first_on_path(os.environ.get("PATH", "")))]
+        found = self._side_by_side({
+            "K3s kubeconfig": lambda: self._cluster("source"),
+            "Talos kubeconfig": lambda: self._cluster("target"),
+            "Proxmox": self._proxmox,
+            "talosctl": self._talosctl,
+            **({"restic": self._restic} if self.plan.all_at_once is not None else {}),
+            "notifications": lambda: [Finding("notifications", self._notifications())],
+        })  # fmt: skip
+        found += self._side_by_side({"kubectl": self._kubectl, "helm": self._helm, **self._machines()})
+        return [*found, *self._folders(), Finding("command migrate", first_on_path(os.environ.get("PATH", "")))]
+
+    def _side_by_side(self, jobs: Mapping[str, Callable[[], list[Finding]]]) -> list[Finding]:
+        out: list[Finding] = []
+        for topic, result in zip(jobs, self.connections.ports.tasks.run_all(list(jobs.items())), strict=True):
+            if isinstance(result, MigrateError):
+                out.append(Finding(topic, block(": ".join(filter(None, (result.what, result.why))), self._fix(result.hint))))
+            elif isinstance(result, Exception):
+                raise result
+            else:
+                out += result
+        return out
+
+    @property
+    def _edit(self) -> str:
+        return f"$EDITOR {shell_word(self.connections.settings.path)}"
+
+    def _fix(self, hint: str) -> list[str]:
+        """The lines of a hint. An editor cannot save the settings in a folder that does not exist."""
+        folder = Path(self.connections.settings.path).parent
+        missing_folder = "$EDITOR" in hint and not folder.exists()
+        return [*([shell_line(["mkdir", "-p", folder])] if missing_folder else []), *hint.split("\n")]
+
+    # ---- systems ----
+
+    def _cluster(self, side: str) -> list[Finding]:
+        name = CLUSTERS[side]
+        try:
+            context = self.connections.context(side)
+        except NoTarget as error:
+            return [Finding(f"{name} kubeconfig", skip(f"{error.what}: {error.why}"))]
+        except NoKubeconfig as error:
+            if f"--{side}-context" in error.hint:  # an option is for one command, a setting for all
+                error.hint = f"{self._edit}\nwith the line: {side}: {{context: NAME}}"
+            raise
+        files = [Path(part).expanduser() for part in context.kubeconfig.split(os.pathsep) if part]
+        shown = ", ".join(f"{file} (mode {file.stat().st_mode & 0o777:04o})" for file in files if file.is_file())
+        found = [Finding(f"{name} kubeconfig", ok(f"context {context.name} in {shown}"))]
+        command = shell_line([*context.kubectl, "get", "nodes"])
+        try:
+            kube = self.connections.kube(side)
+            seen = kube.ask("glance", timeout=LIMIT)
+        except MigrateError as error:
+            return [*found, Finding(f"{name} API", block(": ".join(filter(None, (error.what, error.why))), error.hint or command))]
+        if seen["status"] == HTTPStatus.FORBIDDEN:
+            return [*found, Finding(f"{name} API", block("the role of `migrate` may not list nodes", "migrate roles"))]
+        if seen["status"] != HTTPStatus.OK:
+            why = f"it answers {seen['status']}" if seen["status"] else f"no answer within {LIMIT:.0f} s"
+            return [*found, Finding(f"{name} API", block(f"{kube.access.server}: {why}", command))]
+        self._versions[side] = seen["version"]
+        if side == "source":
+            self._nodes = list(seen["nodes"])
+        nodes = "1 node" if len(seen["nodes"]) == 1 else f"{len(seen['nodes'])} nodes"
+        found.append(Finding(f"{name} API", ok(f"{kube.access.server}, Kubernetes {seen['version']}, {nodes}")))
+        clock = self.connections.ports.clock
+        found.append(Finding(f"clock of {name}", same_clock(clock.now(), seen["date"])))
+        if self.journal is not None and (other := other_migration_in([kube], self.journal, clock)):
+            found.append(Finding(f"migration of {name}", block(f"{other.what}. {other.why}", other.hint)))
+        return found
+
+    def _proxmox(self) -> list[Finding]:
+        needed = privileges_of(self.plan)
+        if not needed:
+            return [Finding("Proxmox", skip("the plan changes no VM"))]
+        try:
+            granted = self.connections.system("proxmox").ask("privileges")
+        except Unreachable as error:  # its address, token and fingerprint are in the settings
+            error.hint = error.hint or self._edit
+            raise
+        lacking = missing(needed, granted)
+        if lacking:
+            return [Finding("Proxmox", block(f"the token may not: {', '.join(lacking)}", "migrate roles"))]
+        return [Finding("Proxmox", ok(f"the token may: {', '.join(needed)}"))]
+
+    def _talosctl(self) -> list[Finding]:
+        """The checks that a conversion runs as well."""
+        if not self.plan.nodes:
+            return [Finding("talosctl", skip("the plan installs no machine"))]
+        ports, talos = self.connections.ports, self.connections.system("talos")
+        context = Context("doctor", "", ports.clock, {"talos": talos}, ports.transport.fetch, ports.run, plan=self.plan)
+        secrets = (
+            registry.check_by_id("talos-secrets-are-backed-up").run(context)
+            if talos.ask("secrets")["exists"]
+            else skip("the new cluster has no secrets yet")
+        )
+        return [
+            Finding("talosctl", registry.check_by_id("talosctl-has-the-machines-version").run(context)),
+            Finding("copy of the Talos secrets", secrets),
+        ]
+
+    def _machines(self) -> dict[str, Callable[[], list[Finding]]]:
+        """A job for each machine of K3s."""
+        if not any(node.new is None for node in self.plan.nodes.values()):
+            return {}
+        if not self._nodes:
+            return {"machines of K3s": lambda: [Finding("machines of K3s", unknown("their addresses are not known, because K3s does not answer"))]}
+
+        def job(node: Mapping[str, Any]) -> Callable[[], list[Finding]]:
+            name, role = node["metadata"]["name"], "server" if {CONTROL_PLANE, ETCD} & set(labels_of(node)) else "agent"
+            return lambda: [Finding(f"machine {name}", self._machine(name, address_of(node), role))]
+
+        return {f"machine {node['metadata']['name']}": job(node) for node in self._nodes}
+
+    def _machine(self, name: str, address: str, role: str) -> CheckResult:
+        how = "the QEMU guest agent" if self.connections.settings.hosts() is None else "ssh"
+        hosts, machine = self.connections.system("hosts"), f"{name}@{address}"
+        reply = hosts.ask("reachable", machine=machine, timeout=LIMIT)
+        if not reply["reachable"]:
+            return block(f"{address}: {reply['reason']}", reply["fix"])
+        service = hosts.ask("service", machine=machine, role=role)
+        return ok(f"root on {address} through {how}; {service['unit']} runs K3s")
+
+    def _notifications(self) -> CheckResult:
+        """Only a warning, because a message that is not sent stops no command."""
+        if not self.plan.notify:
+            return skip("the plan has no channel")
+        known = self.connections.settings.channels()
+        without = [channel for channel in self.plan.notify if channel not in known]
+        if without:
+            line = ", ".join(f'{channel}: "env:NAME"' for channel in without)
+            return warn(f"the settings have no address for {', '.join(without)}", self._fix(f"{self._edit}\nwith the line: notify: {{{line}}}"))
+        if not notifications.is_installed():
+            return warn("they need portkey-migrate[notify]", command_for_extras())
+        return ok(f"the settings have an address for {', '.join(self.plan.notify)}")
+
+    # ---- programs ----
+
+    def _kubectl(self) -> list[Finding]:
+        if not self._uses("kubectl"):
+            return [Finding("kubectl", skip("no command of the plan uses it"))]
+        ran = self.connections.ports.run(["kubectl", "version", "--client", "--output=json"], LIMIT)
+        text = ""
+        with suppress(ValueError, KeyError, TypeError):
+            text = str(json.loads(ran.stdout)["clientVersion"]["gitVersion"])
+        servers = {"target": self.plan.target.facts.get("kubernetes", ""), **self._versions}
+        return [Finding("kubectl", kubectl_fits(text, {CLUSTERS[side]: version for side, version in servers.items() if version}))]
+
+    def _helm(self) -> list[Finding]:
+        if not self._uses("helm"):
+            return [Finding("helm", skip("no command of the plan uses it"))]
+        ran = self.connections.ports.run(["helm", "version", "--short"], LIMIT)
+        # facts/platform-components#custom-resource-definitions
+        return [Finding("helm", helm_fits(ran.stdout.strip(), (3, 17) if self._uses("--take-ownership") else (3, 0)))]
+
+    def _restic(self) -> list[Finding]:
+        version = self.connections.system(EXPORTS).ask("version")["version"]
+        if is_supported(version):
+            return [Finding("restic", ok(f"{version} (needed: {least_version()} or newer)"))]
+        fix = "https://github.com/restic/restic/releases"
+        return [Finding("restic", block(f"restic is {version or 'not installed'}, and {least_version()} or newer is needed", fix))]
+
+    def _uses(self, word: str) -> bool:
+        """Whether a command of the plan contains this word."""
+        return any(word in command.words for task in self.plan.tasks.values() for command in task.commands.of(task.name))
+
+    # ---- folders ----
+
+    def _folders(self) -> Iterator[Finding]:
+        yield Finding("journal", folder_fits(self.state, _JOURNAL_SPACE, private=False))
+        if self.plan.etcd_snapshots:
+            yield Finding("etcd snapshots", folder_fits(self.connections.settings.folder(self.plan.etcd_snapshots), _SNAPSHOT_SPACE, private=True))
+
+
+def same_clock(now: datetime, date: str) -> CheckResult:
+    """`date`: the header of a reply that has just arrived."""
+    try:
+        ahead = (now - parsedate_to_datetime(date)).total_seconds()
+    except (ValueError, TypeError):
+        return unknown("the server did not say its time", "timedatectl status")
+    if abs(ahead) > _CLOCK_LIMIT:
+        return block(f"this machine is {abs(ahead):.0f} s {'ahead' if ahead > 0 else 'behind'}", "sudo timedatectl set-ntp true")
+    return ok(f"the same as here (limit {_CLOCK_LIMIT:.0f} s)")
+
+
+def version_of(text: str) -> Version:
+    """(1, 34) of `v1.34.2+k3s1`; () if there is none."""
+    match = re.match(r"v?(\d+)\.(\d+)", text)
+    return tuple(map(int, match.groups())) if match else ()
+
+
+def kubectl_fits(kubectl: str, servers: Mapping[str, str]) -> CheckResult:
+    """Whether kubectl is within one minor version of all clusters (facts/kubernetes#versions-of-kubectl)."""
+    own, minors = version_of(kubectl), {name: version_of(version)[1] for name, version in servers.items() if version_of(version)}
+    if not minors:
+        return unknown("the versions of the clusters are not known")
+    fitting = range(max(minors.values()) - 1, min(minors.values()) + 2)
+    needed = "Kubernetes " + " and ".join(f"{version} ({name})" for name, version in servers.items())
+    if not fitting:
+        return warn(f"no version of kubectl works with {needed}")
+    fix = f"curl -LO https://dl.k8s.io/release/v1.{fitting[0]}.0/bin/linux/{_architecture()}/kubectl"
+    if not own:
+        return block("kubectl is not installed, or does not tell its version", fix)
+    if own[1] not in fitting:
+        return block(f"it is {kubectl}, more than one minor version away from {needed}", fix)
+    return ok(f"{kubectl} works with {needed}")
+
+
+def helm_fits(helm: str, least: Version) -> CheckResult:
+    wanted = ".".join(map(str, least))
+    fix = f"curl -LO https://get.helm.sh/helm-v{wanted}.0-linux-{_architecture()}.tar.gz"
+    if not version_of(helm):
+        return block("helm is not installed, or does not tell its version", fix)
+    if version_of(helm) < least:
+        return block(f"helm is {helm}, and the plan needs {wanted} or newer", fix)
+    return ok(f"{helm} (needed: {wanted} or newer)")
+
+
+def _architecture() -> str:
+    machine = os.uname().machine
+    return _ARCHITECTURES.get(machine, machine)
+
+
+def folder_fits(folder: Path, space: int, *, private: bool) -> CheckResult:
+    """Whether `migrate` can write to a folder, or create it, and others cannot. `private`: they may not read it either."""
+    there = next(path for path in (folder, *folder.absolute().parents) if path.exists())
+    mode = folder.stat().st_mode & 0o777 if folder.exists() else None
+    if not there.is_dir() or not os.access(there, os.W_OK | os.X_OK):
+        return block(f"{there} cannot be written", f"ls -ld {shell_word(there)}")
+    if mode is not None and mode & (0o077 if private else 0o022):
+        may, fix = ("read", "700") if private else ("write to", "go-w")
+        return block(f"other users can {may} {folder} (mode {mode:04o})", shell_line(["chmod", fix, folder]))
+    free = shutil.disk_usage(there).free
+    if free < space:
+        return block(f"{free // _MIB} MiB are free for {folder}, and {space // _MIB} are needed", f"df -h {shell_word(there)}")
+    return ok(f"{folder} ({'does not exist yet' if mode is None else f'mode {mode:04o}'}), {free // 2**30} GiB free")
+
+
+def first_on_path(path: str) -> CheckResult:
+    """Whether the command `migrate` runs this program. Others have the same name, for example that of golang-migrate."""
+    for folder in path.split(os.pathsep):
+        file = Path(folder or ".") / "migrate"
+        if file.is_file() and os.access(file, os.X_OK):
+            with file.open("rb") as script:
+                if b"portkey_migrate" in script.read(4096):
+                    return ok(str(file))
+            return block(f"{file} is another program", "portkey-migrate doctor")
+    return skip("no program of this name is on the PATH")

@@ -1,0 +1,233 @@
+"""`migrate finish`: lists what the migration has left, removes what is temporary, and writes the closing report."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from portkey_migrate.apps.objects.temporary import LABEL
+from portkey_migrate.apps.platform.installation import SnapshotFiles
+from portkey_migrate.commands.report.drawing import formats
+from portkey_migrate.commands.report.drawing.terminal import Terminal
+from portkey_migrate.commands.report.ending import AppAtTheEnd, Ending, Listed
+from portkey_migrate.commands.session.connections import Connections
+from portkey_migrate.commands.session.end_of_k3s import finish_has_begun, is_finished
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import MigrateError, Usage
+from portkey_migrate.core.model import AppInventory, NodeInventory, Ref
+from portkey_migrate.core.model.results import FOR_THE_QUESTION
+from portkey_migrate.core.model.talos_settings import taken_over_address
+from portkey_migrate.core.model.tasks import FINISH, FINISH_TASK, ROLLING, CopiedObjects
+from portkey_migrate.core.text import listed
+from portkey_migrate.data.volumes.ceph import Blocklist
+from portkey_migrate.journal import file, outages, state_files
+from portkey_migrate.journal.journal_leftovers import leftovers
+from portkey_migrate.journal.rows import CheckRecord, Subject
+from portkey_migrate.moves.engine.transitions import Outcome, Transitions
+from portkey_migrate.moves.finish.discovery_temporary import kept_files, sent_steps
+from portkey_migrate.moves.finish.leftovers import EMPTY_NAMESPACE, KEPT_FILES
+from portkey_migrate.moves.finish.recipe import DISKS, refs_of
+from portkey_migrate.moves.kinds_node import last_server
+from portkey_migrate.moves.state_machines.app import FORGOTTEN
+from portkey_migrate.moves.state_machines.phase import CLOSED
+from portkey_migrate.moves.triggers.finish import Finish, Reclaim
+from portkey_migrate.traffic.addresses.steps import ServiceAddressPool
+from portkey_migrate.traffic.answers import checks as answers_checks
+from portkey_migrate.traffic.answers.apps_answer_differences import Severity
+
+REPORT = "closing-report.md"
+_TALOS, _K3S, _HERE = "Talos", "K3s", "this computer"
+_PLACES = {"source": _K3S, "target": _TALOS, "ceph": "Ceph", "proxmox": "Proxmox"}
+_KINDS = {
+    LABEL: "label of a namespace",
+    EMPTY_NAMESPACE: "Namespace of a stand-in",
+    KEPT_FILES: "replaced files",
+    **dict.fromkeys(DISKS, "disk of K3s"),
+}
+#: The folders of state/ that only a move or a rollback reads.
+_FOLDERS = {"undo": "rollback runbooks", "charts": "downloaded charts"}
+_SHOWN = 12
+_FINISHED = "The migration is finished. The Pods of deleted objects may need a minute to end."
+
+
+@dataclass
+class Finisher:
+    """One run. Each part can be repeated, so the same command continues after a kill."""
+
+    transitions: Transitions
+    connections: Connections
+    state: Path
+
+    def __post_init__(self) -> None:
+        self.subjects, self.journal, self.plan = self.transitions.subjects, self.transitions.subjects.journal, self.transitions.subjects.plan
+        kind, name = FINISH_TASK.split("/")
+        self._task = Subject(kind, name, "todo", 0, FINISH, position=-1, strategy=ROLLING)
+        if self.plan.entry(FINISH_TASK) is not None:
+            raise Usage(f"`migrate finish` needs the name of {FINISH_TASK}", why="give that task of the plan another name", hint="migrate lint")
+
+    def preview(self) -> Ending:
+        """What a run would do. Raises its refusal."""
+        if finish_has_begun(self.journal):
+            return self._recorded()
+        found: list[Ending] = []
+        model = self._model(lambda context, records: found.append(self._ahead(context, records)))
+        if not model.is_allowed():
+            raise model.refusals[0]
+        return found[0]
+
+    def run(self, show: Callable[[Ending], None]) -> Outcome:
+        """`show` gets the list before the operator is asked."""
+
+        def confirm(context: Context, records: Sequence[CheckRecord]) -> None:
+            show(self._ahead(context, records))
+            self.transitions.preconditions.ask("Finish the migration? This cannot be undone.", "migrate finish", typed=True)
+
+        try:
+            if not finish_has_begun(self.journal):
+                with self.transitions.preconditions.moving(FINISH_TASK):
+                    self._model(confirm).fire()
+            elif not is_finished(self.journal):
+                self.transitions.advance(FINISH_TASK)
+        except MigrateError as error:
+            if FINISH_TASK in error.hint or (finish_has_begun(self.journal) and not error.hint):
+                error.hint = "migrate finish"
+            raise
+        return self._close()
+
+    def _model(self, confirm: Callable[[Context, Sequence[CheckRecord]], None]) -> Finish:
+        life = self.subjects.full_lifecycle(self._task)
+        return Finish(life, self._task, life.states[-1], self.transitions.execution, self.transitions.fail, life.states[-1], confirm)
+
+    def _close(self) -> Outcome:
+        for app in self._apps():
+            if app.state == "committed":
+                Reclaim(self.subjects.full_lifecycle(app), app, "reclaimed", self.journal).fire()
+        ending, report = self._recorded(), self.state / REPORT
+        try:
+            state_files.replace(report, formats.render(ending, "markdown", Terminal()).encode())
+            for folder in self._folders():
+                shutil.rmtree(folder)
+        except OSError as fault:
+            raise file.write_error(report, fault) from None
+        lines = (_FINISHED, *(f"Warning: {warning}." for warning in ending.warnings), f"What was removed and what stays: {report}")
+        return Outcome(FINISH_TASK, "done", lines=lines)
+
+    # ---- the list ----
+
+    def _ahead(self, context: Context, records: Sequence[CheckRecord]) -> Ending:
+        ending = self._ending(refs_of(context.copies), context)
+        said = {record.check: str(record.result.values[FOR_THE_QUESTION]) for record in records if FOR_THE_QUESTION in record.result.values}
+        if left_behind := said.get("everything-has-moved"):  # its sentence is about the disks
+            said["everything-has-moved"] = left_behind.replace("They", "The disks of K3s", 1)
+        statements = [*(text.removesuffix(".") for text in said.values()), *self._about_k3s(context)]
+        if phases := [phase.name for phase in self.plan.phases if not self.subjects.reached(phase.id, CLOSED)]:
+            statements.append(f"The rest of these phases will not run: {listed(phases, _SHOWN)}")
+        if "source" not in context.sides and any(ref.system == "talos" for ref in refs_of(context.copies)):
+            statements.append(f"K3s must not start again, because it would also claim {taken_over_address(self.plan)}")
+        return ending._replace(warnings=(*ending.warnings, *statements))
+
+    def _about_k3s(self, context: Context) -> Iterator[str]:
+        """What no check can know: who else uses the relays, and what a K3s does that may only be out of reach."""
+        if "source" not in context.sides:
+            if not last_server(self.journal):
+                yield "K3s cannot be reached, so it was not checked. If it still runs, its relays stop working, and its objects of `migrate` stay"
+            return
+        moved = [inventory for app in self._apps() if isinstance(inventory := context.recorded(app.id), AppInventory) and inventory.relays]
+        ports = (port for inventory in moved for port in inventory.open_ports if port.node_port or not port.moves)
+        if named := [f"{port.namespace}/{port.service}:{port.port}" for port in ports]:
+            yield f"Clients that reach these ports at an address of K3s are cut off: {listed(named, _SHOWN)}"
+        if moved and self.plan.leave_behind:
+            yield "What the plan leaves behind on K3s cannot call the moved apps there any more"
+
+    def _recorded(self) -> Ending:
+        """From the journal, after the operator has agreed."""
+        task, move = self.subjects.find(FINISH_TASK), self.journal.transitions(FINISH_TASK)[-1]
+        found = self.subjects.inventory(task)
+        ending = self._ending(refs_of(found if isinstance(found, CopiedObjects) else None), self.subjects.phase_context(FINISH_TASK))
+        return ending._replace(warnings=(*leftovers(self.journal.rows(move.id)), *ending.warnings), ended=move.ended, who=move.who)
+
+    def _ending(self, changes: Sequence[Ref], context: Context) -> Ending:
+        removed = [
+            *(Listed(_PLACES[ref.system], _what(ref), _name(ref)) for ref in changes if ref.system != "talos"),
+            Listed("each cluster that answers", "in kube-system", "the Lease and the copy of the journal"),
+            *(Listed(_HERE, _FOLDERS[folder.name], str(folder)) for folder in self._folders()),
+        ]
+        address = next((ref.name for ref in changes if ref.system == "talos"), "")
+        apps = self._apps()
+        machines = tuple(name for name in self.plan.nodes if self.subjects.recorded_method(self.subjects.find(f"node/{name}")))
+        stays = tuple(dict.fromkeys(self._what_stays(changes, context)))
+        return Ending(self.plan.name, tuple(map(self._summary, apps)), machines, tuple(removed), stays, address, tuple(self._broken(apps)))
+
+    def _apps(self) -> list[Subject]:
+        """Those that were moved or forgotten."""
+        return [self.subjects.find(subject.id) for subject in self.journal.subjects() if subject.kind == "app" and subject.state != "planned"]
+
+    def _folders(self) -> list[Path]:
+        return [folder for name in _FOLDERS if (folder := self.state / name).is_dir() and not folder.is_symlink()]
+
+    def _summary(self, app: Subject) -> AppAtTheEnd:
+        moves = self.journal.transitions(app.id)
+        down = sum(outage.seconds(self.subjects.ports.clock.now()) for outage in outages.outages(moves))
+        return AppAtTheEnd(app.name, app.state, app.method, down, has_moved=app.state != FORGOTTEN)
+
+    def _broken(self, apps: Sequence[Subject]) -> Iterator[str]:
+        """Only a warning: an app can have got other routes in the weeks since its move."""
+        for app in (app for app in apps if app.state != FORGOTTEN):
+            try:
+                result = answers_checks.differences_since_the_move(self.subjects.context(app), also_on_k3s=False)
+            except MigrateError as error:
+                yield f"{app.name} could not be checked: {error.what}"
+                continue
+            if not result.passes and Severity[result.values.get("severity", Severity.DOWN.name)] >= Severity.DOWN:
+                yield f"{app.name} does not answer as before its move: {result.message}"
+
+    def _what_stays(self, changes: Sequence[Ref], context: Context) -> Iterator[Listed]:
+        yield from self._in_the_clusters(changes, context)
+        for step, row in sent_steps(context):
+            if isinstance(step, ServiceAddressPool) and row.change is not None and row.change.call == "create":
+                yield Listed(_TALOS, "address pool of an app", row.change.ref.name)
+            elif isinstance(step, SnapshotFiles):
+                yield Listed("file server", "snapshots by your command", step.task)
+            elif isinstance(step, Blocklist) and row.change is not None:
+                yield Listed("Ceph", "blocklist entry, for a week", row.change.ref.name)
+        settings, plan = self.connections.settings, self.plan
+        if plan.all_at_once is not None:
+            yield Listed("restic", "exports, with Secrets", plan.all_at_once.exports)
+        folders = {"snapshots of etcd, with Secrets": plan.etcd_snapshots, "dumps of databases": plan.database_dumps}
+        folders = {what: str(settings.folder(folder)) for what, folder in folders.items() if folder}
+        folders["credentials and keys; keep them"] = str(settings.credentials(plan.name))
+        yield from (Listed(_HERE, what, folder) for what, folder in folders.items() if Path(folder).is_dir())
+        yield Listed(_HERE, "credentials", "the kubeconfig of K3s")
+        yield Listed(_HERE, "the journal, which guard needs", str(self.state))
+
+    def _in_the_clusters(self, changes: Sequence[Ref], context: Context) -> Iterator[Listed]:
+        machines = [self.subjects.inventory(self.subjects.find(f"node/{name}")) for name, node in self.plan.nodes.items() if node.new is None]
+        for app in self._apps():
+            inventory = self.subjects.inventory(app)
+            if not isinstance(inventory, AppInventory):
+                continue
+            if app.state == FORGOTTEN:
+                yield Listed("the clusters", "what is left of a forgotten app", app.name)
+            elif not machines:
+                is_fenced = any(row.item.get("effect") == "blocks-starts:source" for _, row in self.subjects.started_rows(app, "planned"))
+                yield Listed(_K3S, "stopped app, and its fence" if is_fenced else "stopped app, without a fence", app.name)
+            if inventory.copied and inventory.strategy == ROLLING:
+                yield Listed(_TALOS, "the file .portkey-migrate-filled in the volumes of", app.name)
+            volumes = [f"{volume.volume} of {volume.namespace}/{volume.claim}" for volume in inventory.copied]
+            # A volume on the disk of a converted machine ends with that disk. One on a file server or in Ceph does not.
+            yield from (Listed(_K3S, "old volume, if on other storage" if machines else "old volume", name) for name in volumes)
+        yield from (Listed(_PLACES[ref.system], _KINDS[KEPT_FILES], _name(ref)) for ref in kept_files(context) if ref not in changes)
+        for machine in (machine for machine in machines if isinstance(machine, NodeInventory) and not machine.volume):
+            yield Listed(machine.name, "disks", "those that Talos was not installed on")
+
+
+def _what(ref: Ref) -> str:
+    """Only a stand-in has the name of an object of its app."""
+    is_stand_in = ref.system == "target" and ref.kind not in _KINDS and not ref.name.startswith("pm-")
+    return f"{ref.kind} of a stand-in" if is_stand_in else _KINDS.get(ref.kind, ref.kind)
+
+
+def _name(ref: Ref) -> str:
+    return "/".join(filter(None, (ref.namespace, ref.name)))

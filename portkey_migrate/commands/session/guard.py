@@ -1,0 +1,188 @@
+"""`migrate guard`: looks at the apps that were moved, and at what is due. It changes no cluster and takes no lock."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from portkey_migrate.apps.fence import Fence, close_fence
+from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.workloads.on_source import pods_of
+from portkey_migrate.apps.workloads.scaling import scale
+from portkey_migrate.commands.report.drawing import fixes, words
+from portkey_migrate.commands.report.team import messages
+from portkey_migrate.commands.report.team.messages import Message
+from portkey_migrate.commands.session.notifications import Notifications
+from portkey_migrate.core.errors import MigrateError, Unreachable
+from portkey_migrate.core.model import AppInventory
+from portkey_migrate.core.steps import Step
+from portkey_migrate.journal import guard_file, lock, outages
+from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord
+from portkey_migrate.moves.engine.waiting import repeat_until_final
+from portkey_migrate.moves.rollback.question import new_images
+from portkey_migrate.traffic.answers import checks as answers_checks
+from portkey_migrate.traffic.answers.apps_answer_differences import Severity
+
+if TYPE_CHECKING:
+    from portkey_migrate.commands.session.viewer import Viewer
+    from portkey_migrate.core.cluster.context import Context
+    from portkey_migrate.journal.rows import Subject
+
+_RESTART = 30.0  # seconds for which an app may not answer, for example while its Pod restarts
+#: The key and the title of a finding about an app's answers.
+_FINDINGS = {
+    Severity.CHANGED: ("changed", "{} answers otherwise than before its move"),
+    Severity.CERTIFICATE: ("certificate", "{} has no valid certificate since its move"),
+    Severity.DOWN: (DOWN, "{} does not work since its move"),
+    Severity.EXPOSED: ("exposed", "{} admits clients that it kept out before its move"),
+}
+
+
+class Finding(NamedTuple):
+    key: str  # the same finding has the same key in the next run
+    message: Message
+    is_wrong: bool = False
+    ends_rollback: str = ""  # the app for which a rollback can lose data from now on
+
+
+@dataclass
+class Guard:
+    """One run."""
+
+    viewer: Viewer
+    state: Path
+    new: list[Finding] = field(default_factory=list)
+    is_wrong: bool = False
+    checked: int = 0  # moved apps
+    errors: list[MigrateError] = field(default_factory=list)  # apps that could not be checked
+    problems: list[str] = field(default_factory=list)  # messages that were not sent
+
+    def run(self, due: Sequence[Finding]) -> None:
+        """`due`: findings that need no cluster. Tells people about each finding once."""
+        known = guard_file.load(self.state)
+        findings, unchecked = [*due, *self._soaks(), *self._left_down()], list[str]()
+        for subject in self._moved_apps():
+            try:
+                findings += self._app(subject)
+                self.checked += 1
+            except MigrateError as error:
+                self.errors.append(error)
+                unchecked.append(f"{subject.id}:")
+        self.is_wrong = any(finding.is_wrong for finding in findings)
+        self.new = [finding for finding in findings if finding.key not in known.told]
+        unsent = self._tell()
+        told = {finding.key for finding in findings if finding.message not in unsent}
+        told |= {key for key in known.told if key.startswith(tuple(unchecked))}
+        record = GuardRecord(frozenset(told), self._ended(known, findings), self._wrong(known, findings, unchecked))
+        if record != known:
+            guard_file.save(self.state, record)
+
+    def _tell(self) -> list[Message]:
+        """Returns the messages that no channel got. The next run sends them again."""
+        if not self.new:
+            return []
+        connections = self.viewer.connections
+        notifications = Notifications(self.viewer.plan, connections.settings, connections.name, lambda _: None, silences=False)
+        sent = {finding.message: len(notifications.tell(finding.message)) for finding in self.new}
+        failed = notifications.close()
+        self.problems = notifications.problems
+        # Without a channel, the output of this command is all that people get. With wrong settings, they still have to be told.
+        return [message for message, channels in sent.items() if failed.count(message) == channels and (channels or self.problems)]
+
+    def _ended(self, known: GuardRecord, findings: Sequence[Finding]) -> dict[str, tuple[str, str]]:
+        """The first reason stays, until the app is rolled back."""
+        journal, now = self.viewer.subjects.journal, self._now.isoformat()
+        new = {finding.ends_rollback: (now, finding.message.title) for finding in findings if finding.ends_rollback}
+        old = {subject.id: known.why_ended(subject.id, journal.transitions(subject.id)) for subject in self._moved_apps()}
+        return {subject: why if why[0] else new[subject] for subject, why in old.items() if why[0] or subject in new}
+
+    def _wrong(self, known: GuardRecord, findings: Sequence[Finding], unchecked: Sequence[str]) -> dict[str, tuple[str, str]]:
+        """For `status`. A finding keeps the time at which it was first made, unless its app has moved since."""
+        wrong = {key: found for key, found in known.wrong.items() if key.startswith(tuple(unchecked))}
+        for finding in (finding for finding in findings if finding.is_wrong):
+            subject, _, kind = finding.key.partition(":")
+            since, _ = known.still_wrong(subject, self.viewer.subjects.journal.transitions(subject)).get(kind, (self._now, ""))
+            wrong[finding.key] = since.isoformat(), finding.message.title
+        return wrong
+
+    # ---- findings ----
+
+    @property
+    def _now(self) -> datetime:
+        return self.viewer.subjects.ports.clock.now()
+
+    def _soaks(self) -> Iterator[Finding]:
+        for subject in self.viewer.subjects.journal.subjects():
+            if subject.gate == "soak" and subject.soak_until is not None and subject.soak_until <= self._now:
+                yield Finding(f"soak:{subject.id}:{subject.soak_until.isoformat()}", messages.soak_over(subject.id))
+
+    def _left_down(self) -> Iterator[Finding]:
+        """The apps that an interrupted command has left down. If everything moves at once, apps wait between two commands by design."""
+        journal = self.viewer.subjects.journal
+        for move in journal.open_transitions():
+            if move.subject.startswith("app/") and outages.is_down(journal.transitions(move.subject)) and not lock.is_held(self.state):
+                title = f"{move.subject.partition('/')[2]} is down, and no command is running"
+                text = f"Run `migrate advance {words.arguments(move.subject)}` or `migrate rollback {words.arguments(move.subject)}`."
+                yield Finding(f"{move.subject}:{LEFT_DOWN}:{move.id}", messages.problem(move.subject, title, text), is_wrong=True)
+
+    def _moved_apps(self) -> list[Subject]:
+        """The apps that Talos serves. An app that is moving now is left to the command that moves it."""
+        journal = self.viewer.subjects.journal
+        moving = {move.subject for move in journal.open_transitions()}
+        return [subject for subject in journal.subjects() if subject.kind == "app" and subject.serves == "target" and subject.id not in moving]
+
+    def _app(self, subject: Subject) -> Iterator[Finding]:
+        subjects = self.viewer.subjects
+        subject, name = subjects.find(subject.id), subject.name
+        context, inventory = subjects.context(subject), subjects.inventory(subject)
+        if not isinstance(inventory, AppInventory):
+            return
+        yield from _answers(subject, context)
+        if "source" not in context.sides:
+            return
+        source, _ = platforms.clusters_of(inventory.platforms)
+        if _was_undone(context, source.gitops.pause(inventory)):
+            text = "It can start the app there a second time."
+            yield Finding(f"{subject.id}:sync", messages.problem(subject.id, f"Automatic sync of {name} is on again on K3s", text), is_wrong=True)
+        if _is_open_again(context, close_fence("source", inventory)):
+            text = "Whatever scales it up there starts a second copy of the app."
+            yield Finding(f"{subject.id}:fence", messages.problem(subject.id, f"Pod starts of {name} are allowed again on K3s", text), is_wrong=True)
+        # Pods, and not replicas: Argo CD can scale it up while the fence still blocks its Pods.
+        was_stopped = inventory.adoption is not None or any(step.name in context.changes for step in scale("source", inventory, up=False))
+        if was_stopped and pods_of(context, "source"):
+            text = "Its users are on Talos, so two copies of the app are running."
+            yield Finding(f"{subject.id}:runs", messages.problem(subject.id, f"{name} runs on K3s again", text), is_wrong=True)
+        if changed := new_images(subject, context, subjects):
+            text = "A rollback to K3s can lose data from now on, because the old version may not be able to read what the new one writes."
+            message = messages.problem(subject.id, f"{name} has a new image on Talos", text)
+            yield Finding(f"{subject.id}:image:{' '.join(changed)}", message, ends_rollback=subject.id)
+
+
+def _answers(subject: Subject, context: Context) -> Iterator[Finding]:
+    """Compares the answers of an app with those before its move. An app that has only changed, as after an upgrade, is not wrong."""
+    result = answers_checks.differences_since_the_move(context)
+    if result.verdict == "not-yet":
+        result = repeat_until_final(context, partial(answers_checks.differences_since_the_move, context), _RESTART)
+    if "unread" in result.values:
+        raise Unreachable(f"{subject.id} {result.message}", hint="migrate doctor")
+    severity = Severity[result.values["severity"]] if "severity" in result.values else Severity.NOTICE if result.passes else Severity.DOWN
+    if severity in _FINDINGS:
+        key, title = _FINDINGS[severity]
+        remedy = fixes.split(result.fix.partition("\n")[0])[0].removesuffix(":")
+        text = f"{result.message}." + (f" Likely remedy: {remedy}." if remedy else "")
+        yield Finding(f"{subject.id}:{key}", messages.problem(subject.id, title.format(subject.name), text), is_wrong=severity > Severity.CHANGED)
+
+
+def _is_open_again(context: Context, fences: Sequence[Fence]) -> bool:
+    """Whether a fence that the move has closed admits a Pod of the app."""
+    return any(fence.name in context.changes and fence.admits_the_app(context) for fence in fences)
+
+
+def _was_undone(context: Context, steps: Sequence[object]) -> bool:
+    """Whether a change of the move is no longer in place."""
+    changes = [context.changes.get(step.name) for step in steps if isinstance(step, Step)]
+    return any(change is not None and change.compare(context.get(change.ref)) != "after" for change in changes)

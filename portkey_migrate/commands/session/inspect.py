@@ -1,0 +1,288 @@
+"""`migrate init`: reads the clusters and writes a plan, or shows what has changed since."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, NamedTuple
+from zoneinfo import ZoneInfo
+
+from portkey_migrate.apps.assignment.assignment import assign
+from portkey_migrate.apps.assignment.objects import read_objects
+from portkey_migrate.commands.inspection import example
+from portkey_migrate.commands.inspection.contents import Contents
+from portkey_migrate.commands.inspection.files import app_entry, files
+from portkey_migrate.commands.inspection.home import Home, changes, summary, warnings
+from portkey_migrate.commands.inspection.phases import TALOS_RUNS
+from portkey_migrate.commands.inspection.simulation import simulation
+from portkey_migrate.commands.session.connections import Connections, environment
+from portkey_migrate.commands.session.other_migrations import other_migration_in, refuse
+from portkey_migrate.commands.session.plan_files import load_plan
+from portkey_migrate.commands.session.prompts import Options
+from portkey_migrate.core.errors import JournalUnusable, Locked, PlanInvalid, Usage, WrongCluster
+from portkey_migrate.core.model import API_VERSION, Cluster, Plan, Ref, value_at
+from portkey_migrate.core.plan import document
+from portkey_migrate.core.plan.entries import NAME
+from portkey_migrate.core.plan.home import shared_file
+from portkey_migrate.core.plan.plan_drafts import draft_app, texts_at
+from portkey_migrate.journal import state_files
+
+#: What `migrate init` has read, without secrets.
+SEEN = "seen.json"
+SIMULATION = "home.yaml"  # the same for `migrate rehearse`
+_DEVICES = re.compile(r"(?:usb|hostpci)\d+")
+_CHARTS = [f"{'*/' * depth}Chart.yaml" for depth in range(4)]  # a deeper search would read the whole checkout
+
+
+class Result(NamedTuple):
+    """What a run has found and written."""
+
+    read: str  # one sentence about the clusters
+    warnings: Sequence[str] = ()
+    written: Sequence[str] = ()
+    kept: Sequence[str] = ()  # files that existed and were not changed
+    settings: str = ""  # the settings file, if it was written
+    has_target: bool = True  # whether a Talos cluster was read
+    undecided: int = 0  # values that only the operator can decide
+    faults: Sequence[str] = ()  # other faults, such as an unknown product
+    changes: Sequence[str] | None = None  # since the plan was written; None: this run has written it
+    is_example: bool = False
+    entries: Sequence[str] = ()  # lines for apps.yaml, for new apps
+    compares_apps_only: bool = False  # what was there when the plan was written is not known
+    not_simulated: Sequence[str] = ()  # what `migrate rehearse` leaves out, with reasons
+
+
+_NOT_FOR_GIT = "# The journal with its key, and credentials that may be copied here.\n/state/\n/k3s.yaml\n/secrets.yaml\nkubeconfig*\ntalosconfig*\n"
+
+
+def init(
+    folder: Path, state: Path, options: Options, name: str = "", *, all_at_once: bool = False, other_migration: Callable[[Locked], None] = refuse
+) -> Result:
+    """Writes a plan into `folder`, or compares the clusters with what was there when the plan was written."""
+    name = name or _name_for(folder)
+    if not re.fullmatch(NAME, name):
+        raise Usage(f"{name!a} cannot be the name of a plan", why="use lower-case letters, digits and dashes", hint="migrate init --name my-home")
+    connections = _connect(name, folder, options)
+    home = replace(_read(name, connections), all_at_once=all_at_once)
+    nodes = home.source.all("Node")
+    version = next((str(value_at(one, "status.nodeInfo.kubeletVersion")) for one in nodes), "")
+    if "+k3s" not in version:
+        context = connections.context("source").name
+        raise WrongCluster(
+            f"the cluster of context {context} is not K3s",
+            why=f"its version is {version or 'unknown'}. Name the context of K3s: migrate init --source-context NAME",
+            hint="kubectl config get-contexts",
+        )
+    _notice_other_migration(connections, state, other_migration)
+    seen = f"K3s {version} on {_count(home.machines, 'machine')}, with {_count(home.apps, 'app')}"
+    contexts = {side: connections.context(side) for side in ("source", *(["target"] if home.target is not None else []))}
+    if any((folder / "phases").glob("[!.]*.y*ml")):
+        connections.settings.remember(contexts)
+        return _compare(home, folder, state, seen)
+    written, kept = _write(folder, files(home))
+    not_simulated = _save(state, home, summary(home))
+    remembered = connections.settings.path if connections.settings.remember(contexts) else ""
+    undecided, faults = _faults(folder)
+    return Result(seen, list(warnings(home)), written, kept, remembered, home.target is not None, undecided, faults, not_simulated=not_simulated)
+
+
+def write_example(folder: Path, *, all_at_once: bool = False) -> Result:
+    """Writes the shipped plan."""
+    if any((folder / "phases").glob("*")):
+        raise Usage(f"{folder} already has a plan", why="--example writes into an empty folder", hint="migrate lint")
+    written, kept = _write(folder, example.texts(all_at_once=all_at_once))
+    return Result("This is an example plan, for clusters that you do not have", (), written, kept, is_example=True)
+
+
+# ---- reading ----
+
+
+def connect_without_plan(folder: Path, options: Options) -> Connections:
+    """Connections for a folder that has no plan yet. Its name selects the settings."""
+    return environment(options, _empty_plan(_name_for(folder), folder))
+
+
+def _connect(name: str, folder: Path, options: Options) -> Connections:
+    """Connections without a plan. Without a context for K3s, the current one is used: nothing is changed, and its version is checked."""
+    nothing = _empty_plan(name, folder)
+    connections = environment(options, nothing)
+    settings = connections.settings
+    if not settings.names.get("source") and not (settings.values.get("source") or {}).get("context"):
+        connections = environment(replace(options, source_context=settings.current_context), nothing)
+    connections.set_unverified(options, {})
+    return connections
+
+
+def _notice_other_migration(connections: Connections, state: Path, on_found: Callable[[Locked], None]) -> None:
+    """Apps that have moved are stopped on K3s, so a plan that is written now does not describe them."""
+    from portkey_migrate.journal.queries import ReadOnlyJournal
+
+    kubes = [connections.kube(side) for side in connections.contexts()]
+    with suppress(JournalUnusable):  # the commands that use the journal report that
+        if error := other_migration_in(kubes, ReadOnlyJournal(state), connections.ports.clock):
+            on_found(error)
+
+
+def _empty_plan(name: str, folder: Path) -> Plan:
+    return Plan(name, "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, "", str(folder))
+
+
+def _read(name: str, connections: Connections) -> Home:
+    source = Contents.of(read_objects(connections.kube("source")))
+    target = Contents.of(read_objects(connections.kube("target"))) if connections.settings.names_target else None
+    names = {str(one["metadata"]["name"]) for one in source.all("Node")}
+    vms = _vms(connections, names) if connections.settings.values.get("proxmox") else {}
+    api = connections.kube("source").ask("addresses")
+    return Home(name, _timezone(), source, target, vms, _charts(connections.settings.repo), api_addresses=(api["host"], *api["addresses"]))
+
+
+def _vms(connections: Connections, names: set[str]) -> dict[str, Any]:
+    """The VMs of the machines by name: {id, host, config}, with the devices in `config`."""
+    proxmox, out = connections.system("proxmox"), dict[str, Any]()
+    for id_, vm in proxmox.ask("vms").items():
+        if vm["name"] in names:
+            config = value_at(proxmox.read(Ref("proxmox", "VMConfig", "", id_)).object or {}, "config") or {}
+            out[vm["name"]] = {"id": int(id_), "host": vm["node"], "config": {key: one for key, one in config.items() if _DEVICES.fullmatch(key)}}
+    return out
+
+
+def _charts(repo: str) -> dict[str, str]:
+    """The charts that folders of the Git checkout install, each with its folder."""
+    out: dict[str, str] = {}
+    for file in sorted(file for pattern in _CHARTS for file in Path(repo).glob(pattern)) if repo else ():
+        for one in _values(file).get("dependencies") or []:
+            out.setdefault(str(one.get("name")), str(file.parent.relative_to(repo)))
+    return out
+
+
+def _timezone() -> str:
+    """The time zone of this machine; UTC if it has no name."""
+    name = os.environ.get("TZ", "")
+    if not name:
+        with suppress(OSError):
+            name = str(Path("/etc/localtime").readlink()).partition("zoneinfo/")[2]
+    with suppress(ValueError, OSError, KeyError):
+        return ZoneInfo(name).key or "UTC"
+    return "UTC"
+
+
+def _name_for(folder: Path) -> str:
+    """The name of the plan that exists, else that of the folder."""
+    if isinstance(name := _values(shared_file(folder / "phases", "migration")).get("name"), str):
+        return name
+    return re.sub(r"[^a-z0-9]+", "-", folder.absolute().name.lower())[:40].strip("-") or "home"
+
+
+# ---- writing ----
+
+
+def _write(folder: Path, texts: Mapping[str, str]) -> tuple[list[str], list[str]]:
+    """Writes the files that do not exist. `phases/` appears complete or not at all, so that an interrupted command can be repeated."""
+    if (folder / "phases").is_dir() and any((folder / "phases").iterdir()):
+        raise Usage(f"{folder / 'phases'} has files, but no plan", why="`migrate init` writes into an empty folder", hint="ls -A phases")
+    folder.mkdir(parents=True, exist_ok=True)
+    new, kept = folder / ".phases.new", []
+    shutil.rmtree(new, ignore_errors=True)
+    new.mkdir()
+    for path, text in texts.items():
+        place = new / Path(path).name if path.startswith("phases/") else folder / path
+        if place.exists():
+            kept.append(path)
+            continue
+        place.parent.mkdir(exist_ok=True)
+        place.write_text(text, encoding="utf-8")
+    ignore_credentials_in_git(folder)
+    with suppress(FileNotFoundError):
+        (folder / "phases").rmdir()  # an empty one
+    new.rename(folder / "phases")
+    return [path for path in texts if path not in kept], kept
+
+
+def _faults(folder: Path) -> tuple[int, list[str]]:
+    """How many values of the plan are not decided yet, and its other faults."""
+    try:
+        load_plan(folder)
+    except PlanInvalid as error:
+        others = [fault for fault in error.data["faults"] if document.UNDECIDED not in fault]
+        return len(error.data["faults"]) - len(others), others
+    return 0, []
+
+
+def _save(state: Path, home: Home, seen: Mapping[str, Any] | None) -> Sequence[str]:
+    """Returns what is not simulated. `seen`: what later runs compare; None: keep what is there."""
+    state_files.make_folder(state)
+    if seen is not None:
+        content = {"apiVersion": API_VERSION, "kind": "Home", "name": home.name, "summary": seen}
+        state_files.replace(state / SEEN, json.dumps(content, separators=(",", ":")).encode())
+    text, not_simulated = simulation(home)
+    state_files.replace(state / SIMULATION, text.encode())
+    return not_simulated
+
+
+def _load_seen(state: Path) -> dict[str, Any] | None:
+    """The summary of what was there when the plan was written. None: `migrate init` has not written it here."""
+    try:
+        return dict(json.loads(state_files.read(state / SEEN))["summary"])
+    except FileNotFoundError:
+        return None
+
+
+def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
+    """What differs from the plan, and from what was there when it was written. The plan is not changed."""
+    now, seen, (in_plan, gone) = summary(home), _load_seen(state), _planned_apps(home, folder)
+    before = {name: {} for name in gone} | {name: one for name, one in now["apps"].items() if name in in_plan}
+    machines = now["machines"]
+    if seen is not None:
+        before |= {name: one for name, one in seen["apps"].items() if name in before}
+        machines, seen = seen["machines"], {**seen, "apps": {**now["apps"], **seen["apps"]}}
+    not_simulated = _save(state, home, seen)
+    entries = [line for app in home.apps if app.name not in in_plan for line in app_entry(home, app)]
+    differences = list(changes({"apps": before, "machines": machines}, now))
+    if home.target is not None and f"task: {TALOS_RUNS}" in "".join(
+        file.read_text(encoding="utf-8") for file in (folder / "phases").glob("[!.]*.y*ml")
+    ):
+        differences.append("Talos runs now. To plan with what it has, delete phases/ and talos/, and run `migrate init` again")
+    undecided, faults = _faults(folder)
+    return Result(
+        read_, list(warnings(home)), undecided=undecided, faults=faults, changes=differences, entries=entries, not_simulated=not_simulated,
+        compares_apps_only=seen is None,
+    )  # fmt: skip
+
+
+def _planned_apps(home: Home, folder: Path) -> tuple[set[str], set[str]]:
+    """The apps of K3s that the plan covers or leaves behind, under any name, and the apps of the plan that select nothing."""
+    entries = _values(shared_file(folder / "phases", "apps")).get("apps")
+    if not isinstance(entries, dict):
+        raise Usage("the apps of the plan cannot be read from phases/apps.yaml", hint="migrate lint")
+    settings = _values(shared_file(folder / "phases", "migration"))
+    plan = replace(
+        _empty_plan(home.name, folder),
+        source=Cluster("k3s", products={"gitops": str(value_at(settings, "source.gitops") or home.products[0].gitops)}),
+        apps={name: draft_app(name, entry) for name, entry in entries.items()},
+        leave_behind={"objects": texts_at(settings, "leave-behind.objects")},
+    )
+    planned = assign(home.source.cluster, plan)
+    covered = {app.name for app in home.apps if any(planned.places[key].assignment != "unassigned" for key in app.workloads)}
+    return covered, {name for name, app in planned.apps.items() if not app.workloads}
+
+
+def _values(file: Path) -> dict[str, Any]:
+    """The content of a file of the plan, which can still have undecided values. Empty if it cannot be read."""
+    found = document.read(file.name, document.first_bytes(file)).value if file.is_file() else None
+    return found if isinstance(found, dict) else {}
+
+
+def _count(things: Sequence[object], what: str) -> str:
+    return f"{len(things)} {what}{'' if len(things) == 1 else 's'}"
+
+
+def ignore_credentials_in_git(folder: Path) -> None:
+    """Writes the `.gitignore` of a plan's folder, unless it has one."""
+    with suppress(FileExistsError), (folder / ".gitignore").open("x", encoding="utf-8") as file:
+        file.write(_NOT_FOR_GIT)

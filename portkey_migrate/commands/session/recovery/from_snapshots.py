@@ -1,0 +1,280 @@
+"""`migrate rollback all --from-snapshots`: restores the VMs of K3s, and rolls back what had moved before the snapshots were taken.
+
+The restored K3s has the fences, relays and stopped apps of that time. So the journal is rewound to the same time (`journal/to_undo.py`), and the
+usual rollbacks without Talos do the rest. A repeated command continues, and never restores the VMs a second time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from itertools import takewhile
+from typing import TYPE_CHECKING, NoReturn
+
+from portkey_migrate.commands.session.recovery import session_snapshot_set
+from portkey_migrate.commands.session.recovery.session_snapshot_set import SnapshotSet, state_before
+from portkey_migrate.core.errors import SAFE_UNCHANGED, Interrupted, Locked, MigrateError, NeedsOperator, Refused, UnfinishedMove
+from portkey_migrate.core.items import Check, Question, Undo
+from portkey_migrate.core.model import AppInventory, Inventory
+from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS
+from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import listed
+from portkey_migrate.journal import outages
+from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
+from portkey_migrate.journal.to_undo import RESTORES, REWINDS, in_effect
+from portkey_migrate.machines.proxmox import tasks_vm_snapshots
+from portkey_migrate.machines.proxmox.restore import RestoreVm, StartRestoredVm, StopVm
+from portkey_migrate.machines.proxmox.steps import PowerOff
+from portkey_migrate.moves import kinds_init, stored_items
+from portkey_migrate.moves.engine.phases import Phases
+from portkey_migrate.moves.engine.transitions import Outcome, Transitions
+from portkey_migrate.moves.engine.waiting import check_until
+from portkey_migrate.moves.triggers.restore import Restored, RestoreVms, ReturnMachine, Rewind, new_rows
+
+if TYPE_CHECKING:
+    from portkey_migrate.core.cluster.context import Context
+    from portkey_migrate.journal.writer import Journal
+
+COMMAND = "migrate rollback all --from-snapshots"
+_START = 600.0  # seconds for an app to answer after all nodes have started at once
+_REASON = "requested by the operator, after the restore of K3s from snapshots"
+
+
+def refuse_during_restore(journal: Journal) -> None:
+    """Until a restore has ended, the journal does not describe K3s."""
+    if any(move.why == RESTORES for move in journal.open_transitions()):
+        raise UnfinishedMove("the restore of K3s from snapshots is not complete", why="all other commands wait for it", hint=COMMAND)
+
+
+@dataclass
+class FromSnapshots:
+    """One command. `agreed`: called when the operator has confirmed everything, so that no later rollback asks again."""
+
+    transitions: Transitions
+    agreed: Callable[[], None]
+    reconnect: Callable[[], None]  # forgets which clusters have answered
+
+    def __post_init__(self) -> None:
+        self.subjects, self.say, self._execution = self.transitions.subjects, self.transitions.say, self.transitions.execution
+        self.journal = self.subjects.journal
+
+    def run(self) -> Outcome:
+        if (begun := self._begun_restore()) is None:
+            self._begin()
+        else:
+            self._ask("The restore of K3s from snapshots was begun. Continue it, and roll everything back without Talos?")
+            self._continue(begun)
+        self.reconnect()
+        try:
+            self._refuse_running_talos()
+            self._return_machines()
+            self._refuse_running_talos()
+            self._return_apps()
+            lines = Phases(self.transitions).rollback_all().lines
+        except MigrateError as error:
+            error.safe = f"K3s was restored. {error.safe.replace(SAFE_UNCHANGED, '')}".strip()
+            error.hint = error.hint if isinstance(error, Locked) or COMMAND in error.hint else f"{COMMAND} (continues)"
+            raise
+        return Outcome("all", "", lines=(*lines, "K3s was restored from its snapshots, and everything is rolled back"))
+
+    def _begun_restore(self) -> Transition | None:
+        """The restore after which nothing has moved forward."""
+        moves = [move for subject in self.journal.subjects() for move in self.journal.transitions(subject.id)]
+        counting = (move for move in moves if move.why == RESTORES or (move.direction == "forward" and move.outcome != "blocked"))
+        newest = max(counting, key=lambda move: move.id, default=None)
+        return newest if newest is not None and newest.why == RESTORES and newest.outcome != "blocked" else None
+
+    def _ask(self, question: str) -> None:
+        self.transitions.preconditions.ask(question, COMMAND, typed=True)
+        self.agreed()
+        self.say({"event": "note", "text": "Do not start a VM of Talos from now on.", "stops_all_apps": True})
+
+    def _subjects(self, kind: str) -> list[Subject]:
+        """Those that need others first."""
+        return [self.subjects.find(subject.id) for subject in reversed(self.journal.subjects()) if subject.kind == kind]
+
+    # ---- the VMs ----
+
+    def _begin(self) -> None:
+        snapshots = session_snapshot_set.find(self.subjects, self.subjects.phase_context("all"))
+        task, rows = self.subjects.find(snapshots.taken_by.subject), self._rows(snapshots)
+        for line in session_snapshot_set.losses(self.subjects, snapshots):
+            self.say({"event": "note", "text": line})
+        self.transitions.preconditions.refuse_without_operator(task, "its snapshots", [stored_items.from_data(row.item) for row in rows], "rollback")
+        self._ask("All apps are down until K3s runs again, and this cannot be undone. Restore K3s from these snapshots?")
+        self._restore(task, rows, snapshots.taken_by.id, None)
+
+    def _continue(self, restore: Transition) -> None:
+        """A host that has restarted meanwhile has started its VMs. So until K3s has been started, all are stopped and restored again."""
+        task, rows = self.subjects.find(restore.subject), self.journal.rows(restore.id)
+        if restore.ended is not None:
+            return
+        if any(row.attempt and isinstance(stored_items.from_data(row.item), StartRestoredVm) for row in rows):
+            self._refuse_running_talos()
+            self._restore(task, (), restore.of, restore)
+        else:
+            self._restore(task, [NewRow(row.name, row.item, row.change if row.undoes else None, row.undoes) for row in rows], restore.of, None)
+
+    def _refuse_running_talos(self) -> None:
+        """Its apps would write to the same data as those of K3s."""
+        restore, context = self._begun_restore(), self.subjects.phase_context("all")
+        steps = [stored_items.from_data(row.item) for row in self.journal.rows(restore.id)] if restore is not None else []
+        restored = {step.vm for step in steps if isinstance(step, RestoreVm)}
+        for node in (node for node in self._subjects("node") if self.subjects.recorded_method(node)):
+            vm, open_ = self.subjects.plan.vms.get(node.name), self.journal.open_transition(node.id)
+            undos = [row for row in self.journal.rows(open_.id) if row.attempt] if open_ is not None and open_.direction == "back" else []
+            boots_k3s = vm in restored or any(row.name == Undo(PowerOff(vm or 0)).name for row in undos)
+            if vm and not boots_k3s and context.ask("proxmox", "vm", vm=vm).get("status") == "running":
+                what, why = f"{node.name} (VM {vm}) runs Talos again", f"It can write to the same data as K3s. Stop it at once: qm stop {vm}"
+                raise NeedsOperator(what, why=why, hint=COMMAND)
+
+    def _rows(self, snapshots: SnapshotSet) -> list[NewRow]:
+        """Talos stops first: if one of its VMs does not, K3s still has all its data."""
+        vms, key = [*snapshots.k3s.values()], snapshots.taken_by.key
+        starts = [StartRestoredVm(vm, may_have_quorum=n > 0, nodes=tuple(snapshots.k3s) if vm == vms[-1] else ()) for n, vm in enumerate(vms)]
+        return [
+            *new_rows([*(StopVm(vm) for vm in (*snapshots.talos.values(), *vms)), *(RestoreVm(vm, key) for vm in vms)]),
+            *self._undos_outside(snapshots),
+            *new_rows(starts),
+        ]
+
+    def _undos_outside(self, snapshots: SnapshotSet) -> Iterator[NewRow]:
+        """What the moves since the snapshots have done with devices: no restored VM undoes that."""
+        for app in self._subjects("app"):
+            started = self.subjects.started_rows(app, self.subjects.full_lifecycle(app).first)
+            later = [row for move, row in reversed(started) if move.id > snapshots.taken_by.id]
+            for row in later:
+                yield from _undos_on(row, snapshots.talos.values())
+            entry = self.subjects.plan.apps.get(app.name)
+            if entry is not None and "k3s" in entry.while_stopped and any(row.item.get("effect") == "stops:source" for row in later):
+                yield from new_rows([Question(entry.while_stopped["k3s"])])
+
+    def _restore(self, task: Subject, rows: Sequence[NewRow], of: int | None, unfinished: Transition | None) -> None:
+        life = self.subjects.lifecycle(task)
+        try:
+            RestoreVms(life, task, task.state, self._execution, self._stop_restore, RESTORES, rows, of, self._rewind, unfinished).fire()
+        except Interrupted as error:
+            error.safe, error.hint = "All apps are down until the restore has ended.", COMMAND
+            raise
+
+    def _stop_restore(self, restore: Transition, task: Subject, context: Context, error: MigrateError) -> NoReturn:
+        """While no disk was touched, the restore can still be given up."""
+        earlier = takewhile(lambda move: move.why == RESTORES and move.outcome != "blocked", reversed(self.journal.transitions(task.id)))
+        attempted = [stored_items.from_data(row.item) for move in earlier for row in self.journal.rows(move.id) if row.attempt]
+        stopped = sorted({str(step.vm) for step in attempted if isinstance(step, StopVm)})
+        if not all(isinstance(step, StopVm) for step in attempted):
+            self._park(restore, task, context, error)
+        self.journal.end_transition(restore.id, state=task.state, outcome="blocked", why=error.what)
+        safe = f"No VM was restored. These can be off, and `qm start ID` starts them again: {listed(stopped)}." if stopped else SAFE_UNCHANGED
+        raise Refused(f"not all VMs can be stopped: {error.what}", safe=safe, hint=COMMAND)
+
+    def _rewind(self, restore: Transition) -> None:
+        assert restore.of is not None  # noqa: S101 (it names the transition that has taken the snapshots)
+        for subject in (self.subjects.find(known.id) for known in self.journal.subjects() if kinds_init.by_name(known.kind).has_steps):
+            moves = self.journal.transitions(subject.id)
+            if (
+                not moves
+                or subject.method == tasks_vm_snapshots.VM_SNAPSHOTS_TASK.name
+                or (moves[-1].id > restore.id and moves[-1].ended is not None)
+            ):
+                continue
+            state, life = state_before(self.subjects, subject, restore.of), self.subjects.full_lifecycle(subject)
+            if self._has_changed_with_k3s(subject, state, restore.of):
+                down_since = restore.begun if subject.kind == "app" else None
+                Rewind(life, subject, state, self._execution, self._park, REWINDS, (), restore.of, down_since).fire()
+
+    def _has_changed_with_k3s(self, subject: Subject, state: str, since: int) -> bool:
+        """False: its rollback starts from its present state, because it has changed things that the snapshots do not have."""
+        life, moves = self.subjects.full_lifecycle(subject), self.journal.transitions(subject.id)
+        if subject.state in life.one_way:
+            return False
+        if subject.kind == "app" or moves[-1].why == REWINDS:
+            return True
+        if not any(move.id > since for move in in_effect(moves)):
+            return False
+        if kinds_init.by_name(subject.kind).changes_machines:
+            node = self.subjects.plan.nodes.get(subject.name)
+            return state == life.first and node is not None and node.new is None
+        return state != life.first and subject.state == life.first
+
+    def _park(self, back: Transition, subject: Subject, _context: Context, error: MigrateError) -> NoReturn:
+        self.journal.park(back.id, error.what)
+        why = getattr(error.data.get("result"), "fix", "") or error.why
+        raise NeedsOperator(
+            f"{subject.id} has stopped: {error.what}",
+            why=why,
+            safe="Completed steps are recorded.",
+            hint="migrate rollback all --from-snapshots (continues)",
+        )
+
+    # ---- what had moved before the snapshots ----
+
+    def _return_machines(self) -> None:
+        """Before the apps, which can need the room, the devices or the disks of these machines."""
+        for node in self._subjects("node"):
+            planned, life = self.subjects.plan.nodes.get(node.name), self.subjects.lifecycle(node)
+            open_ = self.journal.open_transition(node.id)
+            if planned is None or planned.new is not None or not self.subjects.recorded_method(node):
+                continue
+            if open_ is not None and open_.why == _REASON:
+                self.transitions.rollback(node.id)
+            else:
+                ReturnMachine(life, node, life.first, self._execution, self._park, _REASON, ()).fire()
+
+    def _return_apps(self) -> None:
+        """An app that does not return keeps no other one down. The snapshots are deleted only after all have."""
+        tasks = [task for task in self._subjects("task") if task.method == MOVE_INGRESS_ADDRESS and self.subjects.recorded_method(task)]
+        apps = [app for app in self._subjects("app") if app.state not in self.subjects.full_lifecycle(app).one_way]
+        moved = [app for app in apps if app.state not in ((life := self.subjects.full_lifecycle(app)).first, life.prepared)]
+        starting = [app for app in apps if app not in moved and outages.is_down(self.journal.transitions(app.id))]
+        problems = [_problem(subject.id, partial(self.transitions.rollback, subject.id)) for subject in (*tasks, *moved)]
+        problems += [_problem(app.id, partial(self._record_serving, app)) for app in starting]
+        problems += [_problem(context.subject, partial(self._see_serving, context)) for context in self._contexts_of_unmoved(apps)]
+        if found := [problem for problem in problems if problem]:
+            hint = f"{COMMAND} (looks again) | migrate rollback all --talos-is-off (goes on without them)"
+            raise NeedsOperator("K3s does not serve all apps yet", why="; ".join(found), safe="The snapshots are kept.", hint=hint)
+
+    def _record_serving(self, app: Subject) -> None:
+        """Ends the downtime of an app that starts on the restored K3s by itself."""
+        rows = new_rows([_serving(self.subjects.inventory(app))])
+        Restored(self.subjects.full_lifecycle(app), app, app.state, self._execution, self._park, _REASON, rows, None).fire()
+
+    def _contexts_of_unmoved(self, apps: Sequence[Subject]) -> list[Context]:
+        """Of the apps that the journal knows nothing about. K3s is read once for all."""
+        readers, contexts = self.subjects.of_source(), []
+        for app in apps:
+            if app.id in self.subjects.plan.subjects() and not self.journal.transitions(app.id):
+                try:
+                    contexts.append(readers.context(app))
+                except Refused as error:  # it could never have moved
+                    self.say({"event": "note", "text": f"Not checked whether K3s serves {app.id}: {error.what}"})
+        return contexts
+
+    def _see_serving(self, context: Context) -> None:
+        context.rolling_back, check = True, _serving(context.inventory)
+        result = check_until(context, check.check, check.timeout)
+        self.say({"event": "check", "subject": context.subject, "name": check.name, "verdict": result.verdict, "why": result.message, "took": 0.0})
+        if not result.passes:
+            raise NeedsOperator(result.message)
+
+
+def _problem(id_: str, attempt: Callable[[], object]) -> str:
+    try:
+        attempt()
+    except (Interrupted, Locked):
+        raise
+    except MigrateError as error:
+        return error.what if id_ in error.what else f"{id_}: {error.what}"
+    return ""
+
+
+def _serving(inventory: Inventory | None) -> Check:
+    return Check("source-answers-publicly" if isinstance(inventory, AppInventory) and inventory.is_public else "app-runs-on-source", _START)
+
+
+def _undos_on(row: Row, vms: Collection[int]) -> Iterator[NewRow]:
+    step = stored_items.from_data(row.item)
+    for change in row.undo:
+        if isinstance(step, Step) and change.ref.system == "proxmox" and change.ref.name in map(str, vms):
+            yield NewRow(Undo(step).name, stored_items.to_data(Undo(step)), change, (row.transition, row.n))

@@ -1,0 +1,235 @@
+"""Makes the encrypted copies of the journal, and stores them in the clusters, in the repository for exports, or in a file."""
+
+from __future__ import annotations
+
+import re
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from portkey_migrate.commands.session.end_of_k3s import is_finished
+from portkey_migrate.commands.session.leases import is_under_way
+from portkey_migrate.commands.session.other_migrations import kubes_of
+from portkey_migrate.core.cluster.names import JOURNAL_SECRET, OWN_NAMESPACE
+from portkey_migrate.core.errors import MigrateError, SendError
+from portkey_migrate.core.model import CLUSTERS
+from portkey_migrate.data.exports.journal_snapshots import JournalSnapshots
+from portkey_migrate.data.exports.repository import PASSWORD
+from portkey_migrate.journal import archive, file, journal_key, journal_leased_clusters
+from portkey_migrate.journal.encryption import CopyKey
+from portkey_migrate.journal.rows import when
+from portkey_migrate.moves import kinds_init
+from portkey_migrate.moves.engine.waiting import holding
+from portkey_migrate.systems.kube.journal_secrets import JournalSecrets, StoredCopy
+
+if TYPE_CHECKING:
+    from portkey_migrate.commands.session.connections import Connections
+    from portkey_migrate.journal.writer import Journal
+    from portkey_migrate.moves.engine.clusters import Connected
+    from portkey_migrate.moves.engine.engine_events import EventHandler
+    from portkey_migrate.systems.kube.api import Kube
+
+REPOSITORY = "the repository for exports"
+_PAUSE = 300.0  # seconds for which a place that has failed is left out, so that its time-out does not delay each step
+_LARGEST_FILE = 256 * 1024  # bytes, of a file that the plan names
+_COMMENT = re.compile(r"(^|\s)# .*")
+_PATH = re.compile(r"[\w.-]+(?:/[\w.-]+)+|[\w-]+\.\w+")
+
+
+@dataclass
+class JournalCopies:
+    """The copies of one command. `before_change` raises `Locked` if this command may not change that cluster."""
+
+    journal: Journal
+    connections: Connections
+    say: EventHandler
+    before_change: Callable[[str], None]
+    _kubes: dict[str, Kube] = field(default_factory=dict)
+    _used: dict[str, Kube] = field(default_factory=dict)  # also a K3s that `migrate finish` no longer asks
+    _failures: dict[str, tuple[float, str]] = field(default_factory=dict)  # by place: when it has failed, and why
+    _turn: threading.Lock = field(default_factory=threading.Lock)  # apps move in parallel
+
+    def __post_init__(self) -> None:
+        self._plan, self._settings, self._clock = self.connections.plan, self.connections.settings, self.connections.ports.clock
+        self._credentials = self._settings.credentials(self._plan.name)
+        self._has_warned, self._has_looked_for_key = False, False
+        self._key: CopyKey | None = None
+        self._first_position = self.journal.position()
+        self._stored_position: tuple[int, ...] = ()
+        self.places: list[str] = []  # that have taken the latest copy
+
+    def use(self, connected: Connected) -> None:
+        """Called with the clusters after they were compared with the pinned ones."""
+        self._kubes = kubes_of(connected)
+        self._used |= self._kubes
+
+    # ---- the key ----
+
+    def is_set_up(self) -> bool:
+        if not self._has_looked_for_key:
+            self._look_for_key()
+        return self._key is not None
+
+    def _look_for_key(self) -> None:
+        with holding(self._turn, self._clock):
+            if not self._has_looked_for_key:  # another thread may have done it meanwhile
+                self._key, self._has_looked_for_key = self._find_key(), True
+
+    def _find_key(self) -> CopyKey | None:
+        try:
+            found = CopyKey.load(self._credentials)
+            if found is None and (passphrase := self._settings.passphrase(self.connections.ports.run)):
+                found = CopyKey.new(passphrase)
+                found.save(self._credentials)
+        except (MigrateError, OSError) as error:
+            self._warn(str(error))
+            return None
+        if found is None and not self._settings.lab:
+            self._warn("it has no passphrase. To set one: migrate state backup")
+        return found
+
+    # ---- storing ----
+
+    def store(self, subject_id: str = "") -> bool:
+        """`subject_id`: the subject that is being moved, if any."""
+        if self._key is None or not (self._kubes or self._repository) or is_finished(self.journal):
+            return False
+        with holding(self._turn, self._clock):
+            return self._store(self._key, subject_id)
+
+    def _store(self, copy_key: CopyKey, subject_id: str) -> bool:
+        try:
+            content = self.archive()
+        except OSError as error:
+            self._warn(f"{error.filename} cannot be read: {error.strerror}")
+            return False
+        packed, lineage, position = content.packed(), content.manifest.lineage, content.manifest.position
+        copy = StoredCopy(lineage, position, copy_key.identity.encode(), copy_key.encrypt(packed) if self._kubes else b"")
+        self.places = []
+        for side, kube in self._kubes.items():
+            with self._attempt(CLUSTERS[side]) as is_due:
+                if is_due:
+                    self.before_change(side)
+                    JournalSecrets(kube).write(copy)
+                    self.places.append(CLUSTERS[side])
+        # The step of a machine can end K3s with its copy.
+        ends_k3s = bool(subject_id) and kinds_init.by_name(subject_id.partition("/")[0]).changes_machines
+        password = self._credentials / PASSWORD
+        if self._repository and password.is_file() and CLUSTERS["target"] not in self.places and (ends_k3s or not self.places):
+            with self._attempt(REPOSITORY) as is_due:
+                if is_due:
+                    self._snapshots.write(StoredCopy(lineage, position, copy.identity, copy_key.encrypt(packed, as_text=True)), password)
+                    self.places.append(REPOSITORY)
+        if not self.places and self._failures:
+            self._warn(". ".join(self.problems()))
+        self._stored_position = position if self.places else ()
+        return bool(self.places)
+
+    def problems(self) -> list[str]:
+        """Why places lack the latest copy."""
+        return [f"{place} has not taken it ({why})" for place, (_, why) in self._failures.items()]
+
+    @contextmanager
+    def _attempt(self, place: str) -> Iterator[bool]:
+        """Gives whether the place is to be tried, and keeps its failure."""
+        is_due = place not in self._failures or self._clock.monotonic() - self._failures[place][0] > _PAUSE
+        try:
+            yield is_due
+        except SendError as error:
+            self._failures[place] = self._clock.monotonic(), str(error)
+        else:
+            if is_due:
+                self._failures.pop(place, None)
+
+    def close(self, renew_forecasts: Callable[[], None]) -> None:
+        """At the end of a command: stores what it has changed, or deletes the copies of a migration that has ended."""
+        with suppress(MigrateError):  # the result of the command matters more
+            position = self.journal.position()
+            if position.attempts and not is_under_way(self.journal):
+                self._delete()
+            elif position.attempts and position not in (self._first_position, self._stored_position) and self.is_set_up():
+                renew_forecasts()
+                self.store()
+
+    def _delete(self) -> None:
+        """Also after an earlier command was killed before it came here."""
+        has_key = CopyKey.load(self._credentials) is not None
+        if self._settings.lab and not has_key:
+            return
+        for side, kube in (self._used or (kubes_of(self.connections.connect()) if has_key else {})).items():
+            try:
+                JournalSecrets(kube).delete(self.journal.lineage)
+            except SendError as error:
+                if has_key and (side in self._kubes or not self._used):  # K3s may have ended since it was used
+                    secrets = f"the Secrets {OWN_NAMESPACE}/{JOURNAL_SECRET}* on {CLUSTERS[side]}"
+                    self.say({"event": "note", "text": f"Warning: {secrets} may be left, with a copy of the journal: {error}"})
+
+    @cached_property
+    def _snapshots(self) -> JournalSnapshots:
+        assert self._key is not None  # noqa: S101 (only a copy uses it)
+        return JournalSnapshots(
+            self.connections.ports.run, self._settings.words("exports", "restic"), self._repository, self._key.repository_password
+        )
+
+    @property
+    def _repository(self) -> str:
+        return repository_of(self.connections)
+
+    def _warn(self, why: str) -> None:
+        if not self._has_warned:
+            self._has_warned = True
+            self.say({"event": "note", "text": f"Warning: the journal is not copied off this computer: {why}"})
+
+    # ---- the content ----
+
+    def archive(self, *, for_file: bool = False) -> archive.Archive:
+        """The journal as it is now, with all that belongs to it. A file outlasts the migration, so it also says which clusters had a Lease."""
+        journal, state = self.journal, self.journal.state
+        position, image = journal.image()
+        of_state = [state / journal_key.NAME, state / "guard.json", *state.glob("undo/*.md"), *state.glob("plans/*/phases/*")]
+        of_state += [state / journal_leased_clusters.NAME] if for_file else []
+        files = {
+            f"{archive.STATE}/{file.NAME}": image,
+            **_read(archive.STATE, state, of_state),
+            **self._plan_files,
+            **_read(archive.CREDENTIALS, self._credentials, self._credentials.glob("[!.]*")),
+        }
+        with suppress(FileNotFoundError):
+            files[archive.SETTINGS] = Path(self._settings.path).read_bytes()
+        clusters = {side: pin.uid for side, pin in journal.pins().items()}
+        made = str(when(self._clock.now()))
+        manifest = archive.Manifest(self._plan.name, journal.lineage, journal.world, tuple(position), clusters, self._repository, made, journal.who)
+        return archive.Archive(manifest, files)
+
+    @cached_property
+    def _plan_files(self) -> dict[str, bytes]:
+        """phases/, and the files of its folder that it names: patches for Talos, values of charts, and scripts."""
+        home = Path(self._plan.home)
+        files = _read(archive.PLAN, home, home.glob("phases/[!.]*"))
+        texts = (_COMMENT.sub("", content.decode(errors="replace")) for content in files.values())
+        words = {word.removeprefix("./") for text in texts for word in _PATH.findall(text)}
+        named = (home / word for word in sorted(words) if not any(part.startswith(".") for part in word.split("/")))
+        small = []
+        for path in named:
+            with suppress(OSError):  # most words are no files
+                if path.is_file() and path.stat().st_size <= _LARGEST_FILE and self.journal.state not in path.parents:
+                    small.append(path)
+        return files | _read(archive.PLAN, home, small)
+
+
+def repository_of(connections: Connections) -> str:
+    """The address of the repository for exports; "" if the plan has none."""
+    place = connections.plan.all_at_once.exports if connections.plan.all_at_once is not None else ""
+    return str(connections.settings.folder(place)) if place.startswith("~") else place
+
+
+def _read(name: str, folder: Path, paths: Iterable[Path]) -> dict[str, bytes]:
+    files = {}
+    for path in sorted(paths):
+        with suppress(FileNotFoundError, IsADirectoryError):
+            files[f"{name}/{path.relative_to(folder)}"] = path.read_bytes()
+    return files

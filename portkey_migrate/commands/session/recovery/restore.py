@@ -1,0 +1,351 @@
+"""`migrate state restore`: finds the newest copy of the journal, and writes it to this computer. Every refusal comes before the first write."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import datetime
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from portkey_migrate.commands.session.connections import environment
+from portkey_migrate.commands.session.inspect import connect_without_plan, ignore_credentials_in_git
+from portkey_migrate.commands.session.leases import RENEW_DEADLINE
+from portkey_migrate.commands.session.other_migrations import RESTORE, described, refuse_running_command
+from portkey_migrate.commands.session.plan_files import load_plan
+from portkey_migrate.commands.session.recovery.backup import AskPassphrase, passphrase_of
+from portkey_migrate.commands.session.recovery.journal_copies import REPOSITORY, repository_of
+from portkey_migrate.core.errors import (
+    CopyRefused,
+    MigrateError,
+    NoCopy,
+    NoKubeconfig,
+    NoPlan,
+    NoTarget,
+    OtherEnvironment,
+    OtherJournal,
+    SendError,
+    Unreachable,
+    Usage,
+    WrongCluster,
+)
+from portkey_migrate.core.model import CLUSTERS
+from portkey_migrate.core.text import shell_word
+from portkey_migrate.data.exports.journal_snapshots import JournalSnapshots
+from portkey_migrate.journal import archive, encryption, journal_restoration, state_files
+from portkey_migrate.journal.archive import Archive
+from portkey_migrate.moves.engine.transition_runner import SERVER_TIMEOUT
+from portkey_migrate.systems.kube.journal_secrets import JournalSecrets, StoredCopy
+from portkey_migrate.systems.kube.lease import DURATION, Lease, LeaseApi
+from portkey_migrate.systems.settings import KubeContext, load_settings
+from portkey_migrate.systems.talos.api import KUBECONFIG
+
+if TYPE_CHECKING:
+    from portkey_migrate.commands.session.prompts import Options
+    from portkey_migrate.moves.engine.engine_events import EventHandler
+    from portkey_migrate.systems.kube.api import Kube
+
+#: Seconds after the last renewal of a Lease in which its command can send a request, and that request can still land.
+_LAST_REQUEST = RENEW_DEADLINE + SERVER_TIMEOUT
+_LOOK_INTERVAL = 5.0
+_LARGEST_FILE = 256 * 1024 * 1024
+
+
+@dataclass(frozen=True)
+class Request:
+    """The arguments of the command."""
+
+    file: Path | None = None
+    takes_newest: bool = False  # `file` only says how the clusters are reached
+    repository: str = ""
+    passphrase_from: str = ""
+    ask: AskPassphrase = None
+
+
+@dataclass
+class Restore:
+    """`home`: the folder of the plan, which gets the plan of the copy if it has none."""
+
+    home: Path
+    state: Path
+    options: Options
+    request: Request
+    say: EventHandler
+    _kubes: dict[str, Kube] = field(default_factory=dict)  # those that answer
+    _own_contexts: dict[str, KubeContext] = field(default_factory=dict)  # those of them that the operator has named
+    _leases: dict[str, Lease] = field(default_factory=dict)
+    _stored: dict[str, StoredCopy] = field(default_factory=dict)  # by place
+    _unread: dict[str, str] = field(default_factory=dict)  # by place: why it was not read
+
+    def __post_init__(self) -> None:
+        self._has_plan = (self.home / "phases").is_dir()
+        self._connections = environment(self.options, load_plan(self.home)) if self._has_plan else connect_without_plan(self.home, self.options)
+        self._connections.set_unverified(self.options, {})
+        self._clock, self._passphrase = self._connections.ports.clock, ""
+        self._repositories: set[str] = set()  # that were read
+        self._from_file: Archive | None = None
+
+    def run(self) -> None:
+        try:
+            self._restore()
+        except MigrateError as error:
+            error.hint = " | ".join(map(self._with_typed_options, error.hint.split(" | ")))
+            raise
+
+    def _with_typed_options(self, hint: str) -> str:
+        """Nothing is remembered before a restore has written the journal, so its next command needs the same way to the clusters."""
+        typed = {
+            "--kubeconfig": self.options.kubeconfig,
+            "--source-context": self.options.source_context,
+            "--target-context": self.options.target_context,
+        }
+        lacking = "".join(f" {option} {shell_word(value)}" for option, value in typed.items() if value and option not in hint)
+        return hint.replace(RESTORE, RESTORE + lacking, 1)
+
+    def _restore(self) -> None:
+        file = self.request.file
+        from_file = self._from_file = self._open_file(file) if file is not None else None
+        with tempfile.TemporaryDirectory(prefix="portkey-migrate-") as scratch:
+            for side in CLUSTERS:
+                self._read_cluster(side, partial(self._connections.kube, side))
+            named = ("source", "target") if self._connections.settings.names_target else ("source",)
+            self._own_contexts = {side: kube.context for side, kube in self._kubes.items() if side in named}
+            self._read_repository(self.request.repository or repository_of(self._connections))
+            name, copy = (f"in {file}", from_file) if from_file is not None else self._open_newest()
+            self._read_places_of(copy, Path(scratch))
+            self._refuse_older_file()
+            if self._places_newer_than(copy):
+                name, copy = self._open_newest(copy.manifest.lineage)
+            self._refuse_other_migration(copy)
+        self._refuse_silent_talos()
+        self._refuse_to_replace(copy)
+        for place, why in self._unread.items():
+            self._note(f"Warning: {place} was not asked for a newer copy: {why}")
+        if not self._stored and any(lease.position > copy.manifest.position for lease in self._leases.values()):
+            self._note("Warning: the migration has gone on after this backup. What was done to machines and in tasks since then is not restored")
+        self._install(copy, name)
+        self._connections.close()
+
+    # ---- the places ----
+
+    def _read_cluster(self, side: str, connect: Callable[[], Kube]) -> None:
+        place = CLUSTERS[side]
+        try:
+            kube = connect()
+            kube.identity()
+            self._kubes[side] = kube
+            self._read_secrets(kube, place)
+            self._refuse_older_file()  # an app can be down, so refusals come before the wait
+            self._wait_for_last_request(side)
+            self._read_secrets(kube, place)
+            self._unread.pop(place, None)
+        except NoTarget:
+            return
+        except (NoKubeconfig, Unreachable, SendError) as error:
+            self._unread[place] = str(error)
+
+    def _read_secrets(self, kube: Kube, place: str) -> None:
+        if (stored := JournalSecrets(kube).read()) is not None:
+            self._stored[place] = stored
+
+    def _wait_for_last_request(self, side: str) -> None:
+        """Refuses a command that still runs. After one that has died, it waits until the clusters cannot change any more."""
+        api, first = LeaseApi(self._kubes[side], self._clock), None
+        with suppress(SendError):
+            first = lease = api.read()
+            while lease is not None and first is not None:
+                self._leases[side] = lease
+                if lease.version != first.version:
+                    refuse_running_command(api.kube, lease)
+                left = _LAST_REQUEST - (DURATION - lease.seconds_left) if lease.is_held else 0.0
+                if left <= 0:
+                    return
+                if lease is first:
+                    self._refuse_wrong_passphrase(CLUSTERS[side])
+                    self._note(f"{described(lease, CLUSTERS[side])}. Waiting {left:.0f} s, until no request of it can arrive any more")
+                self._clock.sleep(min(left + 1, _LOOK_INTERVAL))
+                lease = api.read()
+
+    def _read_repository(self, address: str) -> None:
+        if not address or address in self._repositories:
+            return
+        self._repositories.add(address)
+        restic, password = self._connections.settings.words("exports", "restic"), encryption.repository_password(self._asked_passphrase())
+        try:
+            if (stored := JournalSnapshots(self._connections.ports.run, restic, address, password).read()) is not None:
+                self._stored[REPOSITORY] = stored
+        except SendError as error:
+            self._unread[REPOSITORY] = str(error)
+
+    def _read_places_of(self, copy: Archive, scratch: Path) -> None:
+        """A copy has the kubeconfig of the Talos that `migrate` has created, and the address of the repository. They can have a newer one."""
+        kubeconfig = copy.below(archive.CREDENTIALS).get(KUBECONFIG)
+        if "target" not in self._kubes and kubeconfig is not None:
+            state_files.replace(scratch / KUBECONFIG, kubeconfig)
+            self._read_cluster("target", lambda: self._connections.created_kube(scratch / KUBECONFIG))
+        if not self._repositories:
+            self._read_repository(copy.manifest.repository)
+        if "target" not in copy.manifest.clusters and kubeconfig is None:
+            self._unread.pop(CLUSTERS["target"], None)
+
+    def _places_newer_than(self, copy: Archive) -> list[str]:
+        return [
+            place for place, stored in self._stored.items() if stored.lineage == copy.manifest.lineage and stored.position > copy.manifest.position
+        ]
+
+    # ---- opening a copy ----
+
+    def _asked_passphrase(self) -> str:
+        self._passphrase = self._passphrase or passphrase_of(self._connections, self.request.passphrase_from, self.request.ask)
+        return self._passphrase
+
+    def _open_file(self, file: Path) -> Archive:
+        try:
+            if not file.is_file() or file.stat().st_size > _LARGEST_FILE:
+                raise Usage(f"{file} {'is not a backup of a journal' if file.exists() else 'does not exist'}", hint=f"{RESTORE} --help")
+            encrypted = file.read_bytes()
+        except OSError as error:
+            raise Usage(f"{file} cannot be read: {error.strerror}", hint=f"ls -l {shell_word(file)}") from None
+        return Archive.unpack(encryption.decrypt_file(encrypted, self._asked_passphrase(), file), str(file))
+
+    def _open_newest(self, lineage: str = "") -> tuple[str, Archive]:
+        """An older copy never takes the place of one that cannot be opened. Another place with the same one does."""
+        lineage = lineage or next((lease.journal for lease in self._leases.values()), "")
+        stored = {place: copy for place, copy in self._stored.items() if lineage in ("", copy.lineage)}
+        if not stored:
+            reasons = [f"{place}: {why}" for place, why in self._unread.items()] + [f"{CLUSTERS[side]} has none" for side in self._kubes]
+            reasons += ["The repository for exports has none for this passphrase"] if self._repositories and REPOSITORY not in self._unread else []
+            hints = [] if self._kubes else [f"{RESTORE} --source-context NAME --target-context NAME"]
+            hints += [f"{RESTORE} FILE (from a backup)"]
+            raise NoCopy("no copy of a journal was found", why=". ".join(reasons), hint=" | ".join(hints))
+        newest, refusals = max(copy.position for copy in stored.values()), list[CopyRefused]()
+        for place in (place for place, copy in stored.items() if copy.position == newest):
+            try:
+                opened = self._open(stored[place], _at(place))
+            except CopyRefused as refusal:
+                refusals.append(refusal)
+            else:
+                for damaged in refusals:
+                    self._note(f"Warning: {damaged.what}. {damaged.why}")
+                return _at(place), opened
+        raise refusals[0]
+
+    def _open(self, stored: StoredCopy, at: str) -> Archive:
+        copy = Archive.unpack(encryption.decrypt(stored.content, stored.identity, self._asked_passphrase(), at), f"the copy {at}")
+        if (copy.manifest.lineage, copy.manifest.position) != (stored.lineage, stored.position):
+            raise CopyRefused(f"the copy of the journal {at} was changed", why="Its label does not match its content", hint=f"{RESTORE} FILE")
+        return copy
+
+    # ---- what is refused ----
+
+    def _refuse_wrong_passphrase(self, place: str) -> None:
+        if self._from_file is None and place in self._stored:
+            encryption.opened_identity(self._stored[place].identity, self._asked_passphrase(), _at(place))
+
+    def _refuse_older_file(self) -> None:
+        file = self.request.file
+        if file is None or self._from_file is None or self.request.takes_newest:
+            return
+        if newer := self._places_newer_than(self._from_file):
+            what = f"{file} is older than the copy {_at(newer[0])}"
+            raise CopyRefused(what, why="The migration has gone on since that backup", hint=f"{RESTORE} {shell_word(file)} --newest")
+
+    def _refuse_other_migration(self, copy: Archive) -> None:
+        manifest, connections = copy.manifest, self._connections
+        if manifest.world != connections.name:
+            raise OtherEnvironment(f"the copy is of another environment: {manifest.world}, this command uses {connections.name}")
+        if self._has_plan and manifest.plan != connections.plan.name:
+            what = f"the copy is of plan {manifest.plan}, and {self.home} has plan {connections.plan.name}"
+            raise Usage(what, why="An empty folder gets the plan of the copy", hint=f"{RESTORE} -C FOLDER")
+        for side, kube in self._kubes.items():
+            if manifest.clusters.get(side, uid := kube.identity()[0]) != uid:
+                why = f"The copy has pinned kube-system {manifest.clusters[side]}, and context {kube.context.name} has {uid}"
+                raise WrongCluster(f"the {side} is not the cluster of this copy", why=why, hint=f"{RESTORE} --{side}-context NAME")
+        for side, lease in self._leases.items():
+            if lease.journal != manifest.lineage:
+                raise OtherJournal(
+                    "the clusters are migrated with another journal than this copy", why=described(lease, CLUSTERS[side]), hint=RESTORE
+                )
+
+    def _refuse_silent_talos(self) -> None:
+        """Talos can have a newer copy, and newer data. A takeover would outrank that copy."""
+        why = self._unread.get(CLUSTERS["target"])
+        if why is not None and "target" not in self._kubes and not self.options.talos_is_off:
+            hint = f"{RESTORE} (when Talos answers) | {RESTORE} --talos-is-off"
+            raise Unreachable("Talos cannot be asked for a newer copy of the journal", why=why, hint=hint)
+
+    def _refuse_to_replace(self, copy: Archive) -> None:
+        """An older copy of the same journal is replaced, and so is a journal that is damaged or has changed nothing."""
+        lineage, position = journal_restoration.journal_in(self.state)
+        if position.attempts and lineage != copy.manifest.lineage:
+            raise Usage(f"{self.state} has the journal of another migration", hint=f"{RESTORE} --state FOLDER")
+        if position.attempts and position > copy.manifest.position:
+            hint = f"migrate status | migrate state backup FILE (then `{RESTORE} FILE` compares it with the clusters)"
+            raise CopyRefused(f"the journal in {self.state} is newer than the copy", hint=hint)
+        folder = self._connections.settings.credentials(copy.manifest.plan)
+        for name, content in copy.below(archive.CREDENTIALS).items():
+            if name != encryption.KEY_FILE and (folder / name).exists() and (folder / name).read_bytes() != content:
+                what = f"{folder / name} differs from that file in the copy"
+                raise Usage(
+                    what, why="Credentials are never overwritten", hint=f"mv {shell_word(folder / name)} {shell_word(f'{folder / name}.old')}"
+                )
+        if not self._has_plan and "phases" not in {path.partition("/")[0] for path in copy.below(archive.PLAN)}:
+            raise NoPlan("neither this folder nor the copy has a plan", hint=f"{RESTORE} -C FOLDER")
+
+    # ---- writing ----
+
+    def _install(self, copy: Archive, at: str) -> None:
+        manifest, settings, ports = copy.manifest, self._connections.settings, self._connections.ports
+        made = datetime.fromisoformat(manifest.made)
+        self._note(f"Restoring the copy {at}, which {manifest.who} made at {made:%Y-%m-%d %H:%M:%S} UTC")
+        for command in {lease.command for lease in self._leases.values() if lease.is_held and lease.command.startswith("rollback ")}:
+            self._note(f"The lost command was a rollback. Repeat it after the restore: migrate {command}")
+        credentials = settings.credentials(manifest.plan)
+        try:
+            _write(credentials, copy.below(archive.CREDENTIALS))
+            self._write_plan(copy.below(archive.PLAN))
+            own = settings if settings.lab else load_settings(manifest.plan, self.options)
+            own.remember(self._own_contexts)
+            if archive.SETTINGS in copy.files and not settings.lab:
+                kept = Path(own.path).with_suffix(".lost.yaml")
+                _write(kept.parent, {kept.name: copy.files[archive.SETTINGS]})
+                self._note(f"The settings of the lost computer are in {kept}, for reference")
+        except OSError as error:
+            raise Usage(f"{error.filename} cannot be written: {error.strerror}", safe="The journal was not restored.", hint=RESTORE) from None
+        newest_id = max(position[-1] for position in (manifest.position, *(lease.position for lease in self._leases.values())))
+        if replaced := journal_restoration.install(self.state, copy.below(archive.STATE), newest_id, ports.clock, ports.ids):
+            self._note(f"The journal that was here is kept as {replaced}")
+
+    def _write_plan(self, files: Mapping[str, bytes]) -> None:
+        """A plan that is here stays. `phases/` is written last, so that a repeated command completes an interrupted one."""
+        if self._has_plan:
+            if changed := [path for path, content in files.items() if not (self.home / path).is_file() or (self.home / path).read_bytes() != content]:
+                self._note(f"Warning: the plan here is used. It differs from that of the copy in {', '.join(changed)}")
+            return
+        phases = {path.removeprefix("phases/"): content for path, content in files.items() if path.startswith("phases/")}
+        _write(self.home, {path: content for path, content in files.items() if not path.startswith("phases/") and not (self.home / path).exists()})
+        _write(self.home / ".phases.new", phases)
+        ignore_credentials_in_git(self.home)
+        (self.home / ".phases.new").rename(self.home / "phases")
+        self._note(f"The plan is written to {self.home / 'phases'}")
+
+    def _note(self, text: str) -> None:
+        self.say({"event": "note", "text": text})
+
+
+def _at(place: str) -> str:
+    return f"in {place}" if place == REPOSITORY else f"on {place}"
+
+
+def _write(folder: Path, files: Mapping[str, bytes]) -> None:
+    """Only their owner can read the files, and new folders."""
+    for name, content in files.items():
+        path = folder / name
+        if not path.parent.is_dir():
+            state_files.make_folder(path.parent)
+        state_files.replace(path, content)
+        if content.startswith(b"#!"):
+            path.chmod(0o700)

@@ -1,0 +1,314 @@
+"""Connects the plan, the journal, the systems and the engine for one command.
+
+`open` is for commands that change something and takes the lock. `view` is for read-only commands.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal
+
+from portkey_migrate.commands.session import notifications, other_migrations, session_recorded_plan
+from portkey_migrate.commands.session.commands import Commands
+from portkey_migrate.commands.session.connections import LAB, Connections, environment
+from portkey_migrate.commands.session.end_of_k3s import k3s_may_be_gone, refuse_after_finish
+from portkey_migrate.commands.session.notifications import Notifications
+from portkey_migrate.commands.session.plan_files import home, load_plan
+from portkey_migrate.commands.session.prompts import Options, Prompter
+from portkey_migrate.commands.session.recovery.from_snapshots import FromSnapshots, refuse_during_restore
+from portkey_migrate.commands.session.recovery.unrestored import mark_restored, refuse_unrestored
+from portkey_migrate.commands.session.session_log import log_progress
+from portkey_migrate.commands.session.viewer import PlannedJournal, Viewer
+from portkey_migrate.core.cluster.shared_context import sharing
+from portkey_migrate.core.errors import Locked, MigrateError, NoKubeconfig, Refused, Unreachable, Usage
+from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.tasks import ADOPTED, NOWHERE
+from portkey_migrate.journal import formats, outages, seal
+from portkey_migrate.moves.earlier_releases.older_moves import add_rollback_recipes
+from portkey_migrate.moves.engine.clusters import Clusters
+from portkey_migrate.moves.engine.engine_events import EventHandler
+from portkey_migrate.moves.engine.phases import Phases
+from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.engine.transitions import Outcome, Transitions
+from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.lost_computer.write_ahead import WriteAhead
+from portkey_migrate.moves.readiness.blockers import stranded_apps
+from portkey_migrate.moves.rollback.waivers import Waiver
+from portkey_migrate.moves.state_machines.app import FORGOTTEN
+from portkey_migrate.moves.triggers.triggers_by_hand import Adopt, Forget
+
+if TYPE_CHECKING:
+    from portkey_migrate.commands.report.ending import Ending
+    from portkey_migrate.commands.session.leases import Leases
+    from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
+    from portkey_migrate.core.cluster.context import Context
+    from portkey_migrate.moves.engine.clusters import Connected
+
+__all__ = ["LAB", "Connections", "Options", "Prompter", "Session", "Viewer", "home", "load_plan", "open", "view"]
+
+#: TRANSITION.NUMBER. Numbers with nine digits are large enough, and SQLite accepts them.
+_STEP_NUMBER = re.compile(r"[0-9]{1,9}\.[0-9]{1,9}")
+
+
+@dataclass
+class Session:
+    """One command that changes something."""
+
+    plan: Plan
+    journal: Any
+    connections: Connections
+    transitions: Transitions
+    clusters: Clusters
+    leases: Leases
+    copies: JournalCopies
+    write_ahead: WriteAhead
+
+    def advance(self, subject: str | None, to: str | None = None) -> Outcome:
+        self._doing(f"advance {subject or ''}".strip())
+        refuse_unrestored(self.journal, subject)
+        refuse_after_finish(self.journal, "be advanced")
+        refuse_during_restore(self.journal)
+        if subject is None or subject.startswith("phase/"):
+            if to is not None:
+                raise Usage("--to names a state of one app, node or task", hint="migrate advance")
+            return self._unless_outdated(_with_next(Phases(self.transitions).advance(subject)))
+        return self._unless_outdated(_with_next(self.transitions.advance(subject, to)))
+
+    def rollback(self, subject: str, to: str | None = None) -> Outcome:
+        self._doing(f"rollback {subject}")
+        refuse_during_restore(self.journal)
+        refuse_unrestored(self.journal, subject)
+        refuse_after_finish(self.journal, "be rolled back")
+        try:
+            return self._unless_outdated(self._rollback(subject, to))
+        except Unreachable as error:
+            if error.data.get("cluster") == "target" and not self.transitions.waiver.talos_is_off:
+                error.hint = f"migrate rollback {subject} (when Talos answers) | migrate rollback {subject} --talos-is-off"
+            raise
+
+    def _rollback(self, subject: str, to: str | None) -> Outcome:
+        if subject == "all":
+            return Phases(self.transitions).rollback_all()
+        if subject.startswith("phase/"):
+            return Phases(self.transitions).rollback(subject)
+        return _with_next(self.transitions.rollback(subject, to))
+
+    def adopt(self, id_: str) -> Outcome:
+        """Records that the operator has moved an app, and then gives it the fence and the relays of a moved one."""
+        self._doing(f"adopt {id_}")
+        refuse_after_finish(self.journal, "be adopted")
+        subjects = self.transitions.subjects
+        subject = subjects.find(id_)
+        if subject.method != ADOPTED or subject.serves == NOWHERE:
+            with self.transitions.preconditions.moving(id_):
+                Adopt(subjects.full_lifecycle(subject), subject, "routed", self.transitions.execution).fire()
+        mark_restored(self.journal, id_)
+        return self._unless_outdated(_with_next(self.transitions.advance(id_)))
+
+    def forget(self, id_: str) -> Outcome:
+        """Drops an app that was deleted."""
+        self._doing(f"forget {id_}")
+        subjects = self.transitions.subjects
+        subject = subjects.find(id_)
+        if subject.state != FORGOTTEN:
+            Forget(subjects.full_lifecycle(subject), subject, FORGOTTEN, self.transitions.execution).fire()
+        mark_restored(self.journal, id_)
+        return self._unless_outdated(Outcome(id_, FORGOTTEN, lines=(f"{id_} is {FORGOTTEN}",)))
+
+    def finish(self, show: Callable[[Ending], None]) -> Outcome:
+        """Ends the migration. `show` gets the list of what is removed and what stays, before the operator is asked."""
+        from portkey_migrate.commands.session.finish import Finisher
+
+        self._doing("finish")
+        refuse_unrestored(self.journal, None)
+        return Finisher(self.transitions, self.connections, self.journal.state).run(show)
+
+    def restore_from_snapshots(self) -> Outcome:
+        self._doing("rollback all --from-snapshots")
+        refuse_unrestored(self.journal, "all")
+        refuse_after_finish(self.journal, "be rolled back")
+        self.connections.restores_k3s = self.connections.talos_is_off = True
+        self.transitions.waiver = Waiver(talos_is_off=True)
+
+        def agreed() -> None:
+            if isinstance(operator := self.connections.ports.operator, Prompter):
+                operator.options = replace(operator.options, yes=True, confirm=self.plan.name)
+
+        return FromSnapshots(self.transitions, agreed, partial(self.connections.reconnect, self.connections.hmac_key)).run()
+
+    def resolve(self, step: str, as_: Literal["done", "undone"]) -> Outcome:
+        """Records whether a call without a reply was successful, as the operator says. The next command continues from there."""
+        if not _STEP_NUMBER.fullmatch(step):
+            raise Usage(f"a step has the form TRANSITION.NUMBER, as in `migrate history` (got {step!r})", hint="migrate history")
+        transition, n = map(int, step.split("."))
+        row = next((row for row in self.journal.rows(transition) if row.n == n and row.attempt and row.done_at is None), None)
+        if row is None:
+            raise Usage(f"There is no open step {step}", hint="migrate history")
+        self.transitions.resolve(row, as_)
+        return Outcome(f"row/{step}", as_, lines=(f"step {step} is recorded as {as_}",))
+
+    def pin(self) -> Outcome:
+        """Pins the clusters of the current contexts."""
+        self._doing("pin --replace")
+        return Outcome("", "", lines=(self.clusters.replace(),))
+
+    def take_over(self) -> None:
+        """Takes the Leases for a restored journal, which can be older than they are. Other copies of the journal are refused from now on."""
+        self._doing("state restore")
+        connected = self.connections.connect()
+        self.clusters.compare(connected[1])
+        self.leases.take_over(connected)
+
+    def _unless_outdated(self, outcome: Outcome) -> Outcome:
+        """An answer from the journal alone, such as "is planned", is wrong if the clusters know another journal."""
+        if not self.leases.has_looked:
+            with suppress(Refused, Unreachable, Usage):
+                connected = self.connections.connect()
+                self.clusters.compare(connected[1])
+                other_migrations.watcher(self.journal, self.connections.ports.clock, other_migrations.refuse)(connected)
+        return outcome
+
+    def _doing(self, what: str) -> None:
+        """Records the command for an operator who finds the lock held, since the checks before a move may take minutes."""
+        self.clusters.command = what
+        self.journal.set_activity(what)
+        self.journal.flush()
+
+    def apps_down(self) -> list[str]:
+        """The apps that an earlier command has left down in the middle of a transition."""
+        return [move.subject for move in self.journal.open_transitions() if outages.is_down(self.journal.transitions(move.subject))]
+
+    def stop(self) -> None:
+        """Ends the command after the current step."""
+        self.transitions.stopping = True
+
+
+def _with_next(outcome: Outcome) -> Outcome:
+    """Adds the next command as the last line of the result."""
+    return replace(outcome, lines=(*outcome.lines, outcome.next)) if outcome.next else outcome
+
+
+def _require_kubeconfigs(connections: Connections, k3s_is_optional: Callable[[], bool]) -> None:
+    """Fails before anything is written."""
+    try:
+        connections.contexts()
+    except NoKubeconfig:
+        if not k3s_is_optional():
+            raise
+
+
+def _connections_for(plan: Plan, state: Path, options: Options, *, finishes: bool) -> Connections:
+    """Raises what can be refused before anything is written."""
+    from portkey_migrate.journal.queries import ReadOnlyJournal
+    from portkey_migrate.journal.writer import Journal
+
+    Journal.refuse_locked(state)  # first, because the lab would not answer while another command hangs
+    connections = environment(options, plan)
+    journal_exists = Journal.exists(state, connections.name)  # refuses a foreign journal before any call to a cluster
+    _require_kubeconfigs(connections, lambda: journal_exists and (finishes or k3s_may_be_gone(ReadOnlyJournal(state))))
+    if not journal_exists:
+        connections.set_unverified(options, {})
+        connected = connections.connect()  # creates no journal if the clusters do not answer, or have one already
+        other_migrations.watcher(ReadOnlyJournal(state), connections.ports.clock, other_migrations.refuse)(connected)
+    return connections
+
+
+def _notify_of_questions(connections: Connections, notices: Notifications, clusters: Clusters) -> None:
+    operator = connections.ports.operator
+    if isinstance(operator, Prompter):
+        own = operator.options  # in a lab, its prompt also tells the lab
+        operator.options = replace(own, prompt=notices.asking(own.prompt, connections.ports.clock, lambda: clusters.command))
+
+
+@contextmanager
+def open(folder: Path, state: Path, options: Options, say: EventHandler, *, rolls_back: bool = False, finishes: bool = False) -> Iterator[Session]:  # noqa: A001 (callers write `session.open`)
+    """Takes the lock and opens the journal. The clusters are pinned or compared when they are first used."""
+    from portkey_migrate.commands.session.leases import Leases
+    from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
+    from portkey_migrate.journal.writer import Journal
+
+    plan, fault = session_recorded_plan.load_for_rollback(folder, state) if rolls_back else (load_plan(folder), None)
+    connections = _connections_for(plan, state, options, finishes=finishes)
+    log = partial(log_progress, state, say, connections.ports.clock)
+    with (
+        notifications.closing(log) as notifying,
+        Journal.open(
+            state, world=connections.name, clock=connections.ports.clock, ids=connections.ports.ids, committed=connections.ports.committed
+        ) as journal,
+        log() as write,
+        ExitStack() as held,
+    ):
+        connections.use(journal, finishes=finishes)
+        connections.set_unverified(options, journal.pins())
+        connections.reconnect(journal.secret_key())
+        journal.seed(plan, lifecycle)
+        if fault is None:
+            session_recorded_plan.save(plan, state)
+        else:
+            write({"event": "note", "text": f"Warning: {fault.what}, so this rollback uses the plan of the last move. {fault.why}"})
+        notices = Notifications(plan, connections.settings, connections.name, write)
+        notifying.append(notices)
+        notices.report_problems()
+
+        def report(event: Mapping[str, Any]) -> None:
+            write(event)
+            notices.on_event(event, subjects)
+            write_ahead.on_event(event)
+
+        def use(connected: Connected) -> None:
+            leases.hold(connected)
+            copies.use(connected)
+
+        clusters = Clusters(plan, journal, connections.ports, connections.connect, report)
+        leases = Leases(plan.name, journal, connections.ports, report, lambda: clusters.command, rolls_back)
+        copies = JournalCopies(journal, connections, report, leases.check)
+        clusters.on_use = use
+        held.enter_context(leases.kept())
+        subjects = Subjects(plan, journal, clusters, connections.ports, stranded_apps=stranded_apps, before_change=leases.check)
+        write_ahead = subjects.write_ahead = WriteAhead(subjects, copies)
+        add_rollback_recipes(subjects)
+        if journal.older_copy is not None:
+            report({"event": "upgraded", "format": formats.CURRENT, "copy": str(journal.older_copy)})
+        _notify_of_questions(connections, notices, clusters)
+        transitions = Transitions.of(subjects, report, rehearsal=connections.name != "real")
+        transitions.waiver = Waiver(options.talos_is_off, options.without_copy, options.overwrite)
+        connections.make_commands = lambda: Commands(
+            connections.ports, connections.settings, folder, state, connections.contexts, report, lambda: transitions.stopping
+        )
+        try:
+            yield Session(plan, journal, connections, transitions, clusters, leases, copies, write_ahead)
+        except MigrateError as error:
+            notices.on_error(error)
+            clusters.mention_pinning(error)
+            copies.close(write_ahead.renew_forecasts)
+            raise
+        transitions.renew_runbooks()  # last, because users may have been down at the start
+        copies.close(write_ahead.renew_forecasts)
+
+
+@contextmanager
+def view(folder: Path, state: Path, options: Options, other_migration: Callable[[Locked], None] = other_migrations.refuse) -> Iterator[Viewer]:
+    """Reads without the lock and the Leases, and changes no cluster. `other_migration` gets the error if the clusters know another journal."""
+    from portkey_migrate.journal.queries import ReadOnlyJournal
+
+    plan = load_plan(folder)
+    connections = environment(options, plan)
+    seal.refuse_untrusted(state, connections.name)  # names from the journal are used in calls to the clusters and in commands on the Ceph host
+    journal: Any = PlannedJournal(plan, ReadOnlyJournal(state))
+    connections.use(journal)
+    connections.set_unverified(options, journal.pins())
+    clusters = Clusters(plan, journal, connections.ports, connections.connect, lambda _: None, pins_clusters=False)
+    subjects = Subjects(plan, journal, clusters, connections.ports, sharing(all_namespaces=False), stranded_apps=stranded_apps)
+
+    def listed(side: str, kind: str) -> Sequence[Mapping[str, Any]]:
+        ports = connections.ports
+        context: Context = subjects.new_context("", "", ports.clock, connections.connect()[0], ports.transport.fetch, ports.run)
+        return context.list(side, kind)
+
+    clusters.on_use = other_migrations.watcher(journal, connections.ports.clock, other_migration, listed)
+    yield Viewer(plan, subjects, connections)

@@ -1,0 +1,51 @@
+"""Copies of the plans with which moves were made, so that a rollback also works while `phases/` has a fault.
+
+A copy is used only if it has the hash that a transition has recorded. So it is as trustworthy as the journal.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from portkey_migrate.commands.session.plan_files import load_plan
+from portkey_migrate.core.errors import NoPlan, PlanInvalid
+from portkey_migrate.core.model import Plan
+from portkey_migrate.core.plan.home import SHARED, phase_files, shared_file
+from portkey_migrate.journal import state_files
+
+_FOLDER = "plans"
+
+
+def save(plan: Plan, state: Path) -> None:
+    """Copies the files of a plan to `state/plans/HASH/phases/`, unless they are there."""
+    phases, copy = Path(plan.home, "phases"), state / _FOLDER / plan.hash / "phases"
+    with suppress(OSError):  # a full disk is reported by the journal, and only if the command has to write
+        files = [*(shared_file(phases, name) for name in SHARED), *phase_files(phases)]
+        missing = [file for file in files if not (copy / file.name).exists()]
+        for folder in (copy.parents[1], copy.parent, copy) if missing else ():
+            state_files.make_folder(folder)
+        for file in missing:
+            state_files.replace(copy / file.name, file.read_bytes())
+
+
+def load_for_rollback(folder: Path, state: Path) -> tuple[Plan, PlanInvalid | None]:
+    """The plan in `folder`. If it has a fault: the plan of the latest transition, and that fault."""
+    try:
+        return load_plan(folder), None
+    except PlanInvalid as fault:
+        for hash_ in _recorded_hashes(state):
+            with suppress(NoPlan, PlanInvalid):
+                if (plan := load_plan(state / _FOLDER / hash_)).hash == hash_:
+                    return replace(plan, home=str(folder.absolute())), fault
+        raise
+
+
+def _recorded_hashes(state: Path) -> list[str]:
+    """The latest first."""
+    from portkey_migrate.journal.queries import ReadOnlyJournal
+
+    journal = ReadOnlyJournal(state)
+    transitions = sorted((move for subject in journal.subjects() for move in journal.transitions(subject.id)), key=lambda move: -move.id)
+    return [*dict.fromkeys(move.plan_hash for move in transitions if move.plan_hash.isalnum())]

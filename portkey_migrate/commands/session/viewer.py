@@ -1,0 +1,196 @@
+"""Runs the checks and computes the steps of the next move, without changing a cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from itertools import takewhile
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.commands.session.connections import Connections
+from portkey_migrate.core import checks
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.shared_context import sharing
+from portkey_migrate.core.errors import Blocked, MigrateError, Refused, Unreachable, Usage
+from portkey_migrate.core.items import Check
+from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.results import unknown, warn
+from portkey_migrate.core.steps import Step
+from portkey_migrate.journal.rows import CheckRecord, Subject
+from portkey_migrate.moves import registry
+from portkey_migrate.moves.engine import preview
+from portkey_migrate.moves.engine.entry_checks import remaining_checks, run_checks
+from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.engine.transitions import Transitions
+from portkey_migrate.moves.kinds_init import entry_checks, lifecycle
+from portkey_migrate.moves.readiness.blockers import blockers, refusal
+from portkey_migrate.moves.readiness.whole_plan import ends_k3s
+from portkey_migrate.moves.rollback import written
+from portkey_migrate.moves.triggers.triggers_rules_ahead import rules_ahead
+
+if TYPE_CHECKING:
+    from portkey_migrate.commands.report.ending import Ending
+
+
+@dataclass
+class PlannedJournal:
+    """A read-only journal that also returns subjects of the plan that were not begun."""
+
+    plan: Plan
+    journal: Any
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.journal, name)
+
+    def subject(self, id_: str) -> Subject:
+        try:
+            known: Subject = self.journal.subject(id_)
+        except KeyError:
+            if id_ not in self.plan.subjects():
+                raise
+            kind, _, name = id_.partition("/")
+            method = self.plan.method_of(id_)
+            return Subject(kind, name, lifecycle(kind, method).first, 0, method, self.plan.phase_of(id_), strategy=self.plan.strategy_of(id_))
+        return known
+
+
+@dataclass
+class Viewer:
+    """One read-only command."""
+
+    plan: Plan
+    subjects: Subjects
+    connections: Connections
+    _reads_all_namespaces: bool = False
+
+    def preflight(self, subject: str | None) -> list[CheckRecord]:
+        """Runs every entry check of the subject's next move once. Without a subject: of every app.
+
+        Until Talos is known, it runs the checks that K3s alone can answer.
+
+        For an app that runs on the target, it also measures how much was written there.
+        """
+        if subject is None:
+            self._look_at_all_apps()
+            context, apps = self.subjects.phase_context("K3s"), [self.subjects.find(f"app/{name}") for name in self.plan.apps]
+            of_apps = [record for app in apps for record in (*self._entry_checks(app), *self._written(app))]
+            return [*run_checks(context, "K3s", self._checks_of_k3s(context), lambda _: None), *self._of_machines(context), *of_apps]
+        known = self.subjects.find(subject)
+        records = self._entry_checks(known)
+        if all(record.result.passes for record in records):
+            self._require_target(known)
+        return [*records, *self._written(known)]
+
+    def _require_target(self, known: Subject) -> None:
+        """Raises `NoTarget` for an app whose next move needs Talos before that exists: the checks of K3s alone do not allow it."""
+        if known.id.startswith("app/") and self.subjects.lifecycle(known).next(known.state) not in self.subjects.method(known).before_target:
+            _ = self.subjects.context(known).systems["target"]  # connects on first use
+
+    def assignment(self) -> Assignment:
+        """Where each object of K3s belongs."""
+        self._look_at_all_apps()
+        return read_assignment(self.subjects.phase_context("K3s"))
+
+    def blockers(self) -> dict[str, list[tuple[str, str]]]:
+        """For each app of the plan: the id and the message of each check that fails by the objects of K3s alone."""
+        self._look_at_all_apps()
+        return {name: [(record.check, record.result.message) for record in records] for name, records in blockers(self.subjects.of_source()).items()}
+
+    def _look_at_all_apps(self) -> None:
+        if not self._reads_all_namespaces:
+            self.subjects.new_context, self._reads_all_namespaces = sharing(all_namespaces=True), True
+
+    def _checks_of_k3s(self, context: Context) -> list[checks.CheckDefinition]:
+        """Data on a machine only warns if machines are converted one by one: there is time to move it until its own machine is next.
+
+        What is unassigned keeps no app from moving once Talos exists, or if the operator ends K3s after a task with that check.
+        """
+        check, has_source = registry.check_by_id("everything-is-assigned"), "source" in context.sides
+        converts_all = has_source and ends_k3s(self.plan, context)
+        is_task = has_source and any((task.method, task.text) == ("check", check.id) for task in self.plan.tasks.values())
+        assigned = [replace(check, blocks=converts_all and not context.has_target)] if converts_all or is_task else []
+        if context.has_target:
+            return assigned
+        data = replace(registry.check_by_id("data-on-machines-is-in-the-plan"), blocks=self.plan.all_at_once is not None)
+        return [registry.check_by_id("clusters-are-different"), *([data] if self.plan.nodes else []), *assigned]
+
+    def _of_machines(self, context: Context) -> list[CheckRecord]:
+        """Whether Talos fits all machines, until the first one leaves K3s. One by one, they only warn here, and block the machine's own move."""
+        machines, records = self.plan.k3s_machines, list[CheckRecord]()
+        if not machines or context.has_target or any(context.reached(f"node/{name}", "detached") for name in machines):
+            return []
+        for id_ in ("machine-firmware-fits", "network-fits-talos", "talos-gets-the-registries", "talos-disks-have-room"):
+            check = replace(registry.check_by_id(id_), blocks=self.plan.all_at_once is not None)
+            try:
+                records += run_checks(context, "K3s", [check], lambda _: None)
+            except (Unreachable, Usage) as error:  # the results of the apps are of use before ssh is set up
+                why = ": ".join(filter(None, ("the machines were not checked", error.what, error.why)))
+                return [*records, CheckRecord("K3s", id_, (unknown if check.blocks else warn)(why, "migrate doctor"), context.now())]
+        return records
+
+    def record_written(self, records: Sequence[CheckRecord], state: Path) -> None:
+        """Records the measurements among these results for `migrate status`, unless another command holds the lock or the journal is read-only."""
+        measured = [record for record in records if record.check == written.NAME]
+        ports = self.connections.ports
+        from portkey_migrate.journal.queries import ReadOnlyJournal  # `migrate report` imports this module, and must not wait for SQLModel
+        from portkey_migrate.journal.writer import Journal
+
+        if measured and ReadOnlyJournal(state).has_todays_format():  # only a command that changes something upgrades the journal
+            with suppress(MigrateError), Journal.open(state, world=self.connections.name, clock=ports.clock, ids=ports.ids) as journal:
+                journal.record_checks(measured)
+
+    def _written(self, known: Subject) -> list[CheckRecord]:
+        if known.serves != "target" or known.state in self.subjects.full_lifecycle(known).one_way:
+            return []
+        measured = written.measure(self.subjects, known, self.subjects.context(known))
+        return [measured] if measured is not None else []
+
+    def _entry_checks(self, known: Subject) -> list[CheckRecord]:
+        if known.state in self.subjects.full_lifecycle(known).one_way:
+            return []
+        method, life = self.subjects.method(known), self.subjects.lifecycle(known)
+        next_state = life.next(known.state)
+        if next_state in life.one_way:
+            return []
+        try:
+            context = self.subjects.context(known)
+        except Blocked as error:
+            return [refusal(self.subjects, known, error)]
+        if next_state is not None and life.checks_before(next_state):
+            return run_checks(context, known.id, entry_checks(method, life, next_state, context), lambda _: None)
+        # A move without entry checks: the checks before its first step. A finished task: the checks that tell whether its result is still valid.
+        items = method.forward(self.subjects.entry(known), context.subject_inventory).get(next_state, ()) if next_state is not None else ()
+        check_ids = [item.check for item in takewhile(lambda item: not isinstance(item, Step), items) if isinstance(item, Check)] or list(
+            method.expiry_checks if next_state is None else ()
+        )
+        return run_checks(context, known.id, [registry.check_by_id(id_) for id_ in check_ids], lambda _: None)
+
+    def rules(self, subject: str) -> dict[str, MigrateError | None]:
+        """The rules of the subject's next move, such as its needs and its window, each with its refusal or None."""
+        return rules_ahead(self.subjects, self.subjects.find(subject))
+
+    def checks_during_move(self, subject: str) -> list[str]:
+        """The checks that can only run during the move, in their order. Empty if the subject cannot be moved as it is."""
+        known = self.subjects.find(subject)
+        try:
+            has_entry_checks = any(arrow.checks for arrow in self.subjects.lifecycle(known).arrows)
+            return remaining_checks(self.subjects, known) if has_entry_checks else []
+        except Refused:
+            return []
+
+    def ending(self, state: Path) -> Ending:
+        """What `migrate finish` would do, or has done."""
+        from portkey_migrate.commands.session.finish import Finisher
+
+        self.connections.use(self.subjects.journal, finishes=True)
+        return Finisher(Transitions.of(self.subjects, lambda _: None), self.connections, state).preview()
+
+    def plan_of(self, subject: str) -> preview.PlanView:
+        known = self.subjects.find(subject)
+        if known.state in self.subjects.full_lifecycle(known).one_way:
+            raise Refused(f"{subject} is {known.state}, so it has no move and no rollback", hint=f"migrate history {subject}")
+        return preview.preview(self.subjects, subject)

@@ -1,0 +1,239 @@
+"""What checks and steps can read: the connected systems and the facts of the transition.
+
+A `Context` never sends and never waits. It caches one LIST for each kind until `refresh`, so that thirty checks share their calls. It also
+remembers the version of each list, so that a watch starts there and misses no change.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from functools import partial
+from typing import Any, TypeVar
+
+from portkey_migrate.core.cluster.cluster_operators import is_owned, own_pods
+from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, WORKLOADS, by_owner, is_pod_of, pod_labels
+from portkey_migrate.core.model import App, AppInventory, Change, Inventory, Node, NodeInventory, Observation, Plan, Ref, Side, Task, value_at
+from portkey_migrate.core.model.model_stand_ins import AppStandIn
+from portkey_migrate.core.model.plan import PlatformNames
+from portkey_migrate.core.model.results import CheckResult, unknown
+from portkey_migrate.core.model.tasks import CopiedObjects
+from portkey_migrate.core.ports import Clock, CommandResult, HttpReply, PortReply, Ports, System
+
+#: A value of a `not-yet` result: the check is repeated after this many seconds, even if the watched objects do not change.
+RETRY_AFTER = "look-again"
+Result = TypeVar("Result")
+_THREADS = 32
+
+
+@dataclass(frozen=True)
+class PlannedCall:
+    """One call that a recipe can send, or a read that it needs, for `permissions-suffice`."""
+
+    verb: str
+    ref: Ref
+
+
+@dataclass
+class Context:
+    subject: str
+    key: str  # the prefix of every name that this move creates, `pm-<4 hex of the journal's lineage>-<transition>`; "" before one begins
+    clock: Clock
+    systems: Mapping[str, System]  # "source", "target", …; connected when the transition needs them
+    fetcher: Callable[[str, str, str, float, int], HttpReply]  # Transport.fetch
+    runner: Callable[[Sequence[str], float], CommandResult]
+    app: App | None = None
+    task: Task | None = None
+    inventory: AppInventory | None = None
+    changes: Mapping[str, Change] = field(default_factory=dict)  # step name → its change, from the forward transitions of this subject
+    planned_calls: Callable[[], Sequence[PlannedCall]] = tuple  # computed on first use, because that reads from the clusters
+    identity: Mapping[str, tuple[str, str]] = field(default_factory=dict)  # side → (UID of kube-system, SHA-256 of the CA), as read now
+    results: Mapping[str, Any] = field(default_factory=dict)  # check id → its newest result in this move
+    rolling_back: bool = False  # part of a rollback
+    plan: Plan | None = None  # all apps and nodes, for checks that are about all of them
+    observations: dict[str, Any] = field(default_factory=dict)  # what earlier checks observed, for comparison; kept in memory, never recorded
+    discover: Callable[[], Inventory | None] = lambda: None  # the inventory as the source cluster has it, not as it was recorded
+    run_check: Callable[[str], CheckResult] = lambda id_: unknown(f"{id_} cannot be run here")  # runs a check once, by its id
+    node: Node | None = None
+    machine: NodeInventory | None = None  # of a node, what `inventory` is of an app
+    #: side → the names of its products and of those that they extend (`platforms.names`)
+    products: Mapping[str, Collection[str]] = field(default_factory=dict)
+    recorded: Callable[[str], Inventory | None] = lambda _: None  # the inventory of any subject, as its latest transition recorded it
+    sent_rows: Callable[[], Sequence[Any]] = tuple  # the journal's attempted rows of all subjects, the oldest first
+    expected: Callable[[str], Inventory | None] = lambda _: None  # the same, but read from K3s for a subject that was not begun; can raise `Blocked`
+    stranded: Callable[[], Mapping[str, str]] = dict  # the apps of the plan that are on K3s and cannot move, each with the reason
+    unassigned: Callable[[], Sequence[str]] = tuple  # the workloads, claims and routes that would end with K3s; can raise `Blocked`
+    changed_objects: Callable[[], Sequence[str]] = tuple  # what has changed in the app on K3s since it was prepared; can raise `Blocked`
+    stand_ins: Callable[[], Sequence[AppStandIn]] = tuple  # of the apps that are still planned
+    reached: Callable[[str, str], bool] = lambda *_: False  # whether any subject has reached a state
+    has_open_rollback: Callable[[str], bool] = lambda _: False  # of any subject, which keeps its state until that rollback ends
+    target_has_writes: Callable[[], bool] = lambda: False  # whether a rollback has left writes on the volumes of Talos that K3s lacks
+    #: The other apps whose moves need an object, or with a second argument the step of that name on it (`moves/engine/shared_steps.py`).
+    other_users: Callable[..., Sequence[str]] = lambda *_: ()
+    rollback_seconds: float = 0.0  # the part of the limit for the downtime that the method keeps for a rollback
+    copies: CopiedObjects | None = None  # of a task that copies objects
+    #: The newest result with which an entry check of any subject has passed.
+    passed_entry_check: Callable[[str, str], CheckResult | None] = lambda *_: None
+    ports: Ports | None = None  # None: only `fetcher` reaches the network, and nothing runs in parallel
+    changing: Ref | None = None  # the object that is changed next, for a check that runs immediately before
+    _lists: dict[tuple[str, str, str], tuple[Sequence[Mapping[str, Any]], str]] = field(default_factory=dict)
+    _remembered: dict[str, Any] = field(default_factory=dict)
+    #: Not cleared by `refresh`, because Pods can outlive their workload.
+    _selectors: dict[Ref, list[Mapping[str, str]]] = field(default_factory=dict)
+
+    def now(self) -> datetime:
+        return self.clock.now()
+
+    @property
+    def has_target(self) -> bool:
+        """Whether the new cluster exists."""
+        return "target" in self.systems
+
+    @property
+    def sides(self) -> tuple[str, ...]:
+        """The clusters that exist and answer. Checks of both clusters read only these."""
+        source = () if getattr(self.systems.get("source"), "has_ended", False) else ("source",)
+        return (*source, "target") if self.has_target else source
+
+    @property
+    def subject_inventory(self) -> Inventory | None:
+        """The inventory of the subject, of whatever kind it is."""
+        return self.inventory or self.machine or self.copies
+
+    @subject_inventory.setter
+    def subject_inventory(self, found: Inventory | None) -> None:
+        self.inventory = found if isinstance(found, AppInventory) else None
+        self.machine = found if isinstance(found, NodeInventory) else None
+        self.copies = found if isinstance(found, CopiedObjects) else None
+
+    def refresh(self) -> Context:
+        """Clears the cached lists."""
+        self._lists.clear()
+        self._remembered.clear()
+        return self
+
+    def remembered(self, name: str, compute: Callable[[], Result]) -> Result:
+        """Something that is computed from many reads. Like a list, it is kept until `refresh`."""
+        if name not in self._remembered:
+            self._remembered[name] = compute()
+        result: Result = self._remembered[name]
+        return result
+
+    def get(self, ref: Ref) -> Observation:
+        return self.systems[ref.system].read(ref)
+
+    def exists(self, ref: Ref) -> bool:
+        return self.get(ref).object is not None
+
+    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Mapping[str, Any]]:
+        """All objects of a kind, in one namespace or in all. Makes one call for each kind until `refresh`."""
+        wide = self._lists.get((system, kind, ""))
+        if wide is not None and namespace:
+            return [one for one in wide[0] if one["metadata"].get("namespace", "") == namespace]
+        at = (system, kind, namespace)
+        if at not in self._lists:
+            self._lists[at] = self.systems[system].list(kind, namespace)
+        return self._lists[at][0]
+
+    def watch_version(self, watch: Ref) -> str:
+        """The version of the cached list, from which a watch starts; "" if there is none."""
+        for namespace in (watch.namespace, ""):
+            if (watch.system, watch.kind, namespace) in self._lists:
+                return self._lists[watch.system, watch.kind, namespace][1]
+        return ""
+
+    def uses(self, side: str, product: str) -> bool:
+        """Whether a cluster has this product, or a variant of it."""
+        return product in self.products.get(side, ())
+
+    def names(self, side: str) -> PlatformNames:
+        """Where the plan says that the parts of a cluster's platform are."""
+        if self.plan is None:
+            return PlatformNames()
+        return (self.plan.source if side == "source" else self.plan.target).names
+
+    def application(self, side: Side, name: str) -> Ref:
+        """An Application of Argo CD; without a name, all of them."""
+        return Ref(side, "Application", self.names(side).argocd_namespace, name)
+
+    def ask(self, system: str, question: str, **values: Any) -> Mapping[str, Any]:
+        return self.systems[system].ask(question, **values)
+
+    def fetch(self, address: str, host: str, path: str, timeout: float = 5.0, port: int = 443) -> HttpReply:
+        return self.fetcher(address, host, path, timeout, port)
+
+    def try_port(self, address: str, port: int, tls_name: str, timeout: float, listen: float) -> PortReply:
+        assert self.ports is not None  # noqa: S101 (the context of a subject has them)
+        return self.ports.transport.try_port(address, port, tls_name, timeout, listen)
+
+    def resolve(self, name: str) -> Sequence[str]:
+        return self.ports.transport.resolve(name) if self.ports is not None else ()
+
+    def in_parallel(self, jobs: Sequence[Callable[[], Result]]) -> Sequence[Result]:
+        """The results of reads, in the order of the jobs. Raises the error of the first job that has one."""
+        if self.ports is None or len(jobs) <= 1:
+            return [job() for job in jobs]
+        size = -(-len(jobs) // _THREADS)
+        shares = [jobs[start : start + size] for start in range(0, len(jobs), size)]
+        results = self.ports.tasks.run_all([("read", partial(lambda share: [job() for job in share], share)) for share in shares])
+        if error := next((result for result in results if isinstance(result, Exception)), None):
+            raise error
+        return [result for share in results for result in share]
+
+    def run(self, argv: Sequence[str], timeout: float) -> CommandResult:
+        return self.runner(argv, timeout)
+
+    def pods(self, workload: Ref, *, ended: bool = False) -> Sequence[Mapping[str, Any]]:
+        """The Pods that a workload owns and that can write, also Terminating ones. `ended`: also those of a CronJob's earlier runs.
+
+        Pods are also found after their workload was deleted or replaced.
+        """
+        if workload.kind not in WORKLOADS:
+            return [pod for pod in self._pods_of_operator(workload) if not is_finished(pod)]
+        labels = () if workload.kind in OWNERS else self._pod_labels(workload)
+        is_known = bool(labels) or workload.kind in BUILT_IN
+        pods = [pod for pod in self._pods_beside(workload) if is_pod_of(workload, labels, pod)] if is_known else []
+        return [pod for pod in pods if (ended and workload.kind == "CronJob") or not is_finished(pod)]
+
+    def _pods_of_operator(self, workload: Ref) -> Sequence[Mapping[str, Any]]:
+        """An operator can delete a workload before its Pods have ended, so those that it had on K3s count too."""
+        beside = ((kind, found) for kind in OWNERS for found in self.list(workload.system, kind, workload.namespace))
+        created = [(kind, str(found["metadata"]["name"])) for kind, found in beside if is_owned(found, workload.kind, workload.name)]
+        members = [member for member in self.inventory.members if member.ref(workload.system) == workload] if self.inventory else []
+        recorded = [name.partition("/")[::2] for member in members for name in member.created]
+        return own_pods(workload, [*created, *recorded], by_owner(self._pods_beside(workload)))
+
+    def _pods_beside(self, workload: Ref) -> Sequence[Mapping[str, Any]]:
+        """The Pods among which those of a workload are."""
+        return self.list(workload.system, "Pod", workload.namespace)
+
+    def _pod_labels(self, workload: Ref) -> Sequence[Mapping[str, str]]:
+        """The labels of a workload's Pods, as read now and earlier."""
+        selectors = self._selectors.setdefault(workload, [])
+        if not selectors or (workload.system, workload.kind, workload.namespace) in self._lists:
+            for found in self.list(workload.system, workload.kind, workload.namespace):
+                if found["metadata"]["name"] == workload.name and (labels := pod_labels(workload.kind, found)) and labels not in selectors:
+                    selectors.append(labels)
+        return selectors
+
+
+def begun_apps(context: Context) -> list[AppInventory]:
+    """The recorded inventories of the apps of the plan."""
+    recorded = (context.recorded(f"app/{name}") for name in (context.plan.apps if context.plan is not None else ()))
+    return [inventory for inventory in recorded if isinstance(inventory, AppInventory)]
+
+
+def is_ready(pod: Mapping[str, Any]) -> bool:
+    """Whether a Pod is Ready and not Terminating."""
+    conditions = pod.get("status", {}).get("conditions", [])
+    return "deletionTimestamp" not in pod["metadata"] and any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)
+
+
+def is_finished(pod: Mapping[str, Any]) -> bool:
+    """Whether all containers of a Pod have ended for good. The Pods of a Job stay in the API after that."""
+    return value_at(pod, "status.phase") in ("Succeeded", "Failed")
+
+
+def is_node_ready(node: Mapping[str, Any]) -> bool:
+    return any(one["type"] == "Ready" and one["status"] == "True" for one in value_at(node, "status.conditions") or [])

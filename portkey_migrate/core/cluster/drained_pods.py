@@ -1,0 +1,120 @@
+"""Which Pods a drain has to move, and which of them a disruption budget keeps in place (facts/kubernetes#drains-and-disruption-budgets)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import Any
+
+from portkey_migrate.core.cluster.cluster_relay_names import ENTRANCE_LABEL, is_relay
+from portkey_migrate.core.cluster.context import is_finished, is_ready
+from portkey_migrate.core.cluster.names import is_copy_pod
+from portkey_migrate.core.model import App, value_at
+
+_STATIC = "kubernetes.io/config.mirror"
+_TIME_TO_START = timedelta(minutes=2)  # a drain does not wait longer for a new Pod
+_CORDONED = "node.kubernetes.io/unschedulable"  # the taint of a cordoned node
+
+
+def has_to_move(pod: Mapping[str, Any]) -> bool:
+    """Whether a drain has to move this Pod."""
+    owner = controller_of(pod)
+    static = _STATIC in (value_at(pod, "metadata.annotations") or {})
+    return not static and owner.get("kind") != "DaemonSet" and not is_finished(pod) and not _returns(pod) and not is_copy_pod(pod)
+
+
+def _returns(pod: Mapping[str, Any]) -> bool:
+    """Whether the scheduler would place the Pod on the cordoned node again, because it tolerates every taint. It moves when the machine is off."""
+    tolerations = value_at(pod, "spec.tolerations") or ()
+    return any(
+        one.get("effect") in (None, "", "NoSchedule") and (one.get("key") == _CORDONED or (not one.get("key") and one.get("operator") == "Exists"))
+        for one in tolerations
+    )
+
+
+def controller_of(pod: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The controller that replaces the Pod; {} if there is none."""
+    return next((dict(owner) for owner in value_at(pod, "metadata.ownerReferences") or () if owner.get("controller")), {})
+
+
+def carries_traffic(pod: Mapping[str, Any]) -> bool:
+    """Whether a Pod is a relay or an entrance. Its app runs on the other cluster."""
+    return is_relay(pod) or ENTRANCE_LABEL in (value_at(pod, "metadata.labels") or {})
+
+
+def waits_for_replacement(pod: Mapping[str, Any], pods: Iterable[Mapping[str, Any]], now: datetime) -> bool:
+    """Whether a workload has no other ready Pod, because a drain has just evicted that one. `pods`: those of the cluster."""
+    owner = controller_of(pod).get("uid")
+    siblings = (other for other in pods if owner and controller_of(other).get("uid") == owner)
+    others = [other for other in siblings if name_of(other) != name_of(pod) and not is_finished(other)]
+    if any(condition.get("reason") == "Unschedulable" for other in others for condition in value_at(other, "status.conditions") or ()):
+        return False
+    changed = (other["metadata"].get("deletionTimestamp") or other["metadata"]["creationTimestamp"] for other in others)
+    return is_ready(pod) and not any(map(is_ready, others)) and any(now - datetime.fromisoformat(time) < _TIME_TO_START for time in changed)
+
+
+def budgets_of(pod: Mapping[str, Any], budgets: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
+    """The PodDisruptionBudgets that select a Pod."""
+    labels, namespace = value_at(pod, "metadata.labels") or {}, value_at(pod, "metadata.namespace")
+    return [one for one in budgets if one["metadata"]["namespace"] == namespace and selects_labels(value_at(one, "spec.selector"), labels)]
+
+
+def is_blocked(budgets: Sequence[Mapping[str, Any]]) -> bool:
+    """Whether the budgets of a Pod forbid its eviction forever: all of their Pods are healthy, or the Pod has two budgets, which is not supported."""
+    return len(budgets) > 1 or any(map(_never_met, budgets))
+
+
+def interrupted_apps(pods: Sequence[Mapping[str, Any]], node: str, apps: Iterable[App]) -> list[str]:
+    """The apps that are down while a drain moves their Pods: no other node has a ready Pod of the same controller.
+
+    A Pod belongs to the app that its namespace or its workload is named after.
+    """
+    elsewhere = {controller_of(pod).get("uid") for pod in pods if value_at(pod, "spec.nodeName") != node and is_ready(pod)}
+    moving = [pod for pod in pods if value_at(pod, "spec.nodeName") == node and has_to_move(pod) and not carries_traffic(pod)]
+    down = {(_workload(pod), pod["metadata"]["namespace"]) for pod in moving if controller_of(pod).get("uid") not in elsewhere}
+    return [app.name for app in apps if any(_belongs_to(app, workload, namespace) for workload, namespace in down)]
+
+
+def _belongs_to(app: App, workload: str, namespace: str) -> bool:
+    """Whether the plan means this workload. A chart with several workloads begins their names with that of the app."""
+    members = {*app.members, *(f"{app.name}-{member}" for member in app.members)}
+    return workload in members if members else app.name in (workload, namespace)
+
+
+def _workload(pod: Mapping[str, Any]) -> str:
+    """The name of the Deployment or StatefulSet. The ReplicaSet of a Deployment has its name and a hash."""
+    owner = controller_of(pod)
+    name = str(owner.get("name", ""))
+    return name.rpartition("-")[0] if owner.get("kind") == "ReplicaSet" else name
+
+
+def name_of(pod: Mapping[str, Any]) -> str:
+    return f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
+
+
+def _never_met(budget: Mapping[str, Any]) -> bool:
+    status = budget.get("status") or {}
+    healthy, expected = int(status.get("currentHealthy") or 0), int(status.get("expectedPods") or 0)
+    return int(status.get("disruptionsAllowed") or 0) == 0 and 0 < expected <= healthy
+
+
+def selects_labels(selector: Any, labels: Mapping[str, str]) -> bool:
+    """Whether a label selector selects these labels. An empty selector selects everything, a missing one nothing (policy/v1)."""
+    if selector is None:
+        return False
+    if not (selector.get("matchLabels") or {}).items() <= labels.items():
+        return False
+    return all(matches_expression(one, labels) for one in selector.get("matchExpressions") or ())
+
+
+def matches_expression(expression: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
+    key, values = expression["key"], expression.get("values") or ()
+    match expression["operator"]:
+        case "In":
+            return labels.get(key) in values
+        case "NotIn":
+            return labels.get(key) not in values
+        case "Exists":
+            return key in labels
+        case _:  # DoesNotExist
+            return key not in labels

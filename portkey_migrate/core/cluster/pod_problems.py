@@ -1,0 +1,133 @@
+"""Explains why a Pod is not ready, from container states, the last termination message and the newest warning event.
+
+The results of checks are recorded, and logs can contain secrets. So a log is not part of a result: it is read once, after the last check has
+failed, and only shown on the operator's terminal.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.errors import NotServed, Unreachable
+from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.text import shell_word, visible
+
+EVENTS_AFTER = 30.0  # seconds; a normal start is shorter and needs no extra request
+EVENTS_EVERY = 10.0  # seconds between two requests for events
+_MAX_TEXT = 200  # characters of a text from the cluster
+_STARTING = frozenset({"ContainerCreating", "PodInitializing"})
+_KINDS = {"Deployment": "deployment", "StatefulSet": "statefulset"}
+
+
+class LogExcerpt(NamedTuple):
+    """The last lines of a container's log, without secrets. It must not be recorded."""
+
+    title: str
+    lines: tuple[str, ...] = ()
+    command: str = ""  # shows the log, if `migrate` may not read it
+
+
+def explain(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) -> tuple[str, str]:
+    """The problem, and the commands that show more. Both are empty while a normal start would look the same."""
+    not_ready = [pod for pod in pods if not is_ready(pod)]
+    clock, key = context.clock.monotonic(), f"not-ready:{workload}"
+    since, listed, event = context.observations.get(key, (clock, None, ""))
+    if clock - since >= EVENTS_AFTER and (listed is None or clock - listed >= EVENTS_EVERY):
+        listed, event = clock, _newest_warning(context, workload, not_ready)
+    context.observations[key] = since, listed, event
+    problems = [*dict.fromkeys(text for pod in not_ready for text in _states(pod)), *([event] if event else [])]
+    if not problems and listed is None:
+        return "", ""
+    subject = f"pod/{not_ready[0]['metadata']['name']}" if not_ready else f"{_KINDS.get(workload.kind, workload.kind)}/{workload.name}"
+    kubectl = _kubectl(context, workload)
+    return "; ".join(problems), f"{kubectl} describe {shell_word(subject)}\n{kubectl} logs {shell_word(subject)} --all-containers --tail=20"
+
+
+def log_excerpts(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) -> list[LogExcerpt]:
+    """The end of the failing container's log, and of the one before its last restart. Empty if no container has started yet."""
+    containers = [(pod["metadata"]["name"], status) for pod in pods if not is_ready(pod) for status in _container_statuses(pod) if _has_log(status)]
+    if not containers:
+        return []
+    pod, status = next((entry for entry in containers if _exit_status(entry[1])), containers[0])
+    name = str(status["name"])
+    restarted = value_at(status, "state.running") is not None and value_at(status, "lastState.terminated") is not None
+    out = []
+    for previous in (True, False) if restarted else (False,):
+        title = f"container {name}{' before its last restart' if previous else ''}"
+        try:
+            reply = context.ask(workload.system, "log-end", namespace=workload.namespace, pod=pod, container=name, previous=previous)
+        except Unreachable as error:
+            reply = {"lines": (), "problem": error.what}
+        if reply["problem"]:
+            command = f"{_kubectl(context, workload)} logs {shell_word(pod)} -c {shell_word(name)} --tail=5{' --previous' if previous else ''}"
+            out.append(LogExcerpt(f"{title}: not shown, because {reply['problem']}", command=command))
+        else:
+            out.append(LogExcerpt(f"{title}{'' if reply['lines'] else ': empty'}", tuple(reply["lines"])))
+    return out
+
+
+def _kubectl(context: Context, workload: Ref) -> str:
+    return f"{context.ask(workload.system, 'kubectl')['begins']} -n {shell_word(workload.namespace)}"
+
+
+def _container_statuses(pod: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    return [*(value_at(pod, "status.initContainerStatuses") or []), *(value_at(pod, "status.containerStatuses") or [])]
+
+
+def _has_log(status: Mapping[str, Any]) -> bool:
+    """Whether a container that is not ready has run (facts/kubernetes#container-logs)."""
+    return not status.get("ready") and any(value_at(status, path) for path in ("state.running", "state.terminated", "lastState.terminated"))
+
+
+def _exit_status(status: Mapping[str, Any]) -> int:
+    return int((value_at(status, "state.terminated") or value_at(status, "lastState.terminated") or {}).get("exitCode") or 0)
+
+
+def _states(pod: Mapping[str, Any]) -> Iterator[str]:
+    """Problems in the status of the Pod, which is read in any case."""
+    for one in value_at(pod, "status.conditions") or []:
+        if one.get("type") == "PodScheduled" and one.get("status") == "False":
+            yield _text(one.get("reason"), one.get("message"))
+    for one in _container_statuses(pod):
+        waiting = value_at(one, "state.waiting") or {}
+        if waiting.get("reason") and waiting["reason"] not in _STARTING:
+            yield _text(waiting["reason"], waiting.get("message"))
+        ended = value_at(one, "state.terminated") or value_at(one, "lastState.terminated") or {}
+        if ended.get("exitCode"):
+            last = (str(ended.get("message") or "").strip().splitlines() or [""])[-1]
+            yield _text(f"container {one.get('name')} ended with status {ended['exitCode']}", last)
+
+
+def _newest_warning(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) -> str:
+    """The newest warning event of the Pods, or without Pods, of the objects that should create them. "" if events cannot be read."""
+    names = {pod["metadata"]["name"] for pod in pods}
+    try:
+        events = context.list(workload.system, "Event", workload.namespace)
+    except (Unreachable, NotServed):
+        return ""  # only the explanation is missing; the role may not allow to list events
+
+    def about(event: Mapping[str, Any]) -> bool:
+        name = str(value_at(event, "involvedObject.name") or "")
+        return name in names if names else name == workload.name or name.startswith(f"{workload.name}-")
+
+    warnings = [one for one in events if one.get("type") == "Warning" and about(one)]
+    newest = max(warnings, key=_when, default=None)
+    return _text(newest.get("reason"), newest.get("message")) if newest is not None else ""
+
+
+def _when(event: Mapping[str, Any]) -> str:
+    """Events of the newer API have a series or an event time instead of a last timestamp."""
+    times = (
+        value_at(event, "series.lastObservedTime"),
+        event.get("lastTimestamp"),
+        event.get("eventTime"),
+        event["metadata"].get("creationTimestamp"),
+    )
+    return str(next((time for time in times if time), ""))
+
+
+def _text(reason: Any, message: Any) -> str:
+    parts = [" ".join(str(part).split()) for part in (reason, message) if part]
+    return visible(": ".join(parts))[:_MAX_TEXT]

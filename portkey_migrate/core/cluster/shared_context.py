@@ -1,0 +1,114 @@
+"""Contexts that share what they read, for a command that changes nothing and looks at many subjects.
+
+Each kind is listed once, and single objects are taken from the lists. A transition never uses these contexts: it has to see what has changed
+since its last step. See docs/decisions/0071.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any
+
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import OWNERS, by_owner
+from portkey_migrate.core.errors import NotServed, Unreachable
+from portkey_migrate.core.model import Observation, Ref
+
+_CLUSTERS = ("source", "target")
+#: The name under which a context remembers all objects of a side (`apps/assignment/objects.py`).
+OBJECTS_OF = "objects of the {}"
+_NOT_LISTED = ("Operation", "Drain")  # parts of other objects
+_TOO_LARGE_TO_LIST = ("CustomResourceDefinition",)  # the schemas of an operator have megabytes
+
+
+@dataclass
+class SharedContext(Context):
+    #: One list of each kind for all subjects. For a single subject, only its namespaces are read: Secrets of others are not needed.
+    all_namespaces: bool = False
+    _answers: dict[tuple[str, str, str], Mapping[str, Any]] = field(default_factory=dict)
+    _refused: set[tuple[str, str]] = field(default_factory=set)  # lists of all namespaces that our role does not allow
+
+    def refresh(self) -> Context:
+        """Clears what all contexts have read."""
+        self._answers.clear()
+        return super().refresh()
+
+    def get(self, ref: Ref) -> Observation:
+        if ref.system not in _CLUSTERS or ref.kind in _NOT_LISTED:
+            return super().get(ref)
+        if ref.kind in _TOO_LARGE_TO_LIST:
+            return self.remembered(f"{ref.system} {ref.kind} named {ref.name}", partial(super().get, ref))
+        try:
+            objects = self.list(ref.system, ref.kind, ref.namespace)
+        except Unreachable as error:
+            if not error.data.get("status"):
+                raise
+            return super().get(ref)  # our role may read the object, but not list its kind
+        by_name = self.remembered(f"{ref.system} {ref.kind} in {ref.namespace}", lambda: {one["metadata"]["name"]: one for one in objects})
+        found = by_name.get(ref.name)
+        if found is None:
+            return Observation(None)
+        meta = found["metadata"]
+        return Observation(found, str(meta.get("resourceVersion", "")), str(meta.get("uid", "")), "deletionTimestamp" in meta)
+
+    def exists(self, ref: Ref) -> bool:
+        """The metadata of a Secret is enough for this, so no values are requested."""
+        return (ref.kind, ref.namespace, ref.name) in self._remembered.get(OBJECTS_OF.format(ref.system), ()) or super().exists(ref)
+
+    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Mapping[str, Any]]:
+        """A cluster is asked once for a kind that it does not serve: each question makes it list all its kinds again."""
+        missing = self.remembered("kinds that are not served", dict[tuple[str, str], NotServed])
+        if (system, kind) in missing:
+            raise missing[system, kind].with_traceback(None)
+        try:
+            return self._list(system, kind, namespace)
+        except NotServed as error:
+            missing[system, kind] = error
+            raise
+
+    def _list(self, system: str, kind: str, namespace: str) -> Sequence[Mapping[str, Any]]:
+        if not self.all_namespaces or system not in _CLUSTERS or (system, kind) in self._refused:
+            return super().list(system, kind, namespace)
+        if (read := self._remembered.get(OBJECTS_OF.format(system))) is not None and read.has_whole(kind):
+            objects: Sequence[Mapping[str, Any]] = read.list(kind, namespace)
+            return objects
+        if not namespace:
+            return super().list(system, kind)
+        try:
+            everywhere = super().list(system, kind)
+        except Unreachable as error:
+            if not error.data.get("status"):
+                raise
+            self._refused.add((system, kind))
+            return super().list(system, kind, namespace)
+        return self.remembered(f"{system} {kind} by namespace", lambda: _by_namespace(everywhere)).get(namespace, ())
+
+    def _pods_beside(self, workload: Ref) -> Sequence[Mapping[str, Any]]:
+        """Each app of a large namespace would otherwise look at the Pods of all others."""
+        pods = super()._pods_beside(workload)
+        if workload.kind not in OWNERS:
+            return pods
+        owned = self.remembered(f"{workload.system} Pods in {workload.namespace} by owner", lambda: by_owner(pods))
+        return [*owned.get((workload.kind, workload.name), ()), *owned.get(("", ""), ())]
+
+    def ask(self, system: str, question: str, **values: Any) -> Mapping[str, Any]:
+        if question == "can-i":
+            values["rules"] = self.ask(system, "rules")["rules"]
+        at = (system, question, repr(sorted(values.items())))
+        if at not in self._answers:
+            self._answers[at] = super().ask(system, question, **values)
+        return self._answers[at]
+
+
+def _by_namespace(objects: Sequence[Mapping[str, Any]]) -> Mapping[str, Sequence[Mapping[str, Any]]]:
+    found: dict[str, list[Mapping[str, Any]]] = {}
+    for manifest in objects:
+        found.setdefault(manifest["metadata"].get("namespace", ""), []).append(manifest)
+    return found
+
+
+def sharing(*, all_namespaces: bool) -> Callable[..., Context]:
+    """Creates contexts that share what they read."""
+    return partial(SharedContext, all_namespaces=all_namespaces, _lists={}, _remembered={}, _answers={}, _refused=set())

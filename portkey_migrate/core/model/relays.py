@@ -1,0 +1,50 @@
+"""A relay stands for a workload on the cluster on which it does not run (docs/traffic.md)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from portkey_migrate.core.model.changes import Side
+
+#: How users and callers reach a moved app. Earlier releases have rewritten its routes.
+BY_ROUTES, BY_RELAYS = "routes", "relays"
+#: A relay that is active has the labels of its workload's Pods. On standby it only runs.
+ACTIVE, STANDBY = "active", "standby"
+DEFAULT_IMAGE = "docker.io/library/haproxy:3.2-alpine"
+#: The labels with which Kubernetes tells the Pods of a StatefulSet apart.
+OF_ONE_POD = ("statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index")
+OTHER_SIDE: Mapping[str, Side] = {"source": "target", "target": "source"}
+
+
+@dataclass(frozen=True)
+class RelayPort:
+    """A TCP port of a workload's Pods."""
+
+    number: int
+    name: str = ""  # by which a Service or a policy can name it
+
+
+@dataclass(frozen=True)
+class Relay:
+    """What Services, routes and policies see of a workload's Pods."""
+
+    namespace: str
+    name: str  # ends the names of its objects
+    labels: Mapping[str, str]  # those of the workload's Pods that a Service or a policy selects
+    selector: Mapping[str, str]  # finds these Pods, also after an upgrade of the app
+    ports: tuple[RelayPort, ...]
+    publishes_not_ready: bool = False  # all Services of the workload also lead to Pods that are not ready
+    replicas: int = 2
+    hostname: str = ""  # with `subdomain`: the DNS name of the Pod for which it stands
+    subdomain: str = ""
+    has_policies: bool = False  # its namespace has NetworkPolicies
+    budgets: tuple[str, ...] = ()  # the PodDisruptionBudgets of its app that select its labels
+    bridged_services: tuple[str, ...] = ()  # its Services, if the scheduler keeps the app away from its labels; else ()
+    source_nodes: tuple[str, ...] = ()  # that run the workload on K3s, if clients must use these (`externalTrafficPolicy: Local`)
+    is_headless: bool = False  # a Service without a cluster IP selects it, so callers get the addresses of its Pods from DNS
+
+    @property
+    def port_numbers(self) -> list[int]:
+        """Each number once. A port can have two names."""
+        return sorted({port.number for port in self.ports})

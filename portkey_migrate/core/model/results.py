@@ -1,0 +1,94 @@
+"""The result of one run of a check, or of the verification of a step."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, Literal
+
+from portkey_migrate.core.text import visible
+
+if TYPE_CHECKING:
+    from portkey_migrate.core.model import Ref
+
+#: A value of a result: a sentence that `migrate` repeats when it asks the operator to confirm the move.
+FOR_THE_QUESTION = "for_the_question"
+#: A value of a result: how an app answers at each place (`core/model/answers.py`).
+RECORDED_ANSWERS = "answers"
+#: A value of a result that blocks a step: its work was lost, for example with a Pod, and the engine may send its change again.
+SEND_AGAIN = "send_again"
+#: A value of a result: the downtime of the move, as the question names it.
+EXPECTED_DOWNTIME = "expected_downtime"
+#: A value of a result that is not final yet: the share of the work that is done, from 0 to 1, for a progress bar.
+PROGRESS = "progress"
+
+Verdict = Literal["ok", "warn", "block", "skip", "unknown", "not-yet"]
+#: The key in the values of a result that names something which stays after a rollback, and which the operator has to know of.
+LEFTOVER = "kept"
+#: Beside it: the sentence about it, if that is not the message of the result.
+LEFTOVER_TEXT = "kept_text"
+
+
+@dataclass(frozen=True)
+class CheckResult:
+    verdict: Verdict
+    values: Mapping[str, Any] = field(default_factory=dict)  # such as value and threshold; never a secret
+    message: str = ""  # one sentence for the operator: what was observed
+    fix: str = ""  # lines to commit or commands to run; only the functions below join several lines
+    watch: Ref | None = None  # objects whose change can change the result; None: the engine polls
+    waits_for: str = ""  # for `not-yet`: the missing condition, as listed in the `waits` of a rehearsal
+
+    @property
+    def passes(self) -> bool:
+        return self.verdict in ("ok", "warn", "skip")
+
+    def changed(self, **values: Any) -> CheckResult:
+        """A copy with other values in some fields."""
+        return replace(self, **values)
+
+
+def ok(why: str = "", **values: Any) -> CheckResult:
+    return CheckResult("ok", values, why)
+
+
+def skip(why: str, **values: Any) -> CheckResult:
+    """There is nothing to check."""
+    return CheckResult("skip", values, why)
+
+
+def warn(why: str, fix: str | Iterable[str] = "", **values: Any) -> CheckResult:
+    return CheckResult("warn", values, why, _lines(fix))
+
+
+def block(why: str, fix: str | Iterable[str] = "", **values: Any) -> CheckResult:
+    return CheckResult("block", values, why, _lines(fix))
+
+
+def unknown(why: str, fix: str | Iterable[str] = "", **values: Any) -> CheckResult:
+    return CheckResult("unknown", values, why, _lines(fix))
+
+
+def not_yet(why: str, watch: Ref | None = None, waits_for: str = "", **values: Any) -> CheckResult:
+    return CheckResult("not-yet", values, why, watch=watch, waits_for=waits_for)
+
+
+def first_problem(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
+    """The first result that does not pass, else the last one. `none`: if there are no results. Later ones are not computed."""
+    result = none
+    for result in results:
+        if not result.passes:
+            break
+    return result
+
+
+def worst_of(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
+    """The most severe result, with the messages and the fixes of all that are as severe. `none`: if there are no results."""
+    ranked = sorted(results, key=lambda result: ("block", "unknown", "warn", "ok", "skip").index(result.verdict)) or [none]
+    worst = [result for result in ranked if result.verdict == ranked[0].verdict]
+    messages, fixes = dict.fromkeys(result.message for result in worst), dict.fromkeys(result.fix for result in worst if result.fix)
+    return worst[0].changed(message="; ".join(messages), fix="\n".join(fixes))
+
+
+def _lines(fix: str | Iterable[str]) -> str:
+    """Escapes line breaks inside each line: one in an object's name could otherwise add a command for the operator to run."""
+    return "\n".join(map(visible, [fix] if isinstance(fix, str) else fix))

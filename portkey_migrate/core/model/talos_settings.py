@@ -1,0 +1,73 @@
+"""Mistakes in the plan's settings for Talos that `talosctl validate` accepts, and that would show only after K3s has left a machine."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from ipaddress import ip_address, ip_interface, ip_network
+
+from portkey_migrate.core.model.plan import Node, Plan
+
+#: The oldest and the newest minor version of Kubernetes 1 that each Talos accepts (facts/talos#versions-of-kubernetes).
+_KUBERNETES: dict[tuple[int, ...], tuple[int, int]] = {(1, 12): (30, 35), (1, 13): (31, 36), (1, 14): (32, 37)}
+PROPOSED_TALOS = "v1.12.11"
+_DEFAULT_NETWORKS = {"pods": "10.244.0.0/16", "services": "10.96.0.0/12"}
+
+
+def minor(version: str) -> tuple[int, ...]:
+    """(1, 12) for v1.12.3; () for what is no version."""
+    found = re.match(r"v?(\d+)\.(\d+)", version)
+    return (int(found[1]), int(found[2])) if found else ()
+
+
+def taken_over_address(plan: Plan | None) -> str:
+    """The virtual address of K3s that Talos gets at the end; "" if the plan does not ask for that."""
+    return plan.target.facts.get("takes_over_vip", "") if plan is not None else ""
+
+
+def version_problems(plan: Plan, node: Node) -> Iterator[str]:
+    talos, kubernetes = plan.target.facts.get("talos", ""), plan.target.facts.get("kubernetes", "")
+    accepted = _KUBERNETES.get(minor(talos))
+    if accepted and minor(kubernetes) and not (1, accepted[0]) <= minor(kubernetes) <= (1, accepted[1]):
+        yield f"Talos {talos} runs Kubernetes 1.{accepted[0]} to 1.{accepted[1]}, not {kubernetes}"
+    tag = _installer_tag(node)
+    if minor(tag) and minor(talos) and minor(tag) != minor(talos):
+        yield f"the installer has Talos {tag}, and the plan has {talos}"
+
+
+def version_warning(plan: Plan, node: Node) -> str:
+    """The installer decides which version a machine gets (facts/talos#versions-to-avoid)."""
+    version = _installer_tag(node) or plan.target.facts.get("talos", "")
+    if node.config or not re.match(r"v?1\.12\.[0-4]\b", version):
+        return ""
+    return f"Talos {version} unmounts the volumes of local-path when the kubelet restarts; use {PROPOSED_TALOS} in `talos` and `installer`"
+
+
+def _installer_tag(node: Node) -> str:
+    return node.machine.installer.partition("@")[0].rpartition("/")[2].partition(":")[2]
+
+
+def address_problems(plan: Plan, node: Node, address: str) -> Iterator[str]:
+    """`address`: that of the node, with its prefix if that is known; "" if neither is."""
+    facts, settings = plan.target.facts, node.machine
+    own = ip_interface(address) if address else None
+    vip = facts.get("vip", "")
+    others = {f"the address of {node.name}": str(own.ip) if own else "", "the gateway": settings.gateway, "the name server": settings.nameserver}
+    yield from (f"the virtual address {vip} is {what}" for what, other in others.items() if vip and other == vip)
+    for key, default in _DEFAULT_NETWORKS.items():
+        network = ip_network(facts.get(key, default), strict=False)
+        inside = [other for other in dict.fromkeys((*others.values(), vip)) if other and ip_address(other) in network]
+        if inside:
+            yield f"the network of {key}, {network}, contains addresses of your own network: {', '.join(inside)}"
+        elif own is not None and own.network.overlaps(network):
+            yield f"the network of {key}, {network}, overlaps the network {own.network} of {node.name}"
+    if own is not None and own.network.num_addresses > 1:
+        local = {"the gateway": settings.gateway, "the virtual address": vip if node.becomes == "controlplane" else ""}
+        for what, other in local.items():
+            if other and ip_address(other) not in own.network:
+                yield f"{what} {other} is not in the network {own.network} of {node.name}"
+
+
+def plan_problems(plan: Plan, node: Node) -> list[str]:
+    """What the plan alone shows. A node with the operator's own configuration gets none of these settings."""
+    return [] if node.config else [*version_problems(plan, node), *address_problems(plan, node, str((node.new or {}).get("ip", "")))]

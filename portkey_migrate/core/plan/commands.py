@@ -1,0 +1,33 @@
+"""The commands of a task: lists of words, in which placeholders such as `{target}` are replaced when they run."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from portkey_migrate.core.model.tasks import PLACEHOLDER, PLACEHOLDERS, Words
+from portkey_migrate.core.plan.document import Document, Loc
+from portkey_migrate.core.plan.faults import Fault, did_you_mean
+
+
+def read(value: Any, doc: Document, loc: Loc, faults: list[Fault], more: tuple[str, ...] = ()) -> tuple[Words, ...]:
+    """The commands in the value of a key: one list of words, or several. `more`: placeholders that are only known here."""
+    if not value:
+        return ()
+    several, placeholders = isinstance(value[0], list), (*PLACEHOLDERS, *more)
+    commands = [(words, (*loc, n)) for n, words in enumerate(value)] if several else [(value, tuple(loc))]
+    for words, place in commands:
+        for n, word in enumerate(words):
+            for name in PLACEHOLDER.findall(word):
+                if name not in placeholders:
+                    known = ", ".join(f"{{{one}}}" for one in placeholders)
+                    faults.append(doc.fault((*place, n), f"unknown placeholder{did_you_mean(name, placeholders)} (known: {known})", repr(word)))
+        if _lacks_limit(words):
+            why = "ansible-playbook needs --limit with the machine; without it, it changes every machine of the inventory"
+            faults.append(doc.fault(place, why))
+    return tuple(tuple(words) for words, _ in commands)
+
+
+def _lacks_limit(words: list[str]) -> bool:
+    """Whether the command runs a playbook on all machines."""
+    playbook = any(word.rpartition("/")[2] == "ansible-playbook" for word in words)
+    return playbook and not any(word == "--limit" or word.startswith(("--limit=", "-l")) for word in words)

@@ -1,0 +1,275 @@
+"""Reads one YAML file: its data, and the line and column of each value.
+
+PyYAML only parses the file. We convert the nodes to data ourselves, because PyYAML's constructor is slower than its parser, reads `22:30` as
+1350 and `on` as true, and accepts duplicate keys.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from portkey_migrate.core.plan import secrets
+from portkey_migrate.core.plan.faults import Fault
+
+Loc = Sequence[str | int]
+KEY = "[key]"  # pydantic ends a location with it if the key is wrong and not its value
+_MAX_DEPTH = 20
+_MIB = 2**20
+_MAX_SIZE = 4 * _MIB  # parsing needs about 100 times the size of a file in memory
+_MERGE = "<<"  # https://yaml.org/type/merge.html
+_SECRET_FOUND = "a secret in plain text; remove it, and replace the secret if this file is in Git"  # noqa: S105 (a message)
+_Loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+#: `method: {decide: [copy, stateless]}` stands for a value that the operator has to choose. `migrate init` writes it.
+DECIDE = "decide"
+UNDECIDED = "is not decided yet"
+
+
+_TAG = "tag:yaml.org,2002:"
+_SCALAR_PATTERNS = (
+    (_TAG + "bool", re.compile(r"true|True|TRUE|false|False|FALSE"), "tTfF"),
+    (_TAG + "null", re.compile(r"~|null|Null|NULL|"), "~nN"),
+    (_TAG + "int", re.compile(r"[-+]?[0-9]{1,18}"), "-+0123456789"),
+    (_TAG + "float", re.compile(r"[-+]?(?:[0-9]+\.[0-9]*|\.[0-9]+)(?:[eE][-+]?[0-9]+)?"), "-+0123456789."),
+)
+_BY_FIRST_CHARACTER = {first: [(tag, shape) for tag, shape, firsts in _SCALAR_PATTERNS if first in firsts] for first in "tTfF~nN-+0123456789."}
+_BY_FIRST_CHARACTER[""] = [(_TAG + "null", re.compile(""))]
+
+
+class _Parser(_Loader):  # type: ignore[misc]  # the C or the Python class, whichever is installed
+    """Recognizes values as in YAML 1.2, which editors use to check the schema."""
+
+    def resolve(self, kind: Any, value: str | None, implicit: Any) -> str:
+        """The tag of a node without an explicit one. The parser calls this for each node, so it has to be fast."""
+        if kind is not yaml.ScalarNode:
+            return _TAG + ("map" if kind is yaml.MappingNode else "seq")
+        if implicit[0]:
+            for tag, shape in _BY_FIRST_CHARACTER.get((value or "")[:1], ()):
+                if shape.fullmatch(value or ""):
+                    return tag
+        return _TAG + "str"
+
+
+_SCALARS: Mapping[str, Callable[[str], Any]] = {
+    _TAG + "str": str,
+    _TAG + "bool": lambda text: text.lower() == "true",
+    _TAG + "null": lambda _text: None,
+    _TAG + "int": int,
+    _TAG + "float": float,
+}
+
+
+class Undecided:
+    """Replaces a value that the operator has not decided yet, which is already reported as a fault."""
+
+
+@dataclass
+class Document:
+    """A file that was read. If it could not be, `value` is None and `faults` says why."""
+
+    file: str  # for messages: phases/apps.yaml
+    value: Any = None
+    faults: list[Fault] = field(default_factory=list)
+    root: Any = None
+    _converted: dict[int, Any] = field(default_factory=dict)
+    _merged: dict[int, list[Any]] = field(default_factory=dict)  # mapping → the mappings whose keys it gets with `<<`
+    _keys: dict[int, dict[str, tuple[Any, Any]]] = field(default_factory=dict)  # cache: mapping → key → its position and its value
+
+    def fault(self, loc: Loc, what: str, got: str = "") -> Fault:
+        """A fault with the position of a value, or of its key if `loc` ends with KEY. If there is no value, the position of the nearest key above."""
+        line, column, shown = self._locate(loc)
+        return Fault(self.file, line, column, shown, what, got)
+
+    def line(self, loc: Loc) -> int:
+        return self._locate([*loc, KEY])[0]
+
+    def _locate(self, loc: Loc) -> tuple[int, int, str]:
+        """The line, the column and the path, for example `apps.vaultwarden.outage`."""
+        if self.root is None:
+            return 1, 1, ".".join(map(str, loc))
+        node, shown = self.root, []
+        key_mark = mark = node.start_mark
+        for part in loc:
+            if part == KEY:
+                mark = key_mark
+            elif isinstance(part, int) and not isinstance(node, yaml.SequenceNode):
+                continue  # a single item of `do` was wrapped into a row, which is not in the file
+            else:
+                shown.append(str(part))
+                found = self._child(node, part)
+                if found is None:
+                    node, mark = None, key_mark
+                else:
+                    key_mark, node = found
+                    mark = node.start_mark
+        return mark.line + 1, mark.column + 1, ".".join(shown)
+
+    def _child(self, node: Any, part: str | int) -> tuple[Any, Any] | None:
+        """The position of a part of a node (of its key in a mapping), and the part."""
+        if isinstance(node, yaml.MappingNode):
+            if id(node) not in self._keys:
+                self._keys[id(node)] = {key.value: (key.start_mark, value) for key, value in node.value if isinstance(key, yaml.ScalarNode)}
+            return self._keys[id(node)].get(str(part)) or self._merged_child(node, part)
+        if isinstance(node, yaml.SequenceNode) and isinstance(part, int) and part < len(node.value):
+            return node.value[part].start_mark, node.value[part]
+        return None
+
+    def _merged_child(self, node: Any, part: str | int) -> tuple[Any, Any] | None:
+        """Like `_child`, for a key that a mapping gets from another one."""
+        source = next((source for source in self._merged.get(id(node), ()) if part in self._converted[id(source)]), None)
+        return None if source is None else self._child(source, part)
+
+    def convert(self, node: Any, loc: tuple[str | int, ...] = ()) -> Any:
+        """Converts a node to data. Adds a fault for each unsupported value, and replaces it with None."""
+        if type(node) is yaml.ScalarNode:
+            scalar = _SCALARS.get(node.tag)
+            if scalar is not None:
+                try:
+                    return scalar(node.value)
+                except ValueError:
+                    pass
+            return self._add_fault(node, loc, "unsupported type; use text, a number, true or false")
+        if id(node) in self._converted:
+            return self._converted[id(node)]  # an alias
+        if len(loc) > _MAX_DEPTH:
+            return self._add_fault(node, loc, "is nested too deeply")
+        self._converted[id(node)] = None
+        if type(node) is yaml.SequenceNode:
+            made: Any = [self.convert(one, (*loc, n)) for n, one in enumerate(node.value)]
+        else:
+            made = self._mapping(node, loc)
+        self._converted[id(node)] = made
+        return made
+
+    def _mapping(self, node: Any, loc: tuple[str | int, ...]) -> dict[str, Any] | Undecided:
+        if [key.value for key, _ in node.value] == [DECIDE]:
+            self._add_fault(node, loc, _question(self.convert(node.value[0][1], loc)))
+            return Undecided()
+        made: dict[str, Any] = {}
+        for key_node, value_node in node.value:
+            key = key_node.value
+            if type(key_node) is not yaml.ScalarNode:
+                self._add_fault(key_node, loc, "a key should be text")
+                continue
+            if key in made:
+                self._add_fault(key_node, (*loc, key), "duplicate key; remove one of them", repr(key))
+            made[key] = self._merge(node, value_node, loc) if key == _MERGE else self.convert(value_node, (*loc, key))
+        return {**made.pop(_MERGE, {}), **made}
+
+    def _merge(self, node: Any, value_node: Any, loc: tuple[str | int, ...]) -> dict[str, Any]:
+        """The keys that `<<` adds to a mapping. Of several mappings, the first one that has a key wins."""
+        merged: dict[str, Any] = {}
+        for source in value_node.value if type(value_node) is yaml.SequenceNode else [value_node]:
+            values = self.convert(source, (*loc, _MERGE))
+            if isinstance(values, dict):
+                merged = {**values, **merged}
+                self._merged.setdefault(id(node), []).append(source)
+            else:
+                self._add_fault(source, (*loc, _MERGE), "should be another mapping, or a list of them")
+        return merged
+
+    def _add_fault(self, node: Any, loc: Loc, what: str, got: str = "") -> None:
+        self.faults.append(Fault(self.file, node.start_mark.line + 1, node.start_mark.column + 1, ".".join(map(str, loc)), what, got))
+
+
+def first_bytes(path: Path) -> bytes:
+    """The content of a file, or just enough of it for `read` to refuse it."""
+    with path.open("rb") as file:
+        return file.read(_MAX_SIZE + 1)
+
+
+def read(file: str, data: bytes) -> Document:
+    """Reads a file from its bytes. Errors are added to `faults` and not raised."""
+    document = Document(file)
+    if len(data) > _MAX_SIZE:
+        document.faults.append(Fault(file, 1, 1, "", f"is larger than {_MAX_SIZE // _MIB} MiB, the limit for a file of a plan"))
+        return document
+    try:
+        text = data.decode("utf-8-sig")
+    except UnicodeDecodeError as error:
+        before = data[: error.start]
+        document.faults.append(Fault(file, before.count(b"\n") + 1, error.start - before.rfind(b"\n"), "", "is not UTF-8"))
+        return document
+    document.faults += [Fault(file, *_line_and_column(text, start), "", _SECRET_FOUND, secret=True) for start, _ in secrets.spans(text)]
+    try:
+        document.root = _compose(text)
+    except yaml.YAMLError as error:
+        document.faults.append(_syntax_fault(file, text, error))
+        return document
+    except RecursionError:
+        document.faults.append(Fault(file, 1, 1, "", "is nested too deeply"))
+        return document
+    if document.root is None:
+        document.faults.append(Fault(file, 1, 1, "", "is empty"))
+        return document
+    if document.faults or secrets.may_have_secret_keys(text):
+        document.faults += _hide_secrets(file, document.root, (), set())
+    document.value = document.convert(document.root)
+    return document
+
+
+def _question(choices: Any) -> str:
+    """`choices`: a list of possible values, or a text that describes the value."""
+    if isinstance(choices, list):
+        return f"{UNDECIDED}; replace `{{{DECIDE}: …}}` with one of: {', '.join(map(str, choices))}"
+    return f"{UNDECIDED}; replace `{{{DECIDE}: …}}` with {choices}"
+
+
+def _compose(text: str) -> Any:
+    parser = _Parser(text)
+    try:
+        return parser.get_single_node()
+    finally:
+        parser.dispose()
+
+
+def _line_and_column(text: str, offset: int) -> tuple[int, int]:
+    return text.count("\n", 0, offset) + 1, offset - text.rfind("\n", 0, offset)
+
+
+def _syntax_fault(file: str, text: str, error: yaml.YAMLError) -> Fault:
+    """The parser's message, without the parts of the file that it quotes, because they can contain a secret."""
+    mark = getattr(error, "problem_mark", None)
+    message = str(getattr(error, "problem", "") or getattr(error, "reason", "") or "cannot be read")
+    problem = re.sub(r"(['\"`])(.*?)\1", lambda quote: quote[0] if re.fullmatch(r"[^\w]+|<[a-z ]+>", quote[2]) else "…", message, flags=re.DOTALL)
+    line, column = (mark.line + 1, mark.column + 1) if mark is not None else (1, 1)
+    if re.match(r" *\t", "".join(text.split("\n")[line - 1 : line])):
+        problem = "the line is indented with a tab; use spaces"
+    return Fault(file, line, column, "", f"invalid YAML: {problem}")
+
+
+def _hide_secrets(file: str, node: Any, loc: tuple[str, ...], seen: set[int]) -> Iterator[Fault]:
+    """Replaces each secret in the tree, so that no later message can contain it, and reports its position."""
+    if id(node) in seen or len(loc) > _MAX_DEPTH:
+        return
+    seen.add(id(node))
+    if isinstance(node, yaml.SequenceNode):
+        for n, one in enumerate(node.value):
+            if isinstance(one, yaml.ScalarNode):
+                yield from _hide_secret(file, one, (*loc, str(n)))
+            else:
+                yield from _hide_secrets(file, one, (*loc, str(n)), seen)
+    elif isinstance(node, yaml.MappingNode):
+        for n, (key, value) in enumerate(node.value):
+            if not isinstance(key, yaml.ScalarNode):
+                continue
+            yield from _hide_secret(file, key, loc)
+            here = (*loc, key.value)
+            if secrets.is_secret_key(key.value) and value.value not in ("", None):
+                node.value[n] = (key, yaml.ScalarNode(_TAG + "str", secrets.HIDDEN, value.start_mark, value.end_mark))
+                yield Fault(file, key.start_mark.line + 1, key.start_mark.column + 1, ".".join(here), _SECRET_FOUND, secret=True)
+            elif isinstance(value, yaml.ScalarNode):
+                yield from _hide_secret(file, value, here)
+            else:
+                yield from _hide_secrets(file, value, here, seen)
+
+
+def _hide_secret(file: str, node: Any, loc: tuple[str, ...]) -> Iterator[Fault]:
+    if secrets.has_secret(node.value):
+        node.value = secrets.HIDDEN
+        yield Fault(file, node.start_mark.line + 1, node.start_mark.column + 1, ".".join(loc), _SECRET_FOUND, secret=True)

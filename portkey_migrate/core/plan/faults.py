@@ -1,0 +1,63 @@
+"""Faults of a plan: what is wrong, where, and what was probably meant."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from difflib import get_close_matches
+
+from portkey_migrate.core.plan import secrets
+
+_LONGEST = 40
+
+
+@dataclass(frozen=True, order=True)
+class Fault:
+    """One fault. If `secret` is set, no other fault of the same line is shown, because it could quote the secret."""
+
+    file: str
+    line: int
+    column: int
+    path: str
+    what: str
+    got: str = ""
+    secret: bool = False
+
+    def __str__(self) -> str:
+        where = f"{self.path}: " if self.path else ""
+        got = f" (got {self.got})" if self.got else ""
+        return secrets.hide(f"{self.file}:{self.line}:{self.column}: {where}{self.what}{got}")
+
+
+def messages(faults: Iterable[Fault]) -> list[str]:
+    """The text of each fault, without duplicates, in the order of files and lines."""
+    every = sorted(set(faults))
+    secret_lines = {(f.file, f.line) for f in every if f.secret}
+    out: dict[str, None] = {}
+    reported: set[tuple[str, int]] = set()
+    for fault in every:
+        line = (fault.file, fault.line)
+        if line in secret_lines:
+            if not fault.secret or line in reported:
+                continue
+            reported.add(line)
+        out[str(fault)] = None
+    return list(out)
+
+
+def did_you_mean(word: str, known: Iterable[str]) -> str:
+    """`, did you mean X?`, or "" if no known word is similar."""
+    close = get_close_matches(word, list(known), n=1, cutoff=0.6)
+    return f", did you mean {close[0]}?" if close else ""
+
+
+def describe(value: object) -> str:
+    """A value for a message: short, and without secrets."""
+    if isinstance(value, dict):
+        return "a mapping"
+    if isinstance(value, list):
+        return "a list"
+    if value is None:
+        return "nothing"
+    text = secrets.hide(repr(value))
+    return text if len(text) <= _LONGEST else f"{text[:_LONGEST]}…"

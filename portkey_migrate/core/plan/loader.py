@@ -1,0 +1,440 @@
+"""Loads the files of `phases/` as one immutable `Plan`, or reports all faults in them."""
+
+from __future__ import annotations
+
+import gc
+import hashlib
+import itertools
+from collections.abc import Collection
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from portkey_migrate.core.errors import NoPlan, PlanInvalid
+from portkey_migrate.core.model import (
+    EXPORTED,
+    AllAtOnce,
+    App,
+    Cluster,
+    CountedLines,
+    MachineSettings,
+    Need,
+    Node,
+    Phase,
+    PhaseItem,
+    Plan,
+    Selector,
+    Task,
+    aliases,
+)
+from portkey_migrate.core.model.plan import DatabaseSettings
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE, MOVE, ROLLING, Commands
+from portkey_migrate.core.model.ways import VolumeSettings
+from portkey_migrate.core.plan import commands, document, home, plan_subject_names, rules
+from portkey_migrate.core.plan.document import KEY, Document, Loc
+from portkey_migrate.core.plan.entries import (  # fmt: skip
+    MESSAGE_KINDS,
+    PRODUCTS,
+    AppEntry,
+    AppsFile,
+    DatabaseEntry,
+    Defaults,
+    ItemEntry,
+    MachineEntry,
+    MigrationFile,
+    NodeEntry,
+    PhaseFile,
+    SourceEntry,
+    TargetEntry,
+    phase_file,
+)
+from portkey_migrate.core.plan.faults import Fault, did_you_mean, messages
+from portkey_migrate.core.plan.names import Names
+from portkey_migrate.core.plan.order import Order, PlannedItem
+from portkey_migrate.core.plan.validation import validate
+
+#: How many apps stop and start side by side if all of them are down in any case.
+_TOGETHER = 8
+#: Keys that define a task of the operator.
+_TASK_KEYS = ("ask", "run", "done", "timeout", "undo")
+
+
+def load(folder: Path, names: Names) -> Plan:
+    """Loads the plan from `folder`/phases. Raises `NoPlan`, or `PlanInvalid` with all faults in `data["faults"]`."""
+    folder = folder.absolute()
+    phases = folder / "phases"
+    if not phases.is_dir():
+        raise NoPlan("no plan found", why=f"{folder} contains no folder phases/", hint="migrate init")
+    loader = _Loader(folder, names)
+    collecting = gc.isenabled()
+    gc.disable()  # loading creates many objects and no garbage; the collector took a third of the time
+    try:
+        plan = loader.load()
+    finally:
+        if collecting:
+            gc.enable()
+    if loader.faults or plan is None:
+        faults = messages(loader.faults)
+        count = f"{len(faults)} fault{'s' if len(faults) != 1 else ''}"
+        raise PlanInvalid(f"the plan has {count}", why=faults[0], hint="migrate lint", faults=faults)
+    return plan
+
+
+class _Loader:
+    """Loads one plan, and collects its faults on the way."""
+
+    def __init__(self, folder: Path, names: Names) -> None:
+        self.folder, self.names = folder, names
+        self.faults: list[Fault] = []
+        self.hash = hashlib.sha256()
+        self.tasks: dict[str, Task] = {}
+        self.others: dict[str, Task] = {}
+        self.strategy: AllAtOnce | None = None
+
+    def load(self) -> Plan | None:
+        phases = self.folder / "phases"
+        for path in home.unexpected_files(phases):
+            what = "is not a file of a plan; use migration.yaml, apps.yaml, or N-name.yaml (lower case) for a phase"
+            self.faults.append(Fault(f"phases/{path.name}", 1, 1, "", what))
+        migration_document = self._read(home.shared_file(phases, "migration"))
+        apps_document = self._read(home.shared_file(phases, "apps"))
+        phase_documents = [(path.stem, self._read(path)) for path in home.phase_files(phases)]
+        if not phase_documents:
+            self.faults.append(Fault("phases/", 1, 1, "", "contains no phase; create one, for example 1-name.yaml"))
+        numbers: dict[int, str] = {}
+        for name, doc in phase_documents:
+            other = numbers.setdefault(int(name.split("-")[0]), doc.file)
+            if other != doc.file:
+                self.faults.append(Fault(doc.file, 1, 1, "", f"has the same number as {other}; phases run in the order of their numbers"))
+        if migration_document.value is None or apps_document.value is None:
+            return None  # every app or node in the phases would be reported as unknown
+        migration = validate(MigrationFile, migration_document, self.faults)
+        apps = validate(AppsFile, apps_document, self.faults)
+        files = [(name, doc, validate(phase_file(tuple(self.names.others)), doc, self.faults)) for name, doc in phase_documents]
+
+        self._products(migration, migration_document)
+        self._machines(migration, migration_document)
+        self._channels(migration, migration_document)
+        known = plan_subject_names.by_kind(migration_document, apps_document, phase_documents, ("task", *self.names.others))
+        order = Order(self.names, known, [name for name, _ in phase_documents])
+        entry = migration.all_at_once if migration is not None else None
+        if entry is not None or plan_subject_names.mapping(
+            migration_document.value, "all-at-once"
+        ):  # also if it has a fault, which is reported already
+            self.strategy = AllAtOnce(entry.outage, entry.exports, entry.window) if entry is not None else AllAtOnce(0.0, "")
+        made_phases = [self._phase(n, name, doc, file, order) for n, (name, doc, file) in enumerate(files)]
+        made_apps = self._apps(apps, apps_document, order)
+        for kind in ("app", "node"):
+            made = set(made_apps) if kind == "app" else set(migration.nodes if migration else ())
+            order.invalid |= {f"{kind}/{name}" for name in order.known[kind] if name not in made}
+        if any(doc.value is None or file is None for _, doc, file in files):
+            order.invalid |= {f"{kind}/{name}" for kind in self.names.kinds if kind != "phase" for name in order.known[kind]}
+        self.faults += order.faults()
+        if migration is None or apps is None or self.faults:
+            return None
+        return Plan(
+            name=migration.name,
+            timezone=migration.timezone,
+            source=_cluster(migration.source),
+            target=_cluster(migration.target),
+            nodes={
+                name: self._with_strategy(_node(name, one, migration.target.machines, migration_document), made_apps)
+                for name, one in migration.nodes.items()
+            },
+            apps=made_apps,
+            tasks=self.tasks,
+            phases=tuple(one for one in made_phases if one is not None),
+            at_once={
+                "prepare": apps.defaults.at_once.prepare,
+                "cutover": max(apps.defaults.at_once.prepare, _TOGETHER) if self.strategy else apps.defaults.at_once.cutover,
+            },
+            hash=self.hash.hexdigest(),
+            home=str(self.folder),
+            doubts=tuple(migration.doubts),
+            places=_places(migration_document, len(migration.doubts)),
+            others=self.others,
+            etcd_snapshots=migration.etcd_snapshots or "",
+            database_dumps=migration.database_dumps or "",
+            helper_images=migration.helper_images.model_dump(by_alias=True, exclude_none=True),
+            notify={channel: tuple(kinds) for channel, kinds in migration.notify.items()},
+            all_at_once=self.strategy,
+            relay_image=migration.relay_image,
+            copy_kinds=tuple(migration.copy_kinds),
+            leave_behind={key: tuple(names) for key, names in migration.leave_behind.model_dump(by_alias=True).items() if names},
+        )
+
+    def _with_strategy(self, node: Node, apps: Collection[str]) -> Node:
+        """If everything moves at once, K3s ends only after all apps were stopped and exported."""
+        if self.strategy is None or node.new is not None:
+            return node
+        return replace(node, all_at_once=True, needs=tuple(Need(f"app/{name}", EXPORTED) for name in apps))
+
+    def _read(self, path: Path) -> Document:
+        file = f"phases/{path.name}"
+        try:
+            data = document.first_bytes(path)
+        except FileNotFoundError:
+            self.faults.append(Fault(file, 1, 1, "", "file is missing"))
+            return Document(file)
+        except OSError as error:
+            self.faults.append(Fault(file, 1, 1, "", f"cannot be read: {error.strerror}"))
+            return Document(file)
+        self.hash.update(f"{path.name}\0{len(data)}\0".encode())
+        self.hash.update(data)
+        made = document.read(file, data)
+        self.faults += made.faults
+        return made
+
+    def _products(self, file: MigrationFile | None, doc: Document) -> None:
+        """No app can move between clusters whose products this version does not know."""
+        clusters = {"source": file.source, "target": file.target} if file is not None else {}
+        for side, role in itertools.product(clusters, self.names.products):
+            name, known = getattr(clusters[side], role), self.names.products[role]
+            if name not in known:
+                self.faults.append(doc.fault((side, role), f"unknown product{did_you_mean(name, known)} (products: {', '.join(known)})", repr(name)))
+
+    def _machines(self, file: MigrationFile | None, doc: Document) -> None:
+        """A machine must be recognizable: by its VM, or by its MAC address."""
+        for name, entry in file.nodes.items() if file is not None else ():
+            if entry.vm is None and entry.new is not None:
+                self.faults.append(doc.fault(("nodes", name, "new"), "a new machine needs vm, the id of the VM that `migrate` creates"))
+            elif entry.vm is None and entry.mac is None and not {"vm", "mac"} & doc.value["nodes"][name].keys():  # the others are reported already
+                self.faults.append(doc.fault(("nodes", name), "needs vm (its id in Proxmox VE) or mac"))
+
+    def _channels(self, file: MigrationFile | None, doc: Document) -> None:
+        for channel, kinds in file.notify.items() if file is not None else ():
+            for n, kind in enumerate(kinds):
+                if kind not in MESSAGE_KINDS:
+                    what = f"unknown message{did_you_mean(kind, MESSAGE_KINDS)} (messages: {', '.join(MESSAGE_KINDS)})"
+                    self.faults.append(doc.fault(("notify", channel, n), what, repr(kind)))
+
+    # ---- apps ----
+
+    def _apps(self, file: AppsFile | None, doc: Document, order: Order) -> dict[str, App]:
+        if file is None:
+            return {}
+        return {name: self._app(name, entry, file.defaults, doc, order) for name, entry in file.apps.items()}
+
+    def _app(self, name: str, entry: AppEntry, defaults: Defaults, doc: Document, order: Order) -> App:
+        loc = ("apps", name)
+        if entry.method not in self.names.methods:
+            known = sorted(self.names.methods)
+            self.faults.append(
+                doc.fault((*loc, "method"), f"unknown method{did_you_mean(entry.method, known)} (methods: {', '.join(known)})", repr(entry.method))
+            )
+        strategy, needs = self.strategy, entry.needs
+        if strategy is not None:  # apps start on Talos in the order of the plan, after all of them were stopped
+            needs = {subject: state for subject, state in needs.items() if not subject.startswith("app/")}
+        members = tuple(entry.members or ())
+        if len(set(members)) < len(members):
+            self.faults.append(doc.fault((*loc, "members"), "lists a member twice", repr(next(m for m in members if members.count(m) > 1))))
+        return App(
+            name=name,
+            method=entry.method,
+            strategy=ALL_AT_ONCE if strategy else ROLLING,
+            members=members,
+            outage=strategy.outage if strategy else defaults.outage if entry.outage is None else entry.outage,
+            soak=defaults.soak if entry.soak is None else entry.soak,
+            http=entry.http,
+            window=strategy.window if strategy else entry.window,
+            tell="Not available until everything runs again." if strategy else entry.tell or "",
+            silent_node=entry.silent_node,
+            snapshot=_snapshot(entry, doc, loc, self.faults),
+            count={what: CountedLines(one.member, one.file, one.text) for what, one in entry.count.items()},
+            stop=entry.stop,
+            databases={place: _database(database) for place, database in entry.databases.items()},
+            leave_behind=tuple(folder.rstrip("/") for folder in entry.leave_behind if folder.startswith("/")),
+            objects_left_behind=tuple(name for name in entry.leave_behind if not name.startswith("/")),
+            select=tuple(Selector(selector.namespace, selector.labels, tuple(selector.names)) for selector in entry.select or ()),
+            volumes={
+                name.rstrip("/"): VolumeSettings(volume.way or "", volume.storage_class or "", volume.size or "")
+                for name, volume in entry.volumes.items()
+            },
+            concurrent_shares=tuple(entry.concurrent_shares),
+            keep_replaced_in=entry.keep_replaced_in or "",
+            installed=entry.installed,
+            called=entry.called,
+            usb=(entry.usb.node, entry.usb.mapping) if entry.usb is not None else (),
+            while_stopped={str(where): text for where, text in entry.while_stopped.items()},
+            needs=order.read_needs(f"app/{name}", needs, doc, loc, self.faults),
+            where=_where(doc, loc),
+        )
+
+    # ---- phases ----
+
+    def _phase(self, number: int, name: str, doc: Document, file: PhaseFile | None, order: Order) -> Phase | None:
+        if file is None:
+            return None
+        rows = [
+            tuple(
+                item
+                for m, entry in enumerate(row)
+                if (item := self._item(PlannedItem(number, n, name, "", doc, ("do", n, m)), entry, order)) is not None
+            )
+            for n, row in enumerate(file.do)
+        ]
+        for n, row in enumerate(file.do):
+            if not row and isinstance(doc.value["do"][n], list):
+                self.faults.append(doc.fault(("do", n), "empty list; add an item or remove the list"))
+        done_when = tuple(aliases.CHECKS.get(check, check) for check in file.done_when)
+        for n, check in enumerate(done_when):
+            if check not in aliases.CHECKS_THAT_ARE_TASKS:  # refused when the phase closes
+                self._check(check, doc, ("done-when", n))
+        for rule in file.accept:
+            if rule not in rules.RULES:
+                self.faults.append(doc.fault(("accept", rule, KEY), f"unknown warning{did_you_mean(rule, rules.RULES)}", repr(rule)))
+        return Phase(
+            name=name,
+            goal=file.goal,
+            items=tuple(row for row in rows if row),
+            needs=order.read_needs(f"phase/{name}", file.needs, doc, (), self.faults),
+            done_when=done_when,
+            soak=file.soak,
+            accept=dict(file.accept),
+            where=f"{doc.file}:1",
+        )
+
+    def _item(self, place: PlannedItem, entry: ItemEntry, order: Order) -> PhaseItem | None:
+        """One item of `do`. Checks which of its keys can be combined. `place` does not have the state yet."""
+        doc, loc = place.document, place.loc
+        kinds = ("app", "node", "task", *self.names.others)
+        given = [kind for kind in kinds if getattr(entry, kind) is not None]
+        if len(given) != 1:
+            self.faults.append(doc.fault(loc, f"should have exactly one of the keys {', '.join(kinds)}", " and ".join(given) or "none"))
+            return None
+        kind, name = given[0], getattr(entry, given[0])
+        inline = kind not in ("app", "node")  # defined by this item, and not in another file
+        for key in (*_TASK_KEYS, *aliases.ITEM_KEYS, "needs"):
+            if getattr(entry, key) and (not inline or (key != "needs" and kind != "task")):
+                self.faults.append(doc.fault((*loc, key, KEY), _why_not_here(key, kind), repr(key)))
+        if not inline and name not in order.known[kind]:
+            file = "apps.yaml" if kind == "app" else "migration.yaml"
+            self.faults.append(doc.fault((*loc, kind), f"{file} has no {kind} with this name{did_you_mean(name, order.known[kind])}", repr(name)))
+            return None
+        subject = f"{kind}/{name}"
+        if kind == "task":
+            self._task(name, entry, doc, loc, order)
+        elif inline:
+            self._other(subject, entry, doc, loc, order)
+        to = entry.to or self.names.goals[kind]
+        if not order.check_state(kind, name, to, doc, (*loc, "to") if entry.to else (*loc, kind), self.faults):
+            return None
+        gates = (*self.names.app_gates, *([EXPORTED] if self.strategy else []))
+        if kind == "app" and self.names.app_gates and to not in gates:
+            why = f"a phase can take an app only to {', '.join(gates)}; in other states the app is down or its move is not complete"
+            self.faults.append(doc.fault((*loc, "to"), why, repr(to)))
+            return None
+        order.add(subject, PlannedItem(place.phase, place.row, place.phase_name, to, doc, (*loc, kind)), self.faults)
+        return PhaseItem(subject, to, _where(doc, (*loc, kind)))
+
+    def _task(self, name: str, entry: ItemEntry, doc: Document, loc: Loc, order: Order) -> None:
+        kind, text = aliases.TASKS.get(name, name), ""
+        entry, spelled = self._without_aliases(entry, doc, loc)
+        given = [key for key in _TASK_KEYS if getattr(entry, key) is not None]
+        if entry.ask is not None:
+            kind, text = "ask", entry.ask
+            others = [spelled.get(key, key) for key in given if key != "ask"]
+            self.faults += [doc.fault((*loc, key, KEY), f"a task cannot have both ask and {key}", repr(key)) for key in others]
+        elif entry.run is None and {"undo", "timeout"}.intersection(given):
+            self.faults += [doc.fault((*loc, key, KEY), "needs `run`", repr(key)) for key in given if key != "done"]
+        elif entry.run is not None and entry.done is None:
+            self.faults.append(doc.fault((*loc, "run", KEY), "needs `done`, a check or a command that decides whether it was successful"))
+        elif entry.run is None and isinstance(entry.done, str) and entry.done in aliases.CHECKS_THAT_ARE_TASKS:
+            kind = entry.done
+        elif given:
+            kind, text = ("check", entry.done) if entry.run is None and isinstance(entry.done, str) else ("run", "")
+            if isinstance(entry.done, str):
+                self._check(entry.done, doc, (*loc, spelled.get("done", "done")))
+        elif kind not in self.names.tasks and name not in aliases.TASKS_WITHOUT_COMMANDS:
+            close = did_you_mean(name, sorted(self.names.tasks))
+            self.faults.append(doc.fault((*loc, "task"), f"unknown task{close} (your own tasks need ask, run or done)", repr(name)))
+        needs = order.read_needs(f"task/{name}", entry.needs, doc, loc, self.faults)
+        run, undo = (commands.read(getattr(entry, key), doc, (*loc, key), self.faults) for key in ("run", "undo"))
+        done = entry.done if isinstance(entry.done, str) else next(iter(commands.read(entry.done, doc, (*loc, "done"), self.faults)), "")
+        timeout = Commands.timeout if entry.timeout is None else entry.timeout
+        own = Commands(run, done, undo, timeout)
+        window = self.strategy.window if self.strategy is not None else None
+        self.tasks[name] = Task(name, kind, text, needs, _where(doc, (*loc, "task")), commands=own, window=window)
+
+    def _without_aliases(self, entry: ItemEntry, doc: Document, loc: Loc) -> tuple[ItemEntry, dict[str, str]]:
+        """The item with today's keys and today's name of its check, and how each replaced key is spelled in the file."""
+        spelled = {}
+        for alias, key in aliases.ITEM_KEYS.items():
+            if getattr(entry, alias) is not None and getattr(entry, key) is not None:
+                self.faults.append(doc.fault((*loc, alias, KEY), f"is an alias of {key}; remove one of them", repr(alias)))
+            elif getattr(entry, alias) is not None:
+                entry, spelled[key] = entry.model_copy(update={key: getattr(entry, alias)}), alias
+        if isinstance(entry.done, str) and entry.done in aliases.CHECKS:
+            entry = entry.model_copy(update={"done": aliases.CHECKS[entry.done]})
+        return entry, spelled
+
+    def _other(self, subject: str, entry: ItemEntry, doc: Document, loc: Loc, order: Order) -> None:
+        """A subject of a kind that is defined only by its item. The default is the first method of its kind."""
+        kind, _, name = subject.partition("/")
+        methods = self.names.others[kind]
+        method = getattr(entry, "method", None) or next(iter(methods), "")
+        if method not in methods:
+            self.faults.append(
+                doc.fault((*loc, "method"), f"unknown method{did_you_mean(method, methods)} (methods: {', '.join(methods)})", repr(method))
+            )
+        needs = order.read_needs(subject, entry.needs, doc, loc, self.faults)
+        self.others[subject] = Task(name, method, needs=needs, where=_where(doc, (*loc, kind)))
+
+    def _check(self, name: str, doc: Document, loc: Loc) -> None:
+        """Adds a fault if no check has this name."""
+        if name in aliases.CHECKS_THAT_ARE_TASKS:
+            self.faults.append(doc.fault(loc, f"is a task; list it under `do` as `task: {name}`", repr(name)))
+        elif name not in self.names.checks:
+            self.faults.append(doc.fault(loc, f"unknown check{did_you_mean(name, sorted(self.names.checks))}", repr(name)))
+
+
+def _why_not_here(key: str, kind: str) -> str:
+    if key != "needs":
+        return "only a task can have this key"
+    return "set the needs of an app in apps.yaml" if kind == "app" else f"a {kind} cannot have needs"
+
+
+def _node(name: str, entry: NodeEntry, defaults: MachineEntry, doc: Document) -> Node:
+    """A node with the settings of all machines, where it has none of its own. Its patches follow those of all machines."""
+    chosen = {key: getattr(entry, key) if getattr(entry, key) is not None else getattr(defaults, key) for key in MachineEntry.model_fields}
+    chosen["patches"] = [*(patch for patch in defaults.patches or () if patch not in (entry.patches or ())), *(entry.patches or ())]
+    settings: dict[str, Any] = {key: tuple(value) if isinstance(value, list) else value for key, value in chosen.items() if value is not None}
+    return Node(
+        name=name,
+        vm=entry.vm or 0,
+        becomes=entry.becomes,
+        new=entry.new.model_dump() if entry.new else None,
+        where=_where(doc, ("nodes", name)),
+        machine=MachineSettings(**settings),
+        mac=entry.mac or "",
+        install_disk=entry.install_disk or "",
+        config=entry.config or "",
+        accept_waiting=tuple(entry.accept_waiting),
+        restart_any_time=tuple(entry.restart_any_time),
+    )
+
+
+def _database(entry: DatabaseEntry) -> DatabaseSettings:
+    login = (entry.user, entry.password_variable, entry.password_file, entry.port)
+    return DatabaseSettings(entry.engine or "", tuple(str(value or "") for value in login), entry.test_restore)
+
+
+def _snapshot(entry: AppEntry, doc: Document, loc: Loc, faults: list[Fault]) -> Commands:
+    if entry.snapshot is None:
+        return Commands()
+    run, done = (commands.read(getattr(entry.snapshot, key), doc, (*loc, "snapshot", key), faults, (MOVE,)) for key in ("run", "done"))
+    return Commands(run, next(iter(done), ""))
+
+
+def _places(migration: Document, doubts: int) -> dict[str, str]:
+    keys: list[Loc] = [("source", "pods"), ("target", "pods"), ("target", "vip"), *(("doubts", n) for n in range(doubts))]
+    return {".".join(map(str, loc)): _where(migration, loc) for loc in keys}
+
+
+def _where(doc: Document, loc: Loc) -> str:
+    return f"{doc.file}:{doc.line(loc)}"
+
+
+def _cluster(entry: SourceEntry | TargetEntry) -> Cluster:
+    products, vms = {role: getattr(entry, role) for role in PRODUCTS}, entry.vms if isinstance(entry, SourceEntry) else {}
+    return Cluster(entry.kind, "" if entry.uid == "pending" else entry.uid, entry.facts(), products, vms, entry.names())

@@ -1,0 +1,165 @@
+"""The warnings of `migrate lint`. Rules read only the plan; questions about the clusters are checks.
+
+The name of a rule states what should be true. A phase can accept a warning by this name (`accept:`), so a rule cannot be renamed after a release.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from ipaddress import ip_interface
+from typing import NamedTuple
+
+from portkey_migrate.core.model import Cluster, Plan
+from portkey_migrate.core.model.talos_settings import plan_problems, version_warning
+
+Found = tuple[str, str, str]  # file and line, the phase or "", the message
+_SURVIVES_ONE_LOSS = 3  # etcd members
+
+
+class PlanWarning(NamedTuple):
+    """What a rule has found."""
+
+    where: str  # file and line
+    rule: str
+    message: str
+    phase: str = ""  # "": it is about the whole plan
+    reason: str = ""  # why a phase accepts it; "": none does
+
+
+def warnings(plan: Plan) -> list[PlanWarning]:
+    """All warnings, also those that a phase accepts."""
+    everywhere = {rule: reason for phase in plan.phases for rule, reason in phase.accept.items()}
+    accepted = {phase.name: phase.accept for phase in plan.phases}
+    return [
+        PlanWarning(where, rule, message, phase, (accepted[phase] if phase else everywhere).get(rule, ""))
+        for rule, check in RULES.items()
+        for where, phase, message in check(plan)
+    ]
+
+
+def lint(plan: Plan) -> list[str]:
+    """Each warning that no phase accepts, as `file:line: rule: message`."""
+    return [f"{warning.where}: {warning.rule}: {warning.message}" for warning in warnings(plan) if not warning.reason]
+
+
+def _documents_agree(plan: Plan) -> Iterator[Found]:
+    for n, doubt in enumerate(plan.doubts):
+        yield _place(plan, f"doubts.{n}"), "", doubt
+
+
+def _pods_and_services_are_apart(plan: Plan) -> Iterator[Found]:
+    """A Pod and a Service could get the same address, and the networks cannot be changed after the bootstrap.
+
+    See facts/kubernetes#pod-and-service-networks.
+    """
+    for side, cluster in _sides(plan):
+        pods, services = cluster.facts.get("pods"), cluster.facts.get("services")
+        where = _place(plan, f"{side}.pods")
+        if pods and ip_interface(pods).ip != ip_interface(pods).network.network_address:
+            yield where, "", f"{side}: pods {pods} has host bits set; the network is {ip_interface(pods).network}"
+        if pods and services and ip_interface(pods).network.overlaps(ip_interface(services).network):
+            yield where, "", f"{side}: pods {pods} and services {services} overlap"
+
+
+def _each_cluster_has_its_own_vip(plan: Plan) -> Iterator[Found]:
+    """With the same address, requests would reach one cluster or the other (facts/talos#an-address-of-its-own)."""
+    vip = plan.target.facts.get("vip")
+    if vip and vip == plan.source.facts.get("vip"):
+        yield _place(plan, "target.vip"), "", f"source and target have the same address {vip}; give the target its own"
+
+
+def _settings_fit_talos(plan: Plan) -> Iterator[Found]:
+    """`talosctl validate` accepts these mistakes, so they would show on a machine that has left K3s."""
+    places: dict[str, str] = {}  # by problem: the first node that has it
+    for node in plan.nodes.values():
+        for problem in plan_problems(plan, node):
+            places.setdefault(problem, node.where)
+    for problem, where in places.items():
+        yield where, "", problem
+
+
+def _talos_keeps_volumes_mounted(plan: Plan) -> Iterator[Found]:
+    for warning in sorted({version_warning(plan, node) for node in plan.nodes.values()} - {""}):
+        yield _place(plan, "target.talos"), "", warning
+
+
+def _addresses_differ(plan: Plan) -> Iterator[Found]:
+    seen: dict[object, str] = {}
+    for node in plan.nodes.values():
+        for what, value in (("VM id", node.vm), ("address", (node.new or {}).get("ip"))):
+            other = seen.setdefault((what, value), node.name) if value else node.name
+            if other != node.name:
+                yield node.where, "", f"{node.name} and {other} have the same {what}: {value}"
+
+
+def _etcd_outlives_a_member(plan: Plan) -> Iterator[Found]:
+    """With one or two members, etcd stops when one of them is lost (facts/etcd#two-members)."""
+    if plan.all_at_once is not None:
+        return
+    k3s = {name for name, node in plan.nodes.items() if node.new is None}
+    talos: set[str] = set()
+    for phase in plan.phases:
+        nodes = [item for row in phase.items for item in row if item.subject.startswith("node/")]
+        moved = [item.subject[5:] for item in nodes]
+        k3s -= set(moved)
+        talos |= {name for name in moved if plan.nodes[name].becomes == "controlplane"}
+        if moved:
+            for side, left in (("source", k3s), ("target", talos)):
+                if left and len(left) < _SURVIVES_ONE_LOSS:
+                    members = f"{len(left)} member{'s' if len(left) > 1 else ''} ({', '.join(sorted(left))})"
+                    message = f"after {phase.name}, etcd of the {side} has {members} and does not survive the loss of a member"
+                    yield nodes[-1].where, phase.name, message
+
+
+def _the_last_k3s_server_goes_last(plan: Plan) -> Iterator[Found]:
+    """Without a K3s server, no app can be rolled back (facts/etcd#the-last-server)."""
+    if plan.all_at_once is not None:
+        return
+    left = {f"node/{name}" for name, node in plan.nodes.items() if node.new is None}
+    last = ""
+    for phase in plan.phases:
+        for row in phase.items:
+            for item in row:
+                if item.subject in left:
+                    left.discard(item.subject)
+                    last = "" if left else item.subject
+                elif last and item.subject.startswith("app/"):
+                    yield item.where, phase.name, f"{item.subject} moves after the last K3s server, {last}, was removed; move it earlier"
+
+
+def _every_app_has_its_turn(plan: Plan) -> Iterator[Found]:
+    for app in plan.apps.values():
+        if not plan.phase_of(f"app/{app.name}"):
+            yield app.where, "", f"app {app.name} is in no phase, so only `migrate advance app {app.name}` moves it"
+
+
+def _people_know_of_an_outage(plan: Plan) -> Iterator[Found]:
+    """An app with a window has users who notice a downtime, so they should be informed."""
+    for app in plan.apps.values() if plan.all_at_once is None else ():
+        if app.window is not None and not app.tell:
+            yield app.where, "", f"app {app.name} has a window, but no text for its users; add `tell`"
+
+
+def _place(plan: Plan, key: str) -> str:
+    return plan.places.get(key, "phases/migration.yaml:1")
+
+
+def _sides(plan: Plan) -> list[tuple[str, Cluster]]:
+    return [("source", plan.source), ("target", plan.target)]
+
+
+RULES: dict[str, Callable[[Plan], Iterator[Found]]] = {
+    rule.__name__.strip("_").replace("_", "-"): rule
+    for rule in (
+        _documents_agree,
+        _pods_and_services_are_apart,
+        _each_cluster_has_its_own_vip,
+        _settings_fit_talos,
+        _talos_keeps_volumes_mounted,
+        _addresses_differ,
+        _etcd_outlives_a_member,
+        _the_last_k3s_server_goes_last,
+        _every_app_has_its_turn,
+        _people_know_of_an_outage,
+    )
+}

@@ -1,0 +1,270 @@
+"""The app's backups: recent, not empty, more than one, and written by one ReplicationSource."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+from portkey_migrate.apps.storage.checks_schedules import runs
+from portkey_migrate.apps.storage.volsync import is_idle, last_sync_start, replication_sources, saved_snapshot, secret_on_target
+from portkey_migrate.core import text_durations, text_plurals
+from portkey_migrate.core.checks import WITH_DATA, check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import shell_word
+
+KEEPS = 3
+_KEPT = ("hourly", "daily", "weekly", "monthly", "yearly", "last")
+_DAILY = "@daily"  # assumed for a ReplicationSource without a schedule that is understood
+_HOURS = {"y": 365 * 24, "m": 28 * 24, "d": 24, "h": 1}  # at least, in each unit of restic's durations
+_RETAIN = 'commit to its values: replicationSource: {retain: {last: "3", daily: 7, weekly: 4}}'
+_NEVER_BACKED_UP = "no backup by VolSync was found, so only this move keeps an earlier version of its data"
+_BACK_UP = "commit a ReplicationSource for the app"
+_REPOSITORY = "RESTIC_REPOSITORY"
+
+
+def _of_each_backup(context: Context, check_one: Callable[[Ref, Mapping[str, Any]], CheckResult]) -> CheckResult:
+    """The first problem of the ReplicationSources on the source. If the app has none, only `backup-is-fresh` warns of that."""
+
+    def check_source(ref: Ref) -> CheckResult:
+        source = context.get(ref).object
+        if source is None:
+            return block(f"ReplicationSource {ref.namespace}/{ref.name} does not exist on the source any more", cluster="source")
+        return check_one(ref, source)
+
+    return first_problem(map(check_source, _backups(context, "source")), none=skip("the app has no ReplicationSource", cluster="source"))
+
+
+def _backups(context: Context, side: str) -> list[Ref]:
+    """The ReplicationSources of the app on one cluster. They have the same names on both."""
+    return [Ref(side, "ReplicationSource", *name.split("/")) for name in inventory_of(context).backups]
+
+
+@check(confirms="scheduled-backup:source",
+    data=WITH_DATA, scenario="backup-31h-old", reads=("source",), sources="facts/volsync#failed-runs"
+)  # fmt: skip
+def backup_is_fresh(context: Context) -> CheckResult:
+    """The newest finished backup of the source is so recent that at most one scheduled run was missed since."""
+    if not inventory_of(context).backups:
+        return warn(_NEVER_BACKED_UP, _BACK_UP, value="none", cluster="source")
+    return _of_each_backup(context, lambda ref, source: _is_fresh(context, ref, source))
+
+
+def _is_fresh(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
+    ended = value_at(source, "status.lastSyncTime")
+    schedule = str(value_at(source, "spec.trigger.schedule") or "")
+    limit = _oldest_allowed(schedule, datetime.fromisoformat(str(ended)) if ended else context.now())
+    fix = f"see the log of its mover Pod, and its status: kubectl get replicationsource -n {shell_word(ref.namespace)} -o yaml"
+    if not ended:
+        return block("no backup has finished yet", fix, value="never", threshold=_in_hours(limit), cluster="source")
+    age = context.now() - datetime.fromisoformat(str(ended))
+    values = {"value": _in_hours(age), "threshold": _in_hours(limit), "schedule": schedule, "ended": str(ended), "cluster": "source"}
+    if age > limit:
+        return block(f"the newest backup is {_in_hours(age)} old (limit {_in_hours(limit)}, schedule {schedule or 'none'})", fix, **values)
+    return ok(f"{_in_hours(age)} old, limit {_in_hours(limit)}", **values)
+
+
+def _oldest_allowed(schedule: str, ended: datetime) -> timedelta:
+    """The age of a backup at which the second run after it should have ended. That run gets as much time as this backup took after its own start."""
+    following, previous = runs(schedule, ended, 2), runs(schedule, ended + timedelta(seconds=1), 1, before=True)
+    if not following or not previous:
+        return timedelta(days=2)
+    first, second = following
+    return second - ended + min(ended - previous[0], second - first)
+
+
+def _in_hours(time: timedelta) -> str:
+    return text_durations.duration(time.total_seconds(), largest=text_durations.HOUR, smallest=text_durations.MINUTE)
+
+
+@check(confirms="backed-up:source",
+    data=WITH_DATA, scenario="backup-empty-but-successful", when="between", reads=("source",), timeout=1800.0,
+    sources="facts/volsync#success-without-data, facts/volsync#log-in-the-status",
+)  # fmt: skip
+def backup_is_real(context: Context) -> CheckResult:
+    """The newest backup of the source saved a snapshot. VolSync also reports success for an empty backup."""
+    return _of_each_backup(context, lambda ref, source: _is_real(context, ref, source))
+
+
+def _is_real(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
+    status = value_at(source, "status") or {}
+    backup = context.changes.get(f"safety-backup:source/{ref.name}")
+    tag = (backup.after or {}).get("spec.trigger.manual") if backup is not None else None
+    if tag and value_at(source, "spec.trigger.manual") == tag and status.get("lastManualSync") != tag:
+        watch = Ref("source", "ReplicationSource", ref.namespace, "")
+        return not_yet("the safety backup has not finished yet", watch=watch, waits_for="the safety backup", cluster="source")
+    result = saved_snapshot(status)
+    return CheckResult(
+        result.verdict,
+        {"threshold": "snapshot ID saved", "cluster": "source", **_status_values(status), **result.values},
+        result.message,
+        _log_command(ref),
+    )
+
+
+def _status_values(status: Mapping[str, Any]) -> dict[str, Any]:
+    began = last_sync_start(status)
+    values = {"value": value_at(status, "latestMoverStatus.result"), "ended": status.get("lastSyncTime"), "tag": status.get("lastManualSync")}
+    return {**values, "begun": None if began is None else datetime.fromtimestamp(began, tz=UTC).isoformat()}
+
+
+def _log_command(ref: Ref) -> str:
+    """The command that prints the log of the backup."""
+    command = f"kubectl get replicationsource/{shell_word(ref.name)} -n {shell_word(ref.namespace)}"
+    return command + " -o jsonpath='{.status.latestMoverStatus.logs}'"
+
+
+@check(data=WITH_DATA, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention")
+def backup_keeps_three(context: Context) -> CheckResult:
+    """The ReplicationSource keeps at least three backups. Without `retain`, restic keeps only the last one, which can be empty."""
+    return _of_each_backup(context, lambda _, source: keeps_enough(source, context.now()))
+
+
+def keeps_enough(source: Mapping[str, Any], now: datetime) -> CheckResult:
+    retain = value_at(source, "spec.restic.retain") or {}
+    # One snapshot can satisfy several rules, so only the largest one counts. For restic, -1 means all.
+    counts = [KEEPS if (number := int(retain.get(key) or 0)) < 0 else number for key in _KEPT]
+    count = max(*counts, _kept_within(str(retain.get("within") or ""), str(value_at(source, "spec.trigger.schedule") or ""), now))
+    values = {"value": count or 1, "threshold": KEEPS, "cluster": "source"}
+    if count < KEEPS:
+        reason = "" if retain else "; the ReplicationSource has no retain"  # then restic deletes all snapshots but the last one
+        return block(f"restic keeps only {count or 1} snapshot{'s' if count > 1 else ''}, at least {KEEPS} are required{reason}", _RETAIN, **values)
+    return ok(f"keeps {', '.join(f'{retain[key]} {key}' for key in (*_KEPT, 'within') if retain.get(key))}", **values)
+
+
+def _kept_within(duration: str, schedule: str, now: datetime) -> int:
+    """How many of the last three scheduled backups `retain.within` keeps. restic counts the time from the newest one."""
+    span = timedelta(hours=sum(int(number) * _HOURS[unit] for number, unit in re.findall(r"(\d{1,4})([ymdh])", duration)))
+    latest = runs(schedule, now, KEEPS, before=True) or runs(_DAILY, now, KEEPS, before=True)
+    return sum(latest[0] - run < span for run in latest)
+
+
+@check(
+    data=WITH_DATA,
+    scenario="backup-tag-adopted",
+    when="moving",
+    reads=("source",),
+    sources="facts/volsync#trigger-during-a-sync",
+)
+def volsync_is_idle(context: Context) -> CheckResult:
+    """No backup of the app is running. VolSync would report the running backup as the one that the move requests."""
+    return _of_each_backup(context, lambda _, source: _volsync_is_idle(context, source))
+
+
+def _volsync_is_idle(context: Context, source: Mapping[str, Any]) -> CheckResult:
+    free, reason = is_idle(source)
+    values = {"value": reason, "threshold": "no lastSyncStartTime", "cluster": "source"}
+    if context.key and value_at(source, "spec.trigger.manual") == f"{context.key}-backup":
+        return ok("the running backup is the one that this move requested; the request took effect although its reply was lost", **values)
+    if not free:
+        since = value_at(source, "status.lastSyncStartTime")
+        started = f", started {since}" if since else ""
+        return block(f"a backup is running ({reason}{started})", "wait until the backup has finished, then run the same command again", **values)
+    return ok(f"idle ({reason})", **values)
+
+
+@check(data=WITH_DATA, scenario="repository-shared", sources="facts/volsync#one-writer-per-repository")
+def restic_has_one_writer(context: Context) -> CheckResult:
+    """No other ReplicationSource on either cluster writes to the app's repository: each would delete the other's backups."""
+    return _of_each_backup(context, lambda ref, _: _has_one_writer(context, ref))
+
+
+def _has_one_writer(context: Context, ref: Ref) -> CheckResult:
+    repository = _repository(context, "source", ref.namespace, ref.name)
+    if repository is None:
+        return unknown(f"the repository of {ref.name} is not known: its Secret has no {_REPOSITORY}", cluster="source")
+    other_writers = [
+        f"{side} {source['metadata']['namespace']}/{source['metadata']['name']}"
+        for side in ("source", "target")
+        for source in context.list(side, "ReplicationSource", ref.namespace)
+        if (side, source["metadata"]["name"]) != ("source", ref.name)
+        and _repository(context, side, ref.namespace, source["metadata"]["name"]) == repository
+    ]
+    values = {"value": 1 + len(other_writers), "threshold": 1, "cluster": "both"}
+    if other_writers:
+        return block(f"{', '.join(other_writers)} writes to the same backup repository", _OWN_REPOSITORY, **values)
+    return ok(f"only {ref.name} writes to the repository", **values)
+
+
+_OWN_REPOSITORY = "commit for the target, with another path for each cluster and claim: RESTIC_REPOSITORY: /repository/NAME-talos"
+
+
+def _repository(context: Context, side: str, namespace: str, name: str) -> str | None:
+    """The HMAC of the repository path of a ReplicationSource."""
+    source = context.get(Ref(side, "ReplicationSource", namespace, name)).object or {}
+    return _of_secret(context, side, namespace, str(value_at(source, "spec.restic.repository") or ""))
+
+
+def _of_secret(context: Context, side: str, namespace: str, secret: str) -> str | None:
+    found = context.get(Ref(side, "Secret", namespace, secret)).object if secret else None
+    value = (found or {}).get("data", {}).get(_REPOSITORY)
+    return str(value) if value else None
+
+
+@check(
+    scenario="repository-not-own",
+    when="between",
+    data=WITH_DATA,
+    sources="facts/volsync#one-writer-per-repository, facts/volsync#first-sync",
+)
+def target_repository_is_its_own(context: Context) -> CheckResult:
+    """On the target each app has its own backup repository. In a shared one, the first backup deletes the last one of the source."""
+    if not context.has_target:
+        return skip("the target does not exist yet, so it backs up nothing", cluster="target")
+    pairs = list(_pairs(context))
+    same = [name for name, source, target in pairs if source == target]
+    values = {"value": len(same), "threshold": 0, "cluster": "both"}
+    if same:
+        return block(f"these backups on the target would write to the source's repository: {', '.join(same)}", _OWN_REPOSITORY, **values)
+    missing = sorted({*(context.inventory.backups if context.inventory is not None else ())} - {name for name, *_ in pairs})
+    if missing:
+        return unknown(f"the target has no Secret that names the repository of {', '.join(missing)}", _OWN_REPOSITORY, cluster="target")
+    counted = text_plurals.count(len(pairs), "backup on the target has its own repository", "backups on the target have their own repositories")
+    return ok(counted if pairs else "no backup is configured on the target yet", **values)
+
+
+def _pairs(context: Context) -> Iterator[tuple[str, str, str]]:
+    """The name of each ReplicationSource, with the HMACs of its repository paths on the source and on the target."""
+    namespaces = context.inventory.namespaces if context.inventory is not None else ("",)
+    for replication_source in (one for namespace in namespaces for one in replication_sources(context, "source", namespace)):
+        meta, secret = replication_source["metadata"], str(value_at(replication_source, "spec.restic.repository") or "")
+        if context.inventory is not None and context.inventory.owned and f"{meta['namespace']}/{meta['name']}" not in context.inventory.backups:
+            continue  # it belongs to another app of the namespace
+        source = _of_secret(context, "source", meta["namespace"], secret)
+        on_target = context.get(Ref("target", "ReplicationSource", meta["namespace"], meta["name"])).object or {}
+        named = value_at(on_target, "spec.restic.repository") or secret_on_target(context, meta["namespace"], secret)
+        target = _of_secret(context, "target", meta["namespace"], str(named))
+        if source and target:
+            yield f"{meta['namespace']}/{meta['name']}", source, target
+
+
+@check(
+    confirms="backed-up:target",
+    scenario="target-backup-empty",
+    when="moving",
+    reads=("target",),
+    timeout=1800.0,
+    sources="facts/volsync#first-sync, facts/volsync#success-without-data",
+)
+def target_backup_is_real(context: Context) -> CheckResult:
+    """The first backup of each claim on the target finished and saved a snapshot."""
+    results = (_target_is_real(context, ref) for ref in _backups(context, "target"))
+    return first_problem(results, none=warn(_NEVER_BACKED_UP, _BACK_UP, value="none", cluster="target"))
+
+
+def _target_is_real(context: Context, ref: Ref) -> CheckResult:
+    watch = Ref("target", "ReplicationSource", ref.namespace, "")
+    source = context.get(ref).object
+    if source is None:
+        return not_yet(f"ReplicationSource {ref.name} is not on the target", watch=watch, waits_for="it to be created", cluster="target")
+    status = value_at(source, "status") or {}
+    if not status.get("lastSyncTime") or not is_idle(source)[0]:
+        return not_yet("the first backup on the target is running", watch=watch, waits_for="the target's first backup", cluster="target")
+    result = saved_snapshot(status, new=True)
+    return CheckResult(
+        result.verdict, {"threshold": "snapshot ID saved", "cluster": "target", **_status_values(status), **result.values}, result.message, result.fix
+    )

@@ -1,0 +1,123 @@
+"""Whether a side has room for the first copy of a database. A Pod gets a volume as the operator would ask for it, and reports what is free there."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from portkey_migrate.apps.storage.helper_pods import PAUSE, HelperPods, part, why_it_failed
+from portkey_migrate.apps.storage.postgres import Object
+from portkey_migrate.core.cluster.context import is_finished
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class, own_name
+from portkey_migrate.core.errors import Conflict, SendRefused
+from portkey_migrate.core.model import Change, Fields, Ref, value_at
+from portkey_migrate.core.text import shell_line
+
+_PATIENCE = 240.0  # seconds; the node may have to pull the image of PostgreSQL, which the replica needs anyway
+_LOG = 64 * 2**20  # bytes of the write-ahead log that a new replica has at least
+_VOLUME, _NOBODY = "trial", 65534
+_POLICY = "spec.persistentVolumeReclaimPolicy"
+
+
+def trial_pod(cluster: Ref) -> Ref:
+    return Ref(cluster.system, "Pod", cluster.namespace, f"pm-room-{own_name(cluster.name)}")
+
+
+class RoomTrial:
+    def __init__(self, pods: HelperPods, cluster: Ref, key: str, token: str) -> None:
+        self._pods, self._cluster, self._key, self._token = pods, cluster, key, token
+        self._system, self._pod = pods.systems[cluster.system], trial_pod(cluster)
+        self._claim = Ref(cluster.system, "PersistentVolumeClaim", cluster.namespace, f"{self._pod.name}-{_VOLUME}")
+
+    def refuse_without_room(self, size: int, image: str) -> None:
+        """`size`: the bytes of the database. `image`: that of its server."""
+        found = self._system.read(self._cluster).object or {}
+        claim = _claim_of(found)
+        if not self._gets_new_volume(claim):
+            return
+        self.remove("earlier")
+        self._pods.start(self._pod, {MADE_BY_FIELD: self._key, **_pod_for(found, claim, image)}, part(self._token, "room"))
+        try:
+            free = self._free_bytes()
+        finally:
+            self.remove("ended")
+        if free < size + _LOG:
+            lack = f"a new volume on the {self._cluster.system} has {free / 2**20:,.0f} MiB free, and {self._cluster.name} needs"
+            remedy = "Free room on its storage, or raise `spec.storage.size` there. No data was deleted"
+            raise SendRefused(0, "NoRoom", f"{lack} {(size + _LOG) / 2**20:,.0f} MiB. {remedy}")
+
+    def _gets_new_volume(self, claim: Object) -> bool:
+        """A volume that somebody has made by hand can be claimed only once, and is meant for the replica."""
+        name = claim.get("storageClassName")
+        classes = self._system.list("StorageClass", "")[0]
+        chosen = [found for found in classes if (is_default_class(found) if name is None else found["metadata"]["name"] == name)]
+        is_static = name == "" or any(found["provisioner"].endswith("/no-provisioner") for found in chosen)
+        return not (is_static or claim.get("volumeName") or claim.get("selector"))
+
+    def _free_bytes(self) -> int:
+        until = self._pods.clock.monotonic() + _PATIENCE
+        while (pod := self._system.read(self._pod).object) and not is_finished(pod) and self._pods.clock.monotonic() < until:
+            self._pods.clock.sleep(PAUSE)
+        state: Object = next((status["state"] for status in value_at(pod, "status.containerStatuses") or ()), {})
+        with suppress(ValueError):
+            blocks, block_size = map(int, (value_at(state, "terminated.message") or "").split())
+            return blocks * block_size
+        conditions = (condition.get("message") for condition in value_at(pod, "status.conditions") or () if condition["type"] == "PodScheduled")
+        why = why_it_failed(pod) or f"has not run: {value_at(state, 'waiting.reason') or next(filter(None, conditions), 'it has got no volume')}"
+        events = shell_line(["kubectl", "events", "-n", self._pod.namespace])
+        raise SendRefused(
+            0, "NoRoom", f"the Pod that tries a new volume on the {self._pod.system} {why.rstrip('.')}. No data was deleted. See: {events}"
+        )
+
+    def remove(self, name: str) -> None:
+        """The claim ends with its Pod. A class with the policy Retain would keep the volume."""
+        claim = self._system.read(self._claim)
+        volume = Ref(self._pod.system, "PersistentVolume", "", f"pvc-{claim.uid}")  # no volume that has existed before has this name
+        if claim.object is not None:
+            self._pods.wait_for(lambda: self._set_policy_to_delete(volume, part(self._token, f"room-{name}-volume")), f"{volume} is not changed")
+        self._pods.delete(self._pod, part(self._token, f"room-{name}"))
+        self._pods.wait_for(lambda: not any(self._system.read(ref).object for ref in (self._pod, self._claim)), f"{self._pod} has not ended")
+
+    def _set_policy_to_delete(self, volume: Ref, token: str) -> bool:
+        seen = self._system.read(volume)
+        try:
+            if value_at(seen.object, _POLICY) == "Retain":
+                self._system.send(Change(volume, seen.fields([_POLICY]), {_POLICY: "Delete"}), seen, token)
+        except Conflict:
+            return False
+        return True
+
+
+def _claim_of(cluster: Object) -> Object:
+    storage = value_at(cluster, "spec.storage") or {}
+    claim = {"accessModes": ["ReadWriteOnce"], **(storage.get("pvcTemplate") or {})}
+    if "storageClass" in storage:
+        claim["storageClassName"] = storage["storageClass"]
+    if storage.get("size"):
+        claim["resources"] = {"requests": {"storage": storage["size"]}}
+    return claim
+
+
+def _pod_for(cluster: Object, claim: Object, image: str) -> Fields:
+    """It can run on the nodes of the instances, and passes the Pod Security profile `restricted`."""
+    container = {
+        "name": "room",
+        "image": image,
+        "command": ["sh", "-c", "stat -f -c '%a %S' /trial > /dev/termination-log"],
+        "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+        "volumeMounts": [{"name": _VOLUME, "mountPath": "/trial"}],
+    }
+    placement = {
+        "spec.nodeSelector": "spec.affinity.nodeSelector",
+        "spec.tolerations": "spec.affinity.tolerations",
+        "spec.affinity.nodeAffinity": "spec.affinity.nodeAffinity",
+        "spec.imagePullSecrets": "spec.imagePullSecrets",
+    }
+    return {
+        **{path: value for path, in_cluster in placement.items() if (value := value_at(cluster, in_cluster))},
+        "spec.automountServiceAccountToken": False,
+        "spec.restartPolicy": "Never",
+        "spec.terminationGracePeriodSeconds": 0,
+        "spec.securityContext": {"runAsNonRoot": True, "runAsUser": _NOBODY, "seccompProfile": {"type": "RuntimeDefault"}},
+        "spec.containers": [container],
+        "spec.volumes": [{"name": _VOLUME, "ephemeral": {"volumeClaimTemplate": {"spec": claim}}}],
+    }

@@ -1,0 +1,314 @@
+"""Copies volumes from one cluster to the other. For each volume, two Pods of our own make all passes, and keep their index of the files in between.
+
+A pass is one object here, `Ref("copies", "Pass", NAMESPACE, "CLAIM.SENDER.PASS")`. It exists while the sender is asked for it. If a Pod is
+lost, the next attempt replaces all helpers, which only costs the time to read both volumes again. `Helpers` are all of them, `Sender` and
+`Receiver` those of one side, and `Pull` is the Pod for the images of the app. They exist until the last one is deleted. `restore` has one Pod.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import hmac
+import json
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from http import HTTPStatus
+from typing import Any
+
+from portkey_migrate.apps.nodes.node_liveness import claims_of
+from portkey_migrate.apps.storage.helper_pods import COPY_PORT, HelperPods, part, why_it_failed
+from portkey_migrate.core.cluster.context import is_finished
+from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY, MADE_BY_FIELD, MARK_FIELD, lineage_of
+from portkey_migrate.core.cluster.own_pods import COPY, DEFAULT_IMAGES
+from portkey_migrate.core.errors import SendRefused
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
+from portkey_migrate.core.model.relays import OTHER_SIDE
+from portkey_migrate.core.ports import Clock, System
+from portkey_migrate.data.copy import copy_pods, volumes_copy_by_hand
+from portkey_migrate.data.copy.copy_pods import CONTAINER, REQUEST_FIELD
+from portkey_migrate.data.copy.volume_copy import program_files
+
+SYSTEM, PASS, HELPERS, SENDER, RECEIVER, PULL = "copies", "Pass", "Helpers", "Sender", "Receiver", "Pull"
+#: The names of the passes. `again` catches up before the app is stopped, `timed` shows how long the last one takes, and `last` is the downtime.
+FIRST, AGAIN, TIMED, LAST = "first", "again", "timed", "last"
+#: The name of the pass that undoes an unfinished copy back.
+RESTORE = "restore"
+#: Annotation of a claim without files. Its value is the key of the move that may delete the files on the other side.
+MAY_BE_EMPTY = "portkey-migrate.io/may-be-empty"
+#: The same for a claim whose volume is not the one that the move has filled.
+COPY_ANYWAY = "portkey-migrate.io/copy-anyway"
+#: In the change for the rollback runbook: the fence is the quota of an earlier release.
+HAS_EARLIER_FENCE = "has-earlier-fence"
+
+
+@dataclass(frozen=True)
+class Pass:
+    """One pass of the copy of a volume. All passes in one direction have the same helpers."""
+
+    namespace: str
+    claim: str
+    sender: str  # source | target
+    name: str  # unique in a move
+
+    @property
+    def ref(self) -> Ref:
+        return Ref(SYSTEM, PASS, self.namespace, f"{self.claim}.{self.sender}.{self.name}")
+
+    def removal(self, kind: str) -> Change:
+        """Deletes all helpers, or some of them."""
+        return Change(replace(self.ref, kind=kind), {"exist": True}, None)
+
+    @classmethod
+    def of(cls, ref: Ref) -> Pass:
+        return cls(ref.namespace, *ref.name.rsplit(".", 2))
+
+    @property
+    def receiver(self) -> str:
+        return OTHER_SIDE[self.sender]
+
+    @property
+    def helper(self) -> str:
+        return _helper_name(self.ref.name if self.name == RESTORE else f"{self.claim}.{self.sender}")
+
+    def sides(self, kind: str = HELPERS) -> tuple[str, ...]:
+        if kind == SENDER or self.name == RESTORE:
+            return (self.sender,)
+        return (self.receiver,) if kind in (RECEIVER, PULL) else (self.receiver, self.sender)
+
+    def helpers(self, kind: str = HELPERS) -> Iterator[Ref]:
+        """All that can exist, the Pods of each side first. Earlier releases have given each pass helpers with a name of their own."""
+        for side in self.sides(kind):
+            if side == self.receiver:
+                yield self.pull
+            for name in dict.fromkeys((self.helper, _helper_name(self.ref.name))) if kind != PULL else ():
+                for object_kind in ("Pod", *(["Service"] if side == self.receiver else []), "ConfigMap", "Secret"):
+                    yield Ref(side, object_kind, self.namespace, name)
+
+    def pod(self, side: str) -> Ref:
+        return Ref(side, "Pod", self.namespace, self.helper)
+
+    @property
+    def pull(self) -> Ref:
+        return Ref(self.receiver, "Pod", self.namespace, f"{self.helper}-images")
+
+
+class Copies(HelperPods):
+    """Asks for passes, shows their progress, and removes their helpers."""
+
+    def __init__(self, systems: Mapping[str, System], clock: Clock, key: bytes) -> None:
+        """`key`: of the journal. The secret of each pair of Pods is derived from it."""
+        super().__init__(systems, clock)
+        self._key = key
+
+    def read(self, ref: Ref) -> Observation:
+        """The `status` of a pass has the last `line` that the program has written about it, and what `_status` adds."""
+        copy = Pass.of(ref)
+        if ref.kind != PASS:
+            left = any(self.systems[helper.system].read(helper).object is not None for helper in copy.helpers(ref.kind))
+            return Observation({"exist": True} if left else None)
+        pod = self.systems[copy.sender].read(copy.pod(copy.sender))
+        if pod.object is None:
+            return Observation(None)
+        request = _request_of(pod.object)
+        move, name, _ = request["id"].split() if request else (value_at(pod.object, MADE_BY_FIELD), RESTORE, "")
+        if name != copy.name:
+            return Observation(None)
+        return Observation({"metadata": {"annotations": {MADE_BY: move}}, "status": self._status(copy, pod, request.get("id"))}, pod.version, pod.uid)
+
+    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
+        """`pods`: the sides `on` which a Pod of a pass exists. `lost`: `why` its Pods cannot make another pass, or ""."""
+        copy: Pass = values["of"]
+        if question == "pods":
+            pods = (ref for ref in copy.helpers(values.get("kind", HELPERS)) if ref.kind == "Pod")
+            return {"on": [*dict.fromkeys(ref.system for ref in pods if not self._is_gone(ref))]}
+        if question != "lost":
+            raise KeyError(question)
+        losses = (_loss(side, self.systems[side].read(copy.pod(side))) for side in copy.sides())
+        return {"why": next(filter(None, losses), "")}
+
+    def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
+        copy = Pass.of(change.ref)
+        kubectl = {side: [*shlex.split(self.systems[side].ask("kubectl")["begins"]), "--namespace", copy.namespace] for side in OTHER_SIDE}
+        if change.after is None:
+            names: dict[tuple[str, str], list[str]] = {}
+            for ref in copy.helpers(change.ref.kind):
+                names.setdefault((ref.system, ref.kind.lower()), []).append(ref.name)
+            return [[*kubectl[side], "delete", kind, *of_kind, "--ignore-not-found"] for (side, kind), of_kind in names.items()]
+        image, has_earlier_fence = change.sent_only.get("image", DEFAULT_IMAGES[COPY]), HAS_EARLIER_FENCE in change.sent_only
+        sender, receiver = kubectl[copy.sender], kubectl[copy.receiver]
+        return list(volumes_copy_by_hand.commands(copy.helper, copy.claim, image, sender, receiver, has_earlier_fence=has_earlier_fence))
+
+    def send(self, change: Change, observed: Observation, token: str) -> str:
+        copy = Pass.of(change.ref)
+        if change.after is None:
+            for side in copy.sides(change.ref.kind):
+                self.scope_earlier_fence(copy.pod(side), part(token, f"scope-{side}"))
+            for n, ref in enumerate(copy.helpers(change.ref.kind)):
+                self.delete(ref, part(token, n))
+            return ""
+        move = str(change.after[MADE_BY_FIELD])
+        if copy.name == RESTORE or not self._ask_running_pods(copy, move, change.sent_only, token):
+            self._remove_useless_helpers(copy, move, change.sent_only, token)
+            (self._start_writer if copy.name == RESTORE else self._start_pods)(copy, move, change.sent_only, token)
+        return ""
+
+    # ---- progress ----
+
+    def _status(self, copy: Pass, sender: Observation, request_id: str | None) -> dict[str, Any]:
+        """`done`, or an `error` of the program, or why its Pods are `lost`, or none of them. `unread`, `forbidden`: as in `HelperPods.output`."""
+        pods = {side: sender if side == copy.sender else self.systems[side].read(copy.pod(side)) for side in copy.sides()}
+        output = self.output(copy.pod(copy.sender), CONTAINER)  # after the Pods, so that it has the last line of one that has ended
+        line: Mapping[str, Any] = next((record for record in reversed(output["records"]) if record.get("id") in (request_id, None)), {})
+        status = {"line": line, "unread": output["problem"], "forbidden": output["forbidden"], "phase": value_at(sender.object, "status.phase")}
+        # The Pod that writes ends well only after a complete last pass or a restore. That is all that a role without `get pods/log` sees.
+        has_ended_well = copy.name in (LAST, RESTORE) and value_at(pods[copy.sides()[0]].object, "status.phase") == "Succeeded"
+        if line.get("phase") in ("done", "restored") or (has_ended_well and (output["forbidden"] or copy.name == RESTORE)):
+            return {**status, "done": True}
+        for side, pod in reversed(pods.items()) if not line.get("error") else ():
+            if (lost := _loss(side, pod)) and not (has_ended_well and side == copy.receiver):
+                line = self._error_of(copy.pod(side)) if pod.object is not None else {}
+                if not line:
+                    return {**status, "lost": lost}
+                break
+        if line.get("error"):
+            return {**status, "line": line, "error": self.for_display(copy.pod(copy.sender), str(line["error"]))}
+        return {**status, "warning": self.for_display(copy.pod(copy.sender), str(line["warning"]))} if line.get("warning") else status
+
+    def _error_of(self, pod: Ref) -> Mapping[str, Any]:
+        """The line with which a program has given up. One with an `id` is about a pass, after which the program goes on."""
+        records: Sequence[Mapping[str, Any]] = self.output(pod, CONTAINER)["records"]
+        return records[-1] if records and "error" in records[-1] and "id" not in records[-1] else {}
+
+    # ---- passes ----
+
+    def _ask_running_pods(self, copy: Pass, move: str, sent: Fields, token: str) -> bool:
+        """Asks the Pods of an earlier pass for this one. False: they cannot make it."""
+        pods = {side: self._own(copy.pod(side), move) for side in copy.sides()}
+        sender, earlier = pods[copy.sender], _request_of(pods[copy.sender].object)
+        if any(_loss(side, pod) for side, pod in pods.items()) or not copy_pods.fits(pods[copy.receiver].object or {}, sent):
+            return False
+        if value_at(sender.object, "spec.containers")[0]["image"] != sent["image"]:
+            return False
+        if copy.name == AGAIN and self._app_has_started_since(copy, sender.object or {}):
+            return False
+        self.refuse_other_users(copy.pod(copy.receiver), copy.claim)
+        # Any change of the Pod makes the kubelet write the file again. Another request would cancel a pass that has just begun.
+        reminds = bool(sent.get("reminds"))
+        wanted = {MARK_FIELD: token} if reminds else {REQUEST_FIELD: self._request(copy, move, sent, earlier["to"], token)}
+        call = part(token, f"reminder-{token.partition('#')[2]}" if reminds else "request")
+        try:
+            self.systems[copy.sender].send(Change(copy.pod(copy.sender), sender.fields([*wanted]), wanted), sender, call)
+        except SendRefused as error:
+            if error.status != HTTPStatus.FORBIDDEN:
+                raise
+            return reminds  # the role for a move of an earlier release lacks `patch pods`
+        return True
+
+    def _app_has_started_since(self, copy: Pass, sender: Mapping[str, Any]) -> bool:
+        """A container keeps the folder that it has mounted. If somebody has replaced that folder, for a restore, the app now uses another one."""
+        pods = (pod for pod in self.systems[copy.sender].list("Pod", copy.namespace)[0] if copy.claim in claims_of(pod))
+        return max(map(_last_start, pods), default="") > _last_start(sender) != ""
+
+    def _request(self, copy: Pass, move: str, sent: Fields, address: str, token: str) -> str:
+        """The program runs each `id` once, so each attempt has its own."""
+        confirmed = {"allow_empty": True} if copy.sender == "target" and self._is_confirmed(copy, move) else {}
+        return json.dumps({"id": f"{move} {copy.name} {token}", "to": address, **sent["request"], **confirmed})
+
+    def _is_confirmed(self, copy: Pass, move: str) -> bool:
+        """Whether the operator has confirmed that the volume of the sender is the right one, although it does not look so."""
+        claim = self.systems[copy.sender].read(Ref(copy.sender, "PersistentVolumeClaim", copy.namespace, copy.claim))
+        return any(value_at(claim.object, f"metadata.annotations.{escape_key(key)}") == move for key in (MAY_BE_EMPTY, COPY_ANYWAY))
+
+    # ---- helpers ----
+
+    def _own(self, ref: Ref, move: str) -> Observation:
+        """A helper, if it exists. One of another journal could be in use."""
+        seen = self.systems[ref.system].read(ref)
+        if seen.object is not None and lineage_of(str(value_at(seen.object, MADE_BY_FIELD))) != lineage_of(move):
+            delete = f"{self.systems[ref.system].ask('kubectl')['begins']} -n {ref.namespace} delete {ref.kind.lower()} {ref.name}"
+            raise SendRefused(0, "AlreadyExists", f"{ref} is from another move. If no other copy is running, delete it: {delete}")
+        return seen
+
+    def _remove_useless_helpers(self, copy: Pass, move: str, sent: Fields, token: str) -> None:
+        """Deletes what is left of earlier passes and attempts, and waits until it is gone. A start that was only interrupted is kept."""
+        left = {ref: seen for ref in copy.helpers() if (seen := self._own(ref, move)).object is not None}
+        receiver = left.get(copy.pod(copy.receiver))
+        is_own = all(
+            ref.name.startswith(copy.helper) and value_at(seen.object, MADE_BY_FIELD) == move and not seen.deleting for ref, seen in left.items()
+        )
+        can_receive = receiver is None or (not _loss(copy.receiver, receiver) and copy_pods.fits(receiver.object or {}, sent))
+        if is_own and can_receive and copy.pod(copy.sender) not in left:
+            return
+        for n, ref in enumerate(left):
+            self.delete(ref, part(token, f"replace-{n}"))
+        for ref in left:
+            self.wait_for(partial(self._is_gone, ref), f"{ref} is not deleted")
+
+    def _is_gone(self, ref: Ref) -> bool:
+        return self.systems[ref.system].read(ref).object is None
+
+    def _create_if_missing(self, ref: Ref, move: str, content: Fields, token: str) -> None:
+        if self._is_gone(ref):
+            (self.start if ref.kind == "Pod" else self.create)(ref, {MADE_BY_FIELD: move, **content}, token)
+
+    def _start_pods(self, copy: Pass, move: str, sent: Fields, token: str) -> None:
+        """The sender is the last one, because the pass exists with it."""
+        self._start_writer(copy, move, sent, token)
+        service = replace(copy.pod(copy.receiver), kind="Service")
+        spec = {"type": "NodePort", "selector": {COPY_LABEL: copy.helper}, "ports": [{"port": COPY_PORT}]}
+        self._create_if_missing(service, move, flatten(spec, "spec"), part(token, "service"))
+        node, address = self.wait_for(partial(self._place_of_receiver, copy), f"the Pod {copy.helper} that receives {copy.claim} has no node")
+        if sent.get("app"):
+            with suppress(SendRefused):  # the app pulls its images itself
+                self._create_if_missing(copy.pull, move, copy_pods.pull(copy.pull.name, node, sent["app"]), part(token, "pull"))
+        pod = copy_pods.sender(copy.helper, copy.claim, sent, copy.sender, self._request(copy, move, sent, address, token))
+        self._start_program(copy, copy.sender, move, pod, token)
+
+    def _start_writer(self, copy: Pass, move: str, sent: Fields, token: str) -> None:
+        side = copy.sides()[0]
+        self.refuse_other_users(copy.pod(side), copy.claim)  # files that arrive replace those of the volume
+        if (kept := sent.get("keep_in")) and self._is_gone(Ref(side, "PersistentVolumeClaim", copy.namespace, kept)):
+            raise SendRefused(0, "NotFound", f"namespace {copy.namespace} on K3s has no claim {kept}, which `keep-replaced-in` names")
+        pod = copy_pods.writer(copy.helper, copy.claim, sent, side, "restore" if copy.name == RESTORE else "receive")
+        self._start_program(copy, side, move, pod, token)
+
+    def _start_program(self, copy: Pass, side: str, move: str, pod: Fields, token: str) -> None:
+        key = hmac.new(self._key, f"{move} {copy.namespace}/{copy.helper}".encode(), hashlib.sha256).hexdigest()
+        files = {f"data.{escape_key(name)}": text for name, text in program_files().items()}
+        for kind, content in (("Secret", {"stringData.key": key}), ("ConfigMap", files), ("Pod", pod)):
+            self._create_if_missing(Ref(side, kind, copy.namespace, copy.helper), move, content, part(token, f"{side}-{kind}"))
+
+    def _place_of_receiver(self, copy: Pass) -> tuple[str, ...]:
+        """Its node, and where the other cluster reaches it: a port of that node. (): it has none yet."""
+        system, ref = self.systems[copy.receiver], copy.pod(copy.receiver)
+        pod = system.read(ref).object
+        if failure := why_it_failed(pod):
+            raise SendRefused(0, "Failed", f"its Pod on the {copy.receiver} {failure}")
+        host = value_at(pod, "status.hostIP")
+        ports = value_at(system.read(replace(ref, kind="Service")).object, "spec.ports") if host else None
+        return (value_at(pod, "spec.nodeName"), f"{host}:{ports[0]['nodePort']}") if ports else ()
+
+
+def _helper_name(text: str) -> str:
+    return f"pm-copy-{hashlib.sha256(text.encode()).hexdigest()[:10]}"
+
+
+def _request_of(sender: Mapping[str, Any] | None) -> Mapping[str, Any]:
+    request: Mapping[str, Any] = json.loads(value_at(sender, REQUEST_FIELD) or "{}")
+    return request
+
+
+def _last_start(pod: Mapping[str, Any]) -> str:
+    """When the youngest of its running containers has started; "" if none runs."""
+    return max((value_at(status, "state.running.startedAt") or "" for status in value_at(pod, "status.containerStatuses") or ()), default="")
+
+
+def _loss(side: str, pod: Observation) -> str:
+    """Why a Pod cannot go on. "": it can."""
+    if pod.object is None or pod.deleting:
+        return f"its Pod on the {side} was deleted"
+    reason = why_it_failed(pod.object) or ("has ended" if is_finished(pod.object) else "")
+    return f"its Pod on the {side} {reason}" if reason else ""

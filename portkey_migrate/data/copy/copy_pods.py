@@ -1,0 +1,88 @@
+"""The Pods of a copy: a sender and a receiver that run the program in `volume_copy/`, and a Pod that makes a node pull the images of the app."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from portkey_migrate.core.cluster.cluster_pod_resources import OF_A_PULL
+from portkey_migrate.core.cluster.names import COPY_LABEL
+from portkey_migrate.core.model import Fields, escape_key, flatten, value_at
+from portkey_migrate.data.copy.volume_copy import ENVIRONMENT
+
+CONTAINER = "copy"
+KEPT_IN = "/kept"  # where a receiver has the claim for what it replaces
+#: The annotation of the sender that asks for a pass. The kubelet writes it to a file at once, while a ConfigMap can take a minute.
+REQUEST = "portkey-migrate.io/pass"
+REQUEST_FIELD = f"metadata.annotations.{escape_key(REQUEST)}"
+_LABEL_FIELD = f"metadata.labels.{escape_key(COPY_LABEL)}"
+#: A Pod is never restarted: its end is seen at once, with its reason, and no program of it can return after the app has started.
+_SPEC = {"restartPolicy": "Never", "terminationGracePeriodSeconds": 1, "automountServiceAccountToken": False, "enableServiceLinks": False}
+_CANNOT_PULL = ("ErrImagePull", "ImagePullBackOff", "InvalidImageName")
+
+
+def sender(helper: str, claim: str, sent: Fields, side: str, request: str) -> Fields:
+    """`sent`: what `CopyVolume.sent_only` returns."""
+    item = {"path": "pass", "fieldRef": {"fieldPath": f"metadata.annotations['{REQUEST}']"}}
+    arguments = ["serve", "--request", "/request/pass", *(["--idle", str(sent["idle"])] if sent.get("idle") else [])]
+    return {REQUEST_FIELD: request, **_pod(helper, claim, sent, side, arguments, {"request": {"downwardAPI": {"items": [item]}}})}
+
+
+def writer(helper: str, claim: str, sent: Fields, side: str, command: str) -> Fields:
+    """`command`: `receive` or `restore`."""
+    kept = {"kept": {"persistentVolumeClaim": {"claimName": sent["keep_in"]}}} if sent.get("keep_in") else {}
+    return _pod(helper, claim, sent, side, [command, *(["--keep-in", KEPT_IN] if kept else [])], kept)
+
+
+def _pod(helper: str, claim: str, sent: Fields, side: str, arguments: Sequence[str], more: Mapping[str, Mapping[str, Any]]) -> Fields:
+    """`more`: further volumes by name. Each is mounted at /NAME."""
+    volumes: dict[str, Mapping[str, Any]] = {
+        "volume": {"persistentVolumeClaim": {"claimName": claim}},
+        "program": {"configMap": {"name": helper}},
+        "key": {"secret": {"secretName": helper}},
+        "state": {"emptyDir": {}},
+        **more,
+    }
+    written = ("state",) if arguments[0] == "serve" else ("state", "volume", "kept")
+    paths = {name: "/program/volume_copy" if name == "program" else f"/{name}" for name in volumes}
+    container: dict[str, Any] = {
+        "name": CONTAINER,
+        "image": sent["image"],
+        "workingDir": "/program",
+        "command": ["python3", "-B", "-m", "volume_copy"],
+        "args": ["--folder", "/volume", "--key", "/key/key", "--state", "/state", *arguments],
+        "env": [{"name": name, "value": value} for name, value in ENVIRONMENT.items()],
+        "volumeMounts": [{"name": name, "mountPath": path, "readOnly": name not in written} for name, path in paths.items()],
+    }
+    place = dict(sent.get(side) or {})
+    all_volumes = [*({"name": name, **source} for name, source in volumes.items()), *place.pop("volumes", ())]
+    return {_LABEL_FIELD: helper, **flatten({**_SPEC, "containers": [container], "volumes": all_volumes, **place}, "spec")}
+
+
+def fits(receiver: Mapping[str, Any], sent: Fields) -> bool:
+    """Whether a receiver has the place for kept files that the plan names now."""
+    kept = next((volume for volume in value_at(receiver, "spec.volumes") or () if volume["name"] == "kept"), None)
+    return bool((value_at(kept, "persistentVolumeClaim.claimName") or "") == sent.get("keep_in", ""))
+
+
+def pull(name: str, node: str, app: Mapping[str, Any]) -> Fields:
+    """No code of the images runs: the command does not exist, so each container fails once its image is there. `app`: from `images_of_app`."""
+    containers = [
+        {"name": f"image-{n}", "image": image, "command": ["/pull_only"], "resources": OF_A_PULL} for n, image in enumerate(app["images"], 1)
+    ]
+    spec = {**_SPEC, "nodeName": node, "tolerations": [{"operator": "Exists"}], "containers": containers, **app["login"]}
+    return {_LABEL_FIELD: name, **flatten(spec, "spec")}
+
+
+def is_pulling(pod: Mapping[str, Any] | None) -> bool:
+    """Whether the Pod of `pull` still waits for an image."""
+    if pod is None or value_at(pod, "status.phase") in ("Succeeded", "Failed"):
+        return False
+    statuses = value_at(pod, "status.containerStatuses")
+    return not statuses or any(value_at(status, "state.waiting.reason") == "ContainerCreating" for status in statuses)
+
+
+def missing_images(pod: Mapping[str, Any] | None) -> list[str]:
+    """The images that the node of the Pod of `pull` could not pull."""
+    statuses = value_at(pod, "status.containerStatuses") or ()
+    return [str(status["image"]) for status in statuses if value_at(status, "state.waiting.reason") in _CANNOT_PULL]

@@ -1,0 +1,433 @@
+"""Copies the volumes of an app to the other cluster, for volumes that only one cluster can use."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from portkey_migrate.apps.images import images_of_app
+from portkey_migrate.apps.storage.helper_pods import CANNOT_START, HAS_CRASHED, OUT_OF_MEMORY, PATIENCE
+from portkey_migrate.apps.storage.volumes_volume_place import may_be_anywhere, node_of_app, place_of_app
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
+from portkey_migrate.core.cluster.own_pods import COPY, helper_image
+from portkey_migrate.core.cluster.pod_problems import explain
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, flatten, value_at
+from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import listed
+from portkey_migrate.core.text_durations import duration
+from portkey_migrate.data.copy import copy_pods
+from portkey_migrate.data.copy.copies import (
+    AGAIN,
+    COPY_ANYWAY,
+    FIRST,
+    HAS_EARLIER_FENCE,
+    HELPERS,
+    LAST,
+    MAY_BE_EMPTY,
+    PULL,
+    RECEIVER,
+    RESTORE,
+    SENDER,
+    TIMED,
+    Pass,
+)
+from portkey_migrate.data.volumes.claims import MakeClaim
+
+#: The `reason` of the program if a copy back could only go on without saving what it replaces.
+NO_ROOM_TO_KEEP = "no-room-to-keep"
+#: By `reason`: the annotation with which the operator confirms the volume.
+_CONFIRMATIONS = {"source-is-empty": MAY_BE_EMPTY, "other-volume": COPY_ANYWAY}
+#: With `seal`, the receiver ends after the pass, so the app can start without waiting for a Pod.
+_REQUESTS = {LAST: {"pass": "last", "seal": True}}
+_LONGEST_PAUSE = 2.0  # seconds between two looks at the progress
+_FIRST_REMINDER = 0.7  # seconds; a request usually arrives in 0.2
+_USUAL_START = 10.0  # seconds until a receiver listens, and its node port leads to it
+_IDLE = 3600  # seconds for which a sender waits for the next pass, if it keeps its volume from being attached to another node
+_MIB = 1024 * 1024
+
+
+@dataclass(frozen=True)
+class CopyVolume(Step):
+    """One pass of the copy of a volume. The pass `last` is made while the app is stopped, and ends when both volumes have the same files."""
+
+    kind: ClassVar[str] = "copy"
+    verbs: ClassVar[tuple[str, ...]] = ()
+    timeout: ClassVar[float] = 86_400.0
+    send_timeout: ClassVar[float] = PATIENCE
+    renews_sent_only: ClassVar[bool] = True
+    namespace: str
+    claim: str
+    sender: Side
+    copy: str  # first, again, timed, last or restore
+    qualified: bool = False  # as in `Volume`
+    overwrites: bool = False  # of a copy back: the operator does without the files and blocks that it replaces
+
+    @property
+    def label(self) -> str:
+        return f"{self.namespace}/{self.claim}" if self.qualified else self.claim
+
+    @property
+    def name(self) -> str:
+        return f"copy-{self.copy}:{self.sender}/{self.label}"
+
+    @property
+    def effect(self) -> str:
+        return f"copies:{self._pass.receiver}" if self.copy == LAST else ""
+
+    @property
+    def batch(self) -> str:
+        return f"copy-{self.copy}:{self.sender}"
+
+    @property
+    def copies_back(self) -> bool:
+        return self.sender == "target"
+
+    @property
+    def _pass(self) -> Pass:
+        return Pass(self.namespace, self.claim, self.sender, self.copy)
+
+    def ref(self, context: Context) -> Ref:
+        return self._pass.ref
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        helpers = [(verb, ref) for ref in self._pass.helpers() for verb in ("get", "create", "delete")]
+        verb = "get" if context.inventory is not None and context.inventory.own_name else "patch"  # `scope_earlier_fence`
+        sender = self._pass.pod(self.sender)
+        first = context.changes.get(f"copy-{FIRST}:source/{self.label}")
+        asks = [] if first is not None and "request" not in first.sent_only else [("patch", sender), ("get-log", sender)]  # not in earlier releases
+        return [*helpers, *asks, *((verb, Ref(side, "ResourceQuota", self.namespace, FENCE)) for side in ("source", "target"))]
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {MADE_BY_FIELD: context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        """The request to the sender, what the Pods need, and by side what decides on which node they run."""
+        sent: dict[str, Any] = {
+            "image": helper_image(context, COPY),
+            "source": node_of_app(context, "source", self.namespace, self.claim) or self._earlier_node(context),
+        }
+        if self._pass.sides()[0] == "source" and context.app is not None and context.app.keep_replaced_in:
+            sent["keep_in"] = context.app.keep_replaced_in
+        if self.copy == RESTORE:
+            return sent
+        sent["target"] = node_of_app(context, "target", self.namespace, self.claim) or place_of_app(context, "target", self.namespace, self.claim)
+        sent["request"] = {**_REQUESTS.get(self.copy, {"pass": "early"}), **self._options(context)}
+        sent["reminds"] = self._is_unheard(context)
+        if self.copy != LAST:
+            sent["app"] = images_of_app(context, self._pass.receiver, self.namespace)
+            sent["idle"] = _IDLE if may_be_anywhere(context, self.namespace, self.claim, self.sender) else 0
+        return sent
+
+    def _options(self, context: Context) -> dict[str, Any]:
+        """A copy keeps what it replaces, unless the receiver only has an earlier copy."""
+        if not self.copies_back:
+            has_own_files = context.target_has_writes() or (context.inventory is not None and context.inventory.installed)
+            return {**({"mark": context.key} if self.copy == LAST else {}), **({"keep": context.key} if has_own_files else {})}
+        filled = context.changes.get(f"copy-{LAST}:source/{self.label}")
+        has_mark = filled is not None and ("request" in filled.sent_only or "--mark" in filled.sent_only.get("options", ()))
+        mark = (filled.after or {})[MADE_BY_FIELD] if filled is not None and has_mark else ""
+        # Without a pass before the downtime, no checksums are known, and reading all files would take as long as the first copy.
+        is_only_pass = self.copy == LAST and f"copy-{AGAIN}:target/{self.label}" not in context.changes
+        return {
+            "keep": context.key,
+            "expect": mark,
+            **({"since_mark": True} if is_only_pass else {}),
+            **({"discard": True} if self.overwrites else {}),
+        }
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        """An app can write from its start, before any user reaches it: for example a worker that fetches mail."""
+        has_started = any(name.startswith(("scale-up:target/", "unsuspend:target/", "keep-off:target/")) for name in recorded_changes)
+        return self.copies_back and self.copy == LAST and has_started
+
+    def replacement(self) -> list[Step]:
+        """For a copy back that was begun and is given up: the steps that return the volume of K3s to its own files, without Talos."""
+        receivers = [EndReceiver(self.namespace, self.claim, self.sender, copy, self.qualified) for copy in (AGAIN, LAST)]
+        return [
+            *receivers,
+            CopyVolume(self.namespace, self.claim, "source", RESTORE, self.qualified),
+            EndCopy(self.namespace, self.claim, "source", RESTORE, self.qualified),
+        ]
+
+    def _earlier_node(self, context: Context) -> Fields:
+        """The node on which the app has run on K3s. A volume that can be attached to any node must not wait for one that may have left K3s."""
+        earlier = context.changes.get(f"copy-again:source/{self.label}")
+        return {} if earlier is None or may_be_anywhere(context, self.namespace, self.claim) else earlier.sent_only.get("source", {})
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """Only on the side that sends, so that the app can start there while the other cluster does not answer. `EndCopy` does the rest."""
+        return () if self.copy == TIMED else (self._pass.removal(SENDER),)  # `again` has the same sender
+
+    def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change | None:
+        has_quota = any((change.ref.kind, change.ref.name) == ("ResourceQuota", FENCE) for change in recorded_changes.values())
+        filled = recorded_changes.get(f"copy-{LAST}:source/{self.label}")
+        image = {"image": filled.sent_only["image"]} if filled is not None and "image" in filled.sent_only else {}
+        sent = {**image, **({HAS_EARLIER_FENCE: True} if has_quota else {})}
+        return Change(self._pass.ref, None, {MADE_BY_FIELD: "by-hand"}, sent) if self.copy == LAST else None
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """A pass that has failed, or that another transition has asked for, counts as missing: it is asked for again."""
+        seen = super().observe(ref, context, attempted=attempted)
+        status = value_at(seen.object, "status")
+        if status is None:
+            return seen
+        is_useless = status.get("error") or status.get("lost") or value_at(seen.object, MADE_BY_FIELD) != context.key
+        return Observation(None) if is_useless or (self._is_unheard(context) and "id" not in status["line"]) else seen
+
+    def _is_unheard(self, context: Context) -> bool:
+        """Whether the latest look has found that the sender has to be reminded of the pass."""
+        return bool(context.observations.get(f"unheard:{self.name}"))
+
+    def _needs_reminder(self, status: Mapping[str, Any], context: Context) -> bool:
+        """A kubelet can miss a request, and then takes a minute (facts/kubernetes#downward-api). The time between two reminders doubles."""
+        key, now = f"silent:{self.name}", context.clock.monotonic()
+        if self.copy == RESTORE or status["phase"] != "Running" or status["unread"] or "id" in status["line"]:
+            return False
+        since, patience = context.observations.setdefault(key, (now, _FIRST_REMINDER))
+        if now - since < patience:
+            return False
+        context.observations[key], context.observations[f"unheard:{self.name}"] = (now, 2 * patience), True
+        return True
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.after is None:
+            # A sender only reads. The app has to wait for its end only if it may need the volume on another node.
+            is_in_the_way = may_be_anywhere(context, self.namespace, self.claim, self.sender)
+            return super().verify(change, context) if is_in_the_way else ok("its Pod is being deleted")
+        context.observations.pop(f"unheard:{self.name}", None)
+        seen = context.get(change.ref)
+        if seen.object is None or change.compare(seen) != "after":
+            return block(f"its Pod on the {self.sender} was deleted", "", **{SEND_AGAIN: True})
+        status = seen.object["status"]
+        if status.get("done"):
+            return self._with_images(self._result(status), context)
+        if error := status.get("error"):
+            reason = status["line"].get("reason", "")
+            return block(f"{error.rstrip('.')}{self._remedy(reason, change, context)}", reason=reason)
+        if lost := status.get("lost"):
+            return self._after_loss(lost)
+        return self._while_running(status, context)
+
+    def _after_loss(self, lost: str) -> CheckResult:
+        if OUT_OF_MEMORY in lost:
+            return block(f"{lost}. It needs up to 256Mi: see the LimitRange of namespace {self.namespace}, and the free memory of the node")
+        if CANNOT_START in lost or HAS_CRASHED in lost:
+            return block(f"{lost}. Its image needs Python 3.11 or newer and `openssl`: see `helper-images` in phases/migration.yaml")
+        return block(lost, "", **{SEND_AGAIN: True})
+
+    def _while_running(self, status: Mapping[str, Any], context: Context) -> CheckResult:
+        if status["phase"] == "Pending" and self.is_missing(context):
+            return block(f"claim {self.namespace}/{self.claim} was deleted on the {self.sender}")
+        if status["forbidden"] and self.effect == "" and self.copy != RESTORE:
+            return warn(f"left to the last pass, because {status['unread']}", "apply the roles that `migrate roles` prints")
+        line, is_hidden = status["line"], status["unread"] and status["phase"] != "Pending"
+        warning = status.get("warning") or (f"its progress is unknown: {status['unread']}" if is_hidden else "")
+        progress = ", ".join(_figures(line)) if "bytes_total" in line else self._start_of(warning, context)
+        values = {RETRY_AFTER: self._pause(context), SEND_AGAIN: self._needs_reminder(status, context)}
+        share = {PROGRESS: line["bytes"] / line["bytes_total"]} if line.get("bytes_total") else {}
+        return not_yet(progress, None, "the files to arrive", **values, **share)
+
+    def _pause(self, context: Context) -> float:
+        """The pause grows with the pass. In the last one it is downtime."""
+        now = context.clock.monotonic()
+        passed: float = now - context.observations.setdefault(f"began:{self.name}", now)
+        return min(max(passed / 10, 0.03) if self.copy == LAST else max(passed / 4, 0.25), _LONGEST_PAUSE)
+
+    def _result(self, status: Mapping[str, Any]) -> CheckResult:
+        line = status["line"]
+        if self.copy == LAST and line.get("phase") == "done" and not line.get("sha256"):
+            return block("the pass has ended without a comparison of all files")
+        values = {"sha256": line.get("sha256") or "", **({"seconds": line["seconds"]} if "seconds" in line else {})}
+        kept = line.get("kept") if self.copy in (LAST, RESTORE) else None
+        if kept and self.copies_back:  # the rollback names it at its end
+            values |= {LEFTOVER: kept["folder"], LEFTOVER_TEXT: f"{self._where_kept(kept)}. Delete it when the app works"}
+        elif kept:
+            return ok(self._where_kept(kept), **values, **{LEFTOVER: kept["folder"]})
+        if self.copy == RESTORE:
+            return ok("the volume has its own files again")
+        if "entries" not in line:
+            return ok("the receiver has ended after the comparison of all files")
+        return ok(f"{line['entries']} files and folders, {_mib(line['bytes'])}, {_mib(line.get('sent_bytes', 0))} sent", **values)
+
+    def _with_images(self, result: CheckResult, context: Context) -> CheckResult:
+        """A pass before the downtime also waits until the node has the images of the app."""
+        pod = context.get(self._pass.pull).object if self.copy in (FIRST, AGAIN) else None
+        if copy_pods.is_pulling(pod):
+            return not_yet("the files have arrived, and the node pulls the images of the app", None, "images", **{RETRY_AFTER: self._pause(context)})
+        if missing := copy_pods.missing_images(pod):
+            return result.changed(verdict="warn", message=f"{result.message}; the {self._pass.receiver} could not pull {listed(missing)}")
+        return result
+
+    def is_missing(self, context: Context) -> bool:
+        """Whether the claim of the sender is gone, or is being deleted: then no new Pod can mount it."""
+        claim = context.get(Ref(self.sender, "PersistentVolumeClaim", self.namespace, self.claim))
+        return claim.object is None or claim.deleting
+
+    def _where_kept(self, kept: Mapping[str, Any]) -> str:
+        files = f"{kept['files']} file{'s' if kept['files'] != 1 else ''}, {_mib(kept['bytes'])}"
+        what = "had arrived from Talos" if self.copy == RESTORE else "the copy has replaced or deleted"
+        cluster = "K3s" if self.copies_back or self.copy == RESTORE else "Talos"
+        folder = kept["folder"].removeprefix(f"{copy_pods.KEPT_IN}/")
+        if folder != kept["folder"]:
+            return f"What {what} ({files}) is kept in the folder {folder} of the claim that `keep-replaced-in` names"
+        return f"What {what} ({files}) is kept in the folder {folder} of claim {self.namespace}/{self.claim} on {cluster}"
+
+    def _start_of(self, warning: str, context: Context) -> str:
+        """Why no files arrive yet."""
+        pods = [(ref, context.get(ref).object) for ref in map(self._pass.pod, self._pass.sides())]
+        problems = [f"on the {ref.system}: {why}" for ref, pod in pods if pod is not None and (why := explain(context, ref, [pod])[0])]
+        now = context.clock.monotonic()
+        is_early = now - context.observations.get(f"began:{self.name}", now) < _USUAL_START
+        if warning.startswith("No connection") and (is_early or value_at(pods[0][1], "status.phase") == "Pending"):
+            warning = f"its Pod on the {self._pass.receiver} is starting"
+        return "; ".join([warning or "the pass is starting", *problems])
+
+    def _remedy(self, reason: str, change: Change, context: Context) -> str:
+        """What the operator can do about an error of the program."""
+        if reason == NO_ROOM_TO_KEEP and self.copies_back:
+            return ". Free some room on K3s, or name another claim there as `keep-replaced-in` of the app in phases/apps.yaml"
+        if reason in ("no-room", NO_ROOM_TO_KEEP):
+            size = f"`volumes: {{{self.namespace}/{self.claim}: {{size: …}}}}` in phases/apps.yaml"
+            return ". Enlarge the volume on K3s" if self.copies_back else f". Free some room on Talos, or give the copy another size: {size}"
+        if reason not in _CONFIRMATIONS:
+            return ""
+        # The volume can be a new one, and the files on the other side the last copy.
+        if self.sender == "source":
+            return ". If this is correct, roll back to `planned`, which deletes the copy on Talos, and begin again"
+        kubectl, key = context.ask(self.sender, "kubectl")["begins"], (change.after or {})[MADE_BY_FIELD]
+        command = f"{kubectl} -n {self.namespace} annotate --overwrite pvc {self.claim} {_CONFIRMATIONS[reason]}={key}"
+        return f". If the volume on Talos is as it should be, confirm it: {command}"
+
+
+@dataclass(frozen=True)
+class EndCopy(Step):
+    """Deletes what the passes in one direction have created in both clusters, apart from the files."""
+
+    kind: ClassVar[str] = "end-copy"
+    verbs: ClassVar[tuple[str, ...]] = ()
+    namespace: str
+    claim: str
+    sender: Side
+    copy: str
+    qualified: bool = False  # as in `Volume`
+
+    @property
+    def label(self) -> str:
+        return f"{self.namespace}/{self.claim}" if self.qualified else self.claim
+
+    @property
+    def name(self) -> str:
+        return f"end-copy-{self.copy}:{self.sender}/{self.label}"
+
+    @property
+    def _removal(self) -> Change:
+        return Pass(self.namespace, self.claim, self.sender, self.copy).removal(HELPERS)
+
+    def ref(self, context: Context) -> Ref:
+        return self._removal.ref
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        """After a pass that was interrupted, or that the rollback itself makes."""
+        copy = CopyVolume(self.namespace, self.claim, self.sender, self.copy, self.qualified)
+        return copy.name in recorded_changes or copy.rolls_back(recorded_changes)
+
+    def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change | None:
+        return self._removal if self.rolls_back(recorded_changes) else None
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        """A Pod that receives files can still write until it is gone."""
+        if on := context.ask("copies", "pods", of=Pass.of(change.ref), kind=change.ref.kind)["on"]:
+            return not_yet(f"its Pod on the {' and the '.join(on)} has not ended", Ref(on[0], "Pod", self.namespace, ""), "Pods to end")
+        return ok("its Pods have ended")
+
+
+@dataclass(frozen=True)
+class EndReceiver(EndCopy):
+    """Deletes what a pass has created on the side that receives, while the other cluster may not answer."""
+
+    kind: ClassVar[str] = "end-receiver"
+
+    @property
+    def name(self) -> str:
+        return f"end-receiver-{self.copy}:{self.sender}/{self.label}"
+
+    @property
+    def _removal(self) -> Change:
+        return Pass(self.namespace, self.claim, self.sender, self.copy).removal(RECEIVER)
+
+
+@dataclass(frozen=True)
+class EndPull(EndCopy):
+    """Deletes the Pod that has pulled the images of the app. It counts as failed, which monitoring would report."""
+
+    kind: ClassVar[str] = "end-pull"
+
+    @property
+    def name(self) -> str:
+        return f"end-pull-{self.copy}:{self.sender}/{self.label}"
+
+    @property
+    def _removal(self) -> Change:
+        return Pass(self.namespace, self.claim, self.sender, self.copy).removal(PULL)
+
+
+@dataclass(frozen=True)
+class MakeEmptyClaim(MakeClaim):
+    """Creates a claim like that on the source, with the class and size that the plan names. Its first Pod gives it a volume."""
+
+    kind: ClassVar[str] = "empty-claim"
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        ref = self.ref(context)
+        if observed.object is not None and not value_at(observed.object, MADE_BY_FIELD):
+            raise Blocked(
+                f"claim {ref.namespace}/{ref.name} exists on Talos, and the copy would replace its files",
+                why="`migrate` has not created it. Save what you need from it, then delete it",
+            )
+        original = context.get(Ref("source", ref.kind, ref.namespace, ref.name)).object
+        if original is None:
+            raise Blocked(f"claim {ref.namespace}/{ref.name} is not on the source", check="claim-is-bound")
+        spec = {key: value for key, value in original["spec"].items() if key not in ("volumeName", "selector", "dataSource", "dataSourceRef")}
+        copied = context.inventory.copied if context.inventory is not None else ()
+        volume = next(volume for volume in copied if (volume.namespace, volume.claim) == (ref.namespace, ref.name))
+        classes = sorted(found["metadata"]["name"] for found in context.list("target", "StorageClass"))
+        if volume.target_class and volume.target_class not in classes:
+            what = f"the plan names the StorageClass {volume.target_class} for claim {ref.namespace}/{ref.name}, which Talos does not have"
+            raise Blocked(what, why=f"Talos has: {', '.join(classes) or 'none'}")
+        if volume.target_class:
+            spec["storageClassName"] = volume.target_class
+        elif volume.folder or spec.get("storageClassName") not in classes:
+            spec.pop("storageClassName", None)  # the default class of the target
+        if volume.target_size:
+            spec["resources"] = {"requests": {"storage": volume.target_size}}
+        return {MADE_BY_FIELD: context.key, **flatten(spec, "spec")}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return Step.verify(self, change, context)
+
+
+def _figures(line: Mapping[str, Any]) -> Iterator[str]:
+    """What the program has written, for the operator."""
+    if not line["files_total"]:  # a scan does not know them
+        yield f"{line['phase']}: {line['files']} files"
+        return
+    yield f"{line['phase']}: {line['files']} of {line['files_total']} files"
+    yield f"{_mib(line['bytes'])} of {_mib(line['bytes_total'])}"
+    if line.get("rate"):
+        yield f"{_mib(line['rate'])}/s"
+    if line.get("seconds_left") is not None:
+        yield f"{duration(int(line['seconds_left']))} left"
+
+
+def _mib(number: int) -> str:
+    return f"{number / _MIB:.1f} MiB"

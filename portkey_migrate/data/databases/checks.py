@@ -1,0 +1,139 @@
+"""Checks that the data of an app is the same on both clusters: the rows of its databases, and what `count` in the plan names.
+
+A database that starts without its volume creates an empty one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.checks import WITH_DATA, check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.model import Database
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import listed
+from portkey_migrate.data.databases.servers import SYSTEM, place_of, pod_of
+
+COUNTED = "rows-are-counted"
+_COLD_TIMEOUT = 300.0  # seconds; a server that has just started reads all tables from its disk
+_SHOWN = 5  # names in a message
+_USUAL = 0.99  # part of its rows that a table has at least after a normal start
+
+
+def count_rows(context: Context, side: str, **limits: float) -> dict[str, int]:
+    """The rows of each table of all databases of the app, and what `count` in the plan names. `timeout`: in seconds for each of them."""
+    rows = {
+        f"{database.member}/{database.container} {table}": rows
+        for database in inventory_of(context).databases
+        for table, rows in context.ask(SYSTEM, "rows", **place_of(context, side, database.member, database.container), **limits).items()
+    }
+    for what, one in context.app.count.items() if context.app is not None else ():
+        rows[what] = context.ask(SYSTEM, "lines", **pod_of(context, side, one.member), file=one.file, text=one.text, **limits)["lines"]
+    return rows
+
+
+@check(
+    data=WITH_DATA,
+    real_case="test_databases.py::test_refused_login_is_named_before_the_move",
+    reads=("source",),
+    needs_target=False,
+    sources="facts/databases#logins",
+)
+def databases_can_be_read(context: Context) -> CheckResult:
+    """Each database server accepts a login with which its rows can be counted and dumped."""
+    results = [_try_login(context, database) for database in inventory_of(context).databases]
+    problems = sorted((result for result in results if result.verdict != "ok"), key=lambda result: result.passes)
+    return problems[0] if problems else ok(listed([result.message for result in results]) or "the app has no database", cluster="source")
+
+
+def _try_login(context: Context, database: Database) -> CheckResult:
+    place = f"{database.member.rpartition('/')[2]}/{database.container}"
+    entry = f"phases/apps.yaml: databases: {{{place}:"
+    login = f"name a login in {entry} {{user: NAME, password-variable: NAME}}}}"
+    try:
+        answer = context.ask(SYSTEM, "login", **place_of(context, "source", database.member, database.container))
+    except Blocked as error:
+        return unknown(error.what, cluster="source")
+    except Unreachable as error:
+        return block(_with_reason(error), [login, f"or if it is no database: {entry} none}}"], cluster="source")
+    if answer["scope"] != "all":
+        return warn(f"in {place} only the databases of user {answer['user']} can be counted and dumped. All files move", login, cluster="source")
+    return ok(f"{place} as {answer['user']}")
+
+
+def _with_reason(error: Unreachable | Blocked) -> str:
+    return f"{error.what}: {error.why}" if error.why else error.what
+
+
+@check(scenario="database-not-answering", when="moving", reads=("source",), timeout=60.0, sources="facts/databases#counting-rows")
+def rows_are_counted(context: Context) -> CheckResult:
+    """The number of rows of each table is recorded before the app stops, and of what `count` in the plan names."""
+    try:
+        rows = count_rows(context, "source")
+    except (Unreachable, Blocked) as error:
+        return not_yet(_with_reason(error), waits_for="the database to answer", cluster="source")
+    if not rows:
+        return warn("no database of the app has a table, so nothing shows that its data arrives", value=0, rows={}, cluster="source")
+    named = context.app.count if context.app is not None else {}
+    if missing := [f"{one.file} of {one.member} has no line with {one.text}" for what, one in named.items() if not rows[what]]:
+        return block("; ".join(missing), "correct `count` in phases/apps.yaml", cluster="source")
+    counted = f"{sum(rows.values())} rows in {text_plurals.count(len(rows), 'table')}" if inventory_of(context).databases else _numbers(rows)
+    return ok(counted, value=sum(rows.values()), rows=rows, cluster="source")
+
+
+@check(scenario="database-empty", when="moving", reads=("target",), timeout=300.0, sources="facts/databases#empty-volume")
+def database_is_complete(context: Context) -> CheckResult:
+    """The target has all tables of the source with their rows, and all of what `count` in the plan names.
+
+    Applications delete some rows when they start, for example old sessions. So only a warning names a few tables that have fewer rows.
+    """
+    recorded = context.results.get(COUNTED)
+    if recorded is None or "rows" not in recorded.values:
+        return unknown("the rows on the source were not counted", cluster="target")
+    before: dict[str, int] = dict(recorded.values["rows"])
+    try:
+        now = as_counted(count_rows(context, "target", timeout=_COLD_TIMEOUT), before)
+    except (Unreachable, Blocked) as error:
+        return not_yet(_with_reason(error), waits_for="the database to answer", cluster="target")
+    fewer = [table for table, rows in before.items() if now.get(table, -1) < rows]
+    named = context.app.count if context.app is not None else {}
+    lost = [table for table in fewer if table not in now or table in named]
+    for server in dict.fromkeys(_server(table) for table in fewer if table not in named):
+        filled = [table for table, rows in before.items() if rows and _server(table) == server]
+        smaller = [table for table in filled if now.get(table, 0) < before[table] * _USUAL]
+        most_rows_are_gone = sum(min(now.get(table, 0), before[table]) for table in filled) * 2 < sum(before[table] for table in filled)
+        if most_rows_are_gone or len(smaller) * 2 > len(filled):  # it probably runs with another, newly created database
+            lost = list(dict.fromkeys([*lost, *smaller]))
+    values: dict[str, Any] = {"value": sum(now.values()), "threshold": sum(before.values()), "cluster": "target"}
+    differences = [f"{table}: {now.get(table, 'none')} of {before[table]}" for table in lost or fewer]
+    if lost:
+        return block(f"the data on the target is not complete: {listed(differences, _SHOWN)}", **values)
+    if fewer:
+        return warn(f"these have fewer rows than they had on the source: {listed(differences, _SHOWN)}", **values)
+    tables = [table for table in before if table not in named]
+    rows_now, rows_before = (sum(rows[table] for table in tables) for rows in (now, before))
+    parts = [f"{rows_now:,} rows in {text_plurals.count(len(tables), 'table')} (before: {rows_before:,})"] if tables else []
+    return ok(f"complete: {listed([*parts, *(f'{now[what]} {what}' for what in before if what in named)], _SHOWN) or 'no table'}", **values)
+
+
+def as_counted(now: Mapping[str, int], before: Mapping[str, int]) -> dict[str, int]:
+    """The rows under the names of the earlier count. Earlier releases have counted one database of PostgreSQL, and left out its name."""
+    rows: dict[str, int] = {}
+    for table, number in now.items():
+        without_database = f"{_server(table)} {table.partition(' ')[2].partition('/')[2]}"
+        name = without_database if table not in before and without_database in before else table
+        rows[name] = max(number, rows.get(name, 0))
+    return rows
+
+
+def _server(table: str) -> str:
+    """`MEMBER/CONTAINER` of a table, as `count_rows` names it."""
+    return table.partition(" ")[0]
+
+
+def _numbers(rows: dict[str, int]) -> str:
+    return listed([f"{number} {what}" for what, number in rows.items()], _SHOWN)

@@ -1,0 +1,113 @@
+"""Saves a dump of a database on the operator's machine and tries to restore it, while the app still runs on the source."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import ClassVar
+
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
+from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.core.steps import Step
+from portkey_migrate.data.databases.servers import DUMP, SYSTEM, TRIAL, TRIAL_TIMEOUT, place_of
+
+_NOBODY = 65534  # `initdb` needs a user with a name, and this one has a name in every image
+_FOLDER = "/portkey-migrate-trial"
+
+
+@dataclass(frozen=True)
+class DumpDatabase(Step):
+    """Saves one complete dump. It is a copy for emergencies: the move itself does not use it."""
+
+    kind: ClassVar[str] = "dump-database"
+    verbs: ClassVar[tuple[str, ...]] = ()
+    timeout: ClassVar[float] = 3600.0
+    stays: ClassVar[bool] = True
+    namespace: str
+    member: str
+    container: str
+
+    @property
+    def name(self) -> str:
+        return f"dump:source/{self.member}/{self.container}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(SYSTEM, DUMP, "", f"{context.key}-{self.member.replace('/', '-')}-{self.container}.sql")
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {"complete": True}
+
+    def sent_only(self, context: Context) -> Fields:
+        return place_of(context, "source", self.member, self.container)
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        result = super().verify(change, context)
+        return ok(self._summary(change.ref, context)) if result.passes and change.after is not None else result
+
+    def _summary(self, file: Ref, context: Context) -> str:
+        size = value_at(context.get(file).object, "bytes") or 0
+        return f"{size / 2**20:.1f} MiB in {file.name}, in the folder that `database-dumps` names"
+
+
+@dataclass(frozen=True)
+class TryDump(DumpDatabase):
+    """Restores the dump into a new server, in a Pod with the database's image. Its undo deletes a Pod that an interruption has left."""
+
+    kind: ClassVar[str] = "try-dump"
+    timeout: ClassVar[float] = TRIAL_TIMEOUT
+    stays: ClassVar[bool] = False
+    creates_helper: ClassVar[bool] = True
+
+    @property
+    def name(self) -> str:
+        return f"try-dump:source/{self.member}/{self.container}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(SYSTEM, TRIAL, "", f"{super().ref(context).name}.restored")
+
+    def _summary(self, file: Ref, context: Context) -> str:
+        return "a new server has restored the dump"
+
+    def _pod(self) -> Ref:
+        return Ref("source", "Pod", self.namespace, f"pm-try-dump-{hashlib.sha256(self.name.encode()).hexdigest()[:8]}")
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [(verb, self._pod()) for verb in ("get", "create", "delete")]
+
+    def sent_only(self, context: Context) -> Fields:
+        place = super().sent_only(context)
+        server = context.get(Ref("source", "Pod", self.namespace, place["pod"])).object
+        images = {container["name"]: container["image"] for container in value_at(server, "spec.containers") or ()}
+        container = {
+            "name": "trial",
+            "image": images.get(self.container, ""),
+            "imagePullPolicy": "IfNotPresent",
+            "command": ["sleep", str(int(TRIAL_TIMEOUT))],
+            "env": [{"name": "TRIAL_FOLDER", "value": _FOLDER}],
+            "resources": {"requests": {"cpu": "10m", "memory": "128Mi"}},
+            "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+            "volumeMounts": [{"name": "trial", "mountPath": _FOLDER}],
+        }
+        user = {"runAsNonRoot": True, "runAsUser": _NOBODY, "runAsGroup": _NOBODY, "seccompProfile": {"type": "RuntimeDefault"}}
+        content = {
+            MADE_BY_FIELD: context.key,
+            # The node of the server has its image, whatever a tag names today.
+            **{path: value for path in ("spec.nodeName", "spec.tolerations", "spec.imagePullSecrets") if (value := value_at(server, path))},
+            "spec.automountServiceAccountToken": False,
+            "spec.enableServiceLinks": False,  # a Service named mysql would set MYSQL_PORT
+            "spec.restartPolicy": "Never",
+            "spec.terminationGracePeriodSeconds": 0,
+            "spec.securityContext": user,
+            "spec.containers": [container],
+            "spec.volumes": [{"name": "trial", "emptyDir": {}}],
+        }
+        return {**place, "dump": super().ref(context).name, "trial_pod": self._pod().name, "trial_content": content}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return (Change(self._pod(), {MADE_BY_FIELD: context.key}, None),)

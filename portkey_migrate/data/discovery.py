@@ -1,0 +1,163 @@
+"""The data of an app: its volumes with their ways, its shares, databases and backups."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.assignment.discovery_object_index import CLAIM
+from portkey_migrate.apps.assignment.discovery_refusal import refuse
+from portkey_migrate.apps.storage.nfs import overlap, share_of, shares_of_pod
+from portkey_migrate.apps.storage.volsync import replication_sources
+from portkey_migrate.apps.storage.ways import Ways, rbd_image_of, storage_of, way_without_copy
+from portkey_migrate.apps.workloads.discovery_operators import replicated_claims
+from portkey_migrate.apps.workloads.members import Workload, claims_of
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model import App, Volume, value_at
+from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE
+from portkey_migrate.core.model.ways import COPY, EXPORT, REBIND, VolumeSettings
+from portkey_migrate.data.databases.discovery_databases import read_databases
+from portkey_migrate.data.discovery_mounts import volume_of
+from portkey_migrate.data.volumes.checks import name_problem
+from portkey_migrate.data.volumes.node_folders import read_node_folders
+
+
+def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context, data: str) -> dict[str, Any]:
+    """The fields of an inventory that describe data. `data`: what the app's method guarantees, which has to be what its weakest volume does."""
+    ways, copies = context.remembered("ways of volumes", lambda: Ways(assignment.index)), data == "copied"
+    folders = read_node_folders(app, workloads, context.plan, ways, copies=copies)
+    if data == "none":
+        return {}
+    mounted = ((workload.namespace, claim) for workload in workloads for claim in claims_of(workload))
+    replicated = replicated_claims(assignment.apps[app.name].workloads, assignment)
+    owned = (claim for claim in assignment.apps[app.name].claims if claim not in replicated)
+    claims = list(dict.fromkeys([*mounted, *((claim.namespace, claim.name) for claim in owned)]))
+    names = [*(claim for _, claim in claims), *(folder.claim for folder in folders)]
+    volumes = [*(_volume(app, ObjectKey(CLAIM, *claim), assignment, ways, copies=copies) for claim in claims), *folders]
+    volumes = [replace(volume, qualified=names.count(volume.claim) > 1) for volume in volumes]
+    _refuse_shared_namesakes(app, volumes, assignment)
+    _refuse_unused_settings(app, volumes)
+    if copies and volumes and not replicated and not any(volume.way == COPY for volume in volumes):
+        _refuse_copy_of_nothing(app, volumes)
+    shares = tuple(sorted({share for workload in workloads for share, writes in _shares(workload, volumes) if writes}))
+    namespaces = dict.fromkeys(workload.namespace for workload in workloads)
+    backups = [backup for namespace in namespaces for backup in replication_sources(context, "source", namespace)]
+    exports = app.strategy == ALL_AT_ONCE
+    return {
+        "volumes": tuple(replace(volume, way=EXPORT) if exports and volume.way == COPY else volume for volume in volumes),
+        "shares": shares,
+        "concurrent_shares": _concurrent_shares(app, shares, volumes),
+        "databases": read_databases(app, workloads),
+        "backups": tuple(backup for claim in claims for backup in _backups(app, claim, names, backups)),
+    }
+
+
+def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, copies: bool) -> Volume:
+    """The volume of a claim, with its way."""
+    name, there = f"{claim.namespace}/{claim.name}", assignment.objects.get(claim)
+    if there is None or value_at(there, "status.phase") != "Bound":
+        problem = "does not exist" if there is None else f"is {value_at(there, 'status.phase')}, not Bound"
+        fix = "" if there is None else f"if no Pod of the app needs it: phases/apps.yaml: leave-behind: [{claim}]"
+        refuse(app, f"claim {name} {problem}", fix, check="claim-is-bound")
+    found = volume_of(assignment, claim)
+    settings = app.volumes.get(name, VolumeSettings())
+    way = ways.planned(found, copies=copies, stated=settings.way)
+    if way == COPY:
+        _refuse_wrong_copy(app, name, found, ways, copies=copies, is_stated=bool(settings.way))
+        _refuse_copy_for_several_apps(app, claim, assignment)
+    elif way != way_without_copy(found):
+        fix = f"phases/apps.yaml: volumes: {{{name}: {way_without_copy(found) or COPY}}}"
+        refuse(app, f"claim {name} is on {storage_of(found)}, so its way cannot be {way}", fix)
+    elif settings.storage_class or settings.size:
+        refuse(app, f"claim {name} is not copied, so it keeps its storage class and its size", "remove them from `volumes` in phases/apps.yaml")
+    csi = value_at(found, "spec.csi") or {}
+    pool, image = rbd_image_of(found) if way == REBIND else ("", "")
+    volume = Volume(
+        namespace=claim.namespace,
+        claim=claim.name,
+        volume=str(value_at(found, "metadata.name")),
+        size=str(value_at(found, "spec.capacity.storage") or ""),
+        storage_class=str(value_at(found, "spec.storageClassName") or ""),
+        pool=pool,
+        image=image,
+        csi_secrets=tuple(sorted({f"{csi[key]['namespace']}/{csi[key]['name']}" for key in csi if key.endswith("SecretRef")})),
+        way=way,
+        share=share_of(found),
+        target_class=settings.storage_class,
+        target_size=settings.size,
+    )
+    if image and (problem := name_problem(volume)):
+        refuse(app, problem, check="image-names-are-plain")
+    return volume
+
+
+def _refuse_wrong_copy(app: App, claim: str, volume: Mapping[str, Any], ways: Ways, *, copies: bool, is_stated: bool) -> None:
+    if not copies:
+        why = "the plan copies it" if is_stated else f"Talos cannot use its volume on {storage_of(volume)}"
+        refuse(app, f"claim {claim} needs a method that copies: {why}", "phases/apps.yaml: method: copy", check="claim-is-bound")
+    if value_at(volume, "spec.volumeMode") == "Block":
+        refuse(app, f"claim {claim} is a block device, and only files can be copied", check="claim-is-bound")
+    if not is_stated and (others := ways.claims_with_the_same_files(volume)):
+        fix = f"serve the folder from a machine outside K3s, or for a separate copy: phases/apps.yaml: volumes: {{{claim}: copy}}"
+        refuse(app, f"claim {claim} has the same files as {', '.join(others)}, and a copy would separate them", fix)
+
+
+def _refuse_copy_for_several_apps(app: App, claim: ObjectKey, assignment: Assignment) -> None:
+    """Each app would fill the same claim on Talos, and the later one would replace what the earlier one has written there."""
+    users = (assignment.apps[name] for name in assignment.places[claim].apps if name != app.name)
+    for other in users:
+        if any(claim in assignment.companions_of(workload) for workload in other.workloads):
+            what = f"claim {claim.namespace}/{claim.name} cannot be copied, because app {other.name} mounts it too"
+            refuse(app, what, "make one app of both with `select` in phases/apps.yaml")
+
+
+def _refuse_copy_of_nothing(app: App, volumes: Sequence[Volume]) -> None:
+    """The screens would warn of copies and of lost writes that do not happen."""
+    method = "handover" if any(volume.way == REBIND for volume in volumes) else "shared"
+    fix = f"phases/apps.yaml: method: {method}, or to copy one: volumes: {{{volumes[0].namespace}/{volumes[0].claim}: copy}}"
+    refuse(app, "its method is copy, but none of its volumes is copied: Talos can use them where they are", fix)
+
+
+def _refuse_shared_namesakes(app: App, volumes: Sequence[Volume], assignment: Assignment) -> None:
+    """Apps share a step by its name, and the other app would have the shorter one."""
+    for volume in volumes:
+        if volume.qualified and ObjectKey(CLAIM, volume.namespace, volume.claim) in assignment.apps[app.name].shared:
+            what = f"it has several claims named {volume.claim}, and shares the one in {volume.namespace} with another app"
+            refuse(app, what, "make one app of both with `select` in phases/apps.yaml")
+
+
+def _refuse_unused_settings(app: App, volumes: Sequence[Volume]) -> None:
+    """A misspelled name would leave the volume with the way of the method."""
+    names = [volume.folder or f"{volume.namespace}/{volume.claim}" for volume in volumes]
+    if unknown := sorted(app.volumes.keys() - set(names)):
+        refuse(app, f"the plan names the volume {unknown[0]}, but the app has {', '.join(names) or 'none'}", "correct `volumes` in phases/apps.yaml")
+
+
+def _concurrent_shares(app: App, shares: Sequence[str], volumes: Sequence[Volume]) -> tuple[str, ...]:
+    """The shares of the app to which the plan lets others write. For an app that only reads its shares, the key has no effect."""
+    fix = "correct `concurrent-shares` in phases/apps.yaml"
+    for stated in app.concurrent_shares:
+        if shares and not any(overlap(stated, share) for share in shares):
+            refuse(app, f"the plan names the share {stated}, but the app writes to {', '.join(shares)}", fix)
+        if any(volume.way == COPY and volume.share and overlap(stated, volume.share) for volume in volumes):
+            refuse(app, f"the share {stated} is copied, so the app would no longer see what others write there", fix)
+    return tuple(share for share in shares if any(overlap(stated, share) for stated in app.concurrent_shares))
+
+
+def _shares(workload: Workload, volumes: Sequence[Volume]) -> Iterator[tuple[str, bool]]:
+    return shares_of_pod(workload.pods, {volume.claim: volume.share for volume in volumes if volume.namespace == workload.namespace})
+
+
+def _backups(app: App, claim: tuple[str, str], names: Sequence[str], sources: Sequence[Mapping[str, Any]]) -> list[str]:
+    """The ReplicationSources of a claim: one for each repository of restic, or else one with another mover.
+
+    The check `restic-has-one-writer` reports a second one for the same repository.
+    """
+    found = (source for source in sources if (source["metadata"]["namespace"], value_at(source, "spec.sourcePVC")) == claim)
+    by_repository: dict[str | None, str] = {}
+    for source in sorted(found, key=lambda source: source["metadata"]["name"] not in (app.name, *names)):
+        by_repository.setdefault(value_at(source, "spec.restic.repository"), f"{claim[0]}/{source['metadata']['name']}")
+    return [backup for repository, backup in by_repository.items() if repository] or list(by_repository.values())

@@ -1,0 +1,115 @@
+"""Checks of a home in which everything moves at once: what was exported, where it is, and how long everything is down."""
+
+from __future__ import annotations
+
+from urllib.parse import urlsplit
+
+from portkey_migrate.apps.network.route_addresses import host_names
+from portkey_migrate.apps.network.routes import ANY_HOST, covers
+from portkey_migrate.apps.nodes.k3s_servers import address_of as machine_address
+from portkey_migrate.core import text_durations, text_plurals
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import EXPORTED, AppInventory, Ref, value_at
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn
+from portkey_migrate.core.text import listed, shell_line
+from portkey_migrate.data.downtime import estimate
+from portkey_migrate.data.exports.repository import EXPORTS, OBJECTS
+
+_SHOWN = 8
+
+
+@check(scenario="export-on-k3s", reads=("source",), sources="facts/restic#repositories")
+def exports_are_elsewhere(context: Context) -> CheckResult:
+    """The repository for exports is on no machine that becomes a Talos machine, and is not served by K3s."""
+    place, own_name = (str(context.ask(EXPORTS, "place")[key]) for key in ("repository", "machine"))
+    host = (urlsplit(place.removeprefix("rest:")).hostname or "").removeprefix("::ffff:")
+    machines = {machine_address(node): str(node["metadata"]["name"]) for node in context.list("source", "Node")}
+    machines |= {name: name for name in machines.values()}
+    values = {"value": host or place, "cluster": "source"}
+    if host == "localhost" or host.startswith("127."):
+        return block(f"{host} is another machine for each Pod", "phases/migration.yaml: all-at-once: exports", **values)
+    if host in machines:
+        return block(f"{machines[host]} becomes a Talos machine, and holds the exports", "phases/migration.yaml: all-at-once: exports", **values)
+    if own_name in machines:
+        return block(
+            f"this machine, {own_name}, becomes a Talos machine. It holds the state of the migration", "run `migrate` on another computer", **values
+        )
+    services = context.list("source", "Service")
+    served = {str(one.get("ip")) for service in services for one in value_at(service, "status.loadBalancer.ingress") or []}
+    served |= {str(address) for service in services for address in value_at(service, "spec.externalIPs") or []}
+    if host and (host in served or any(name != ANY_HOST and covers(name, host) for name in host_names(context, "source"))):
+        return block(f"K3s serves {host}, where the exports are", "phases/migration.yaml: all-at-once: exports", **values)
+    place = f"the exports are on {host}" if host else "the exports are in a folder of this machine"
+    return _warning_about_key(context) or ok(place, **values)
+
+
+def _warning_about_key(context: Context) -> CheckResult | None:
+    key = context.ask(EXPORTS, "key")
+    if key["copied"] or not key["exists"]:
+        return None
+    fix = shell_line(["install", "-D", "-m", "600", key["file"], key["copy"] or "FOLDER/restic-password"])
+    return warn(f"{key['file']} is the only copy of the password of the exports", fix, cluster="source")
+
+
+@check(scenario="export-missing", reads=("source",), sources="facts/restic#repositories")
+def k3s_objects_are_exported(context: Context) -> CheckResult:
+    """The repository for exports can be read, and contains the objects of K3s."""
+    try:
+        found = context.get(Ref(EXPORTS, OBJECTS, "", "k3s")).object
+    except Unreachable as error:
+        options = ["--repo", context.ask(EXPORTS, "place")["repository"], "--password-file", context.ask(EXPORTS, "key")["file"]]
+        return block(f"{error.what}: {error.why}", shell_line(["restic", "snapshots", *options]), cluster="source")
+    if found is None:
+        return block("the repository does not contain the objects of K3s", "migrate advance task export-k3s", cluster="source")
+    return ok("the objects of K3s are exported", cluster="source")
+
+
+@check(scenario="export-key-lost", reads=("source",), sources="facts/restic#repositories")
+def everything_is_exported(context: Context) -> CheckResult:
+    """All apps are stopped and exported, and the repository contains the objects of K3s."""
+    if context.plan is None:
+        return unknown("the plan is not known here", cluster="source")
+    left = [f"app/{name}" for name in context.plan.apps if not context.reached(f"app/{name}", EXPORTED)]
+    if left:
+        return block(f"not exported yet: {listed(left, _SHOWN)}", "migrate advance", cluster="source")
+    objects = k3s_objects_are_exported(context)
+    if not objects.passes:
+        return objects
+    return _warning_about_key(context) or ok(
+        f"{text_plurals.count(len(context.plan.apps), 'app')} and the objects of K3s are exported", cluster="source"
+    )
+
+
+@check(scenario="downtime-too-long", reads=("source",), sources="facts/simplifications#durations")
+def downtime_is_within_limit(context: Context) -> CheckResult:
+    """The expected downtime of all apps together is not longer than the plan allows."""
+    plan = context.plan
+    if plan is None or plan.all_at_once is None:
+        return unknown("the plan is not known here", cluster="source")
+    inventories = [context.recorded(f"app/{name}") for name in plan.apps]
+    has_backups = any(isinstance(one, AppInventory) and one.backups for one in inventories)
+    parts, limit = estimate(plan, context.ask(EXPORTS, "sizes")["backups"], has_backups=has_backups), plan.all_at_once.outage
+    total = sum(part.seconds for part in parts)
+    longest = ", ".join(f"{part.what} {_about(part.seconds)}" for part in parts[:3])
+    values = {"value": round(total), "threshold": round(limit), "cluster": "source"}
+    text = f"expected downtime: about {_about(total)}, limit {text_durations.as_in_a_plan(limit)}. The longest parts: {longest}"
+    if total > limit:
+        return block(text, "phases/migration.yaml: all-at-once: outage", **values)
+    return ok(text, **values, **{FOR_THE_QUESTION: f"E{text[1:]}."})
+
+
+def _about(seconds: float) -> str:
+    return text_durations.duration(max(round(seconds / text_durations.MINUTE), 1) * text_durations.MINUTE)
+
+
+@check(scenario="talos-still-runs", reads=("source",), sources="facts/k3s#the-last-server")
+def only_k3s_runs(context: Context) -> CheckResult:
+    """Every machine is back on K3s, so nothing on Talos uses the data of the app."""
+    if "source" not in context.sides:
+        return block("K3s does not run", "migrate rollback all", cluster="source")
+    left = [name for name in (context.plan.nodes if context.plan is not None else ()) if context.reached(f"node/{name}", "detached")]
+    if left:
+        return block(f"{listed(left, _SHOWN)} became Talos machines", f"migrate rollback node {left[-1]}", cluster="source")
+    return ok("all machines run K3s", cluster="source")

@@ -1,0 +1,227 @@
+"""Exports volumes to a restic repository outside both clusters, and restores them, for a home in which K3s ends before Talos exists."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, ClassVar
+
+from portkey_migrate.apps.storage.volumes_volume_place import may_be_anywhere, node_of_app, place_of_app
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.cluster.own_pods import EXPORT, helper_image
+from portkey_migrate.core.cluster.pod_problems import explain
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
+from portkey_migrate.core.model.results import PROGRESS, CheckResult, block, not_yet, ok
+from portkey_migrate.core.steps import Step
+from portkey_migrate.data.exports.repository import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, PATIENCE, RESTORE, TRIAL, Job
+
+_PAUSE, _LONGEST_PAUSE = 2.0, 10.0  # seconds between two looks at the progress
+_MIB = 1024 * 1024
+
+
+class _Job(Step):
+    """Runs restic in a Pod."""
+
+    verbs: ClassVar[tuple[str, ...]] = ()
+    timeout: ClassVar[float] = 86_400.0
+    send_timeout: ClassVar[float] = PATIENCE
+    what: ClassVar[str] = ""
+    namespace: str
+    claim: str
+    copy: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}-{self.copy}:{self.namespace}/{self.claim}"
+
+    @property
+    def _job(self) -> Job:
+        return Job(self.namespace, self.claim, self.what, self.copy)
+
+    def ref(self, context: Context) -> Ref:
+        return self._job.ref
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [(verb, ref) for ref in self._job.helpers() for verb in ("get", "create", "delete")]
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {MADE_BY_FIELD: context.key}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """`EndExport` removes the Pod. What was exported stays."""
+        return ()
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """A Pod that has failed counts as missing, so that a repeated command starts another one."""
+        seen = super().observe(ref, context, attempted=attempted)
+        return Observation(None) if value_at(seen.object, "status.problem") else seen
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        seen = context.get(change.ref)
+        if seen.object is None or change.compare(seen) != "after":
+            return block("its Pod was deleted")
+        status = seen.object["status"]
+        if status["problem"]:
+            return block(str(status["problem"]))
+        output = context.ask(EXPORTS, "output", of=self._job)
+        line: Mapping[str, Any] = next((record for record in reversed(output["records"]) if record.get("message_type") in ("status", "summary")), {})
+        if status["phase"] != "Succeeded":
+            pod = self._job.pod
+            progress = ", ".join(_progress(line)) or explain(context, pod, [context.get(pod).object or {}])[0] or "its Pod is starting"
+            pause = min(max(line.get("seconds_remaining", 0) / 20, _PAUSE), _LONGEST_PAUSE)
+            share = {PROGRESS: _bytes_done(line) / line["total_bytes"]} if line.get("message_type") == "status" and line.get("total_bytes") else {}
+            return not_yet(progress, None, "restic", **{RETRY_AFTER: pause}, **share)
+        if output["problem"]:
+            unread = f"restic has ended, and its result cannot be read: {output['problem']}"
+            return block(unread) if output["forbidden"] else not_yet(unread, None, "the log of restic", **{RETRY_AFTER: _PAUSE})
+        return self._result(line)
+
+    def _result(self, line: Mapping[str, Any]) -> CheckResult:
+        raise NotImplementedError
+
+
+@dataclass(frozen=True)
+class BackUpVolume(_Job):
+    """Saves the files of a volume. restic sends only what the repository does not have yet."""
+
+    kind: ClassVar[str] = "back-up-volume"
+    what: ClassVar[str] = BACKUP
+    namespace: str
+    claim: str
+    copy: str
+
+    def sent_only(self, context: Context) -> Fields:
+        """On which node its Pod runs. While the app runs, its volume can be attached to that node only."""
+        earlier = context.changes.get(replace(self, copy=FIRST).name)
+        place = node_of_app(context, "source", self.namespace, self.claim)
+        if not place and earlier is not None and not may_be_anywhere(context, self.namespace, self.claim):
+            place = earlier.sent_only.get("place", {})
+        return {"place": place, "image": helper_image(context, EXPORT)}
+
+    def _result(self, line: Mapping[str, Any]) -> CheckResult:
+        if line.get("message_type") != "summary" or not line.get("snapshot_id"):
+            return block("restic has ended without a snapshot")
+        files, size = int(line["total_files_processed"]), int(line["total_bytes_processed"])
+        return ok(f"{files} files, {size / _MIB:.1f} MiB", snapshot=line["snapshot_id"], files=files, bytes=size)
+
+
+def snapshot_of(context: Context, job: Job) -> str:
+    """The snapshot that a restore needs. Raises `Blocked` if its backup is not finished: another one could be older."""
+    result = context.results.get(BackUpVolume(job.namespace, job.claim, job.copy).name)
+    if result is None or not result.values.get("snapshot"):
+        raise Blocked(f"claim {job.namespace}/{job.claim} has no finished export ({job.copy})", hint="migrate history")
+    return str(result.values["snapshot"])
+
+
+@dataclass(frozen=True)
+class TryRestore(_Job):
+    """Restores the backup to a volume beside the original, and reads it again to compare it. The next time only changes are restored."""
+
+    kind: ClassVar[str] = "try-restore"
+    what: ClassVar[str] = TRIAL
+    namespace: str
+    claim: str
+    copy: str
+
+    def sent_only(self, context: Context) -> Fields:
+        return {"snapshot": snapshot_of(context, self._job), "image": helper_image(context, EXPORT)}
+
+    def _result(self, line: Mapping[str, Any]) -> CheckResult:
+        if line.get("message_type") != "summary":
+            return block("restic has ended without a result")
+        # restic leaves out counters that are 0. The totals do not include files that were equal already, but the volume's own folder.
+        files = max(line.get("total_files", 0) + line.get("files_skipped", 0) - 1, 0)
+        return ok(f"{files} files and folders are equal", files=files, bytes=line.get("total_bytes", 0) + line.get("bytes_skipped", 0))
+
+
+@dataclass(frozen=True)
+class RestoreVolume(TryRestore):
+    """Restores the files of a volume on Talos, and reads them again to compare them."""
+
+    kind: ClassVar[str] = "restore-volume"
+    what: ClassVar[str] = RESTORE
+    copy: str = LAST
+
+    def sent_only(self, context: Context) -> Fields:
+        """The app does not exist on Talos yet. Where its Pods can run is read from the workload on K3s."""
+        return {**super().sent_only(context), "place": place_of_app(context, "source", self.namespace, self.claim)}
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.namespace}/{self.claim}"
+
+    @property
+    def effect(self) -> str:
+        return "copies:target"
+
+
+@dataclass(frozen=True)
+class EndExport(Step):
+    """Deletes what an export has created in its cluster. The volume of the trial stays for the next one, unless `copy` is `all`."""
+
+    kind: ClassVar[str] = "end-export"
+    repeats: ClassVar[bool] = True  # one of the objects can have changed meanwhile
+    verbs: ClassVar[tuple[str, ...]] = ()
+    namespace: str
+    claim: str
+    copy: str
+
+    @property
+    def name(self) -> str:
+        return f"end-export-{self.copy}:{self.namespace}/{self.claim}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(EXPORTS, HELPERS, self.namespace, f"{self.claim}.{self.copy}")
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return any(name.startswith(f"{BackUpVolume.kind}-") and name.endswith(f":{self.namespace}/{self.claim}") for name in recorded_changes)
+
+
+@dataclass(frozen=True)
+class ExportObjects(Step):
+    """Saves the objects of K3s, with the values of its Secrets. After its end, they are read from there."""
+
+    kind: ClassVar[str] = "export-objects"
+    verbs: ClassVar[tuple[str, ...]] = ()
+    timeout: ClassVar[float] = 300.0
+
+    @property
+    def name(self) -> str:
+        return self.kind
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(EXPORTS, OBJECTS, "", "k3s")
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """An export of an earlier time does not count."""
+        seen = super().observe(ref, context, attempted=attempted)
+        return seen if value_at(seen.object, "saved") == context.key else Observation(None)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {"saved": context.key}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """The export stays."""
+        return ()
+
+
+def _bytes_done(line: Mapping[str, Any]) -> int:
+    return int(line.get("bytes_done", line.get("bytes_restored", 0)))
+
+
+def _progress(line: Mapping[str, Any]) -> Iterator[str]:
+    """What restic has written last, for the operator."""
+    if line.get("message_type") == "summary":  # a restore writes nothing while it compares
+        yield "comparing the files"
+    if line.get("message_type") == "status" and line.get("total_bytes"):
+        yield f"{_bytes_done(line) / _MIB:.1f} of {line['total_bytes'] / _MIB:.1f} MiB"
+        if line.get("seconds_remaining"):
+            yield f"{line['seconds_remaining']} s left"

@@ -1,0 +1,152 @@
+"""What the recipes do for the volumes of an app, each by its own way.
+
+A volume that is bound or mounted again (`inventory.reused`) has one set of data, so the work is to keep it from being deleted and to prove
+that only one cluster writes. A volume that is copied or exported (`inventory.copied`) gets a new claim on Talos, which is filled in passes.
+"""
+
+from __future__ import annotations
+
+from portkey_migrate.core.cluster.workloads import workload_kind
+from portkey_migrate.core.items import Check, Item, Question, undo
+from portkey_migrate.core.model import AppInventory, Side
+from portkey_migrate.data.copy.copies import AGAIN, FIRST, LAST, TIMED
+from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, EndPull, MakeEmptyClaim
+from portkey_migrate.data.exports.repository import RESTORE
+from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, RestoreVolume, TryRestore
+from portkey_migrate.data.volumes.ceph import Blocklist, RestorePoint
+from portkey_migrate.data.volumes.claims import MakeClaim, MakeVolume, Retain
+from portkey_migrate.data.volumes.steps_node_folder import MakeFolderClaim, MakeFolderVolume, MountClaims
+
+# ---- claims ----
+
+
+def prepare_source(inventory: AppInventory) -> list[Item]:
+    """Protects the data on K3s from being deleted with its claim, and gives each folder of a node a claim."""
+    return [*_retain(inventory), *_folder_claims(inventory)]
+
+
+def release_source(inventory: AppInventory) -> list[Item]:
+    """Undoes `prepare_source`."""
+    return [*undo(_folder_claims(inventory)), *undo(_retain(inventory), only_if=("volume-is-in-use",))]
+
+
+def _retain(inventory: AppInventory) -> list[Item]:
+    return [Retain(volume.label) for volume in inventory.volumes if not volume.folder]
+
+
+def _folder_claims(inventory: AppInventory) -> list[Item]:
+    return [step(volume.namespace, volume.folder) for volume in inventory.folders for step in (MakeFolderVolume, MakeFolderClaim)]
+
+
+def create_claims(inventory: AppInventory) -> list[Item]:
+    """Gives Talos a claim for each volume. Nothing uses them before a Pod starts."""
+    return [
+        *(MakeVolume(volume.label) for volume in inventory.reused),
+        *(MakeClaim(volume.label) for volume in inventory.reused),
+        *(MakeEmptyClaim(volume.label) for volume in inventory.copied),
+    ]
+
+
+def delete_claims(inventory: AppInventory) -> list[Item]:
+    """Undoes `create_claims`. The data that K3s uses stays."""
+    return [
+        *undo(MakeEmptyClaim(volume.label) for volume in inventory.copied),
+        *undo((MakeClaim(volume.label) for volume in inventory.reused), required_checks=("target-claim-leaves-its-volume",)),
+        *undo(MakeVolume(volume.label) for volume in inventory.reused),
+    ]
+
+
+def mount_claims(inventory: AppInventory) -> list[Item]:
+    """Lets the stopped workloads on Talos mount claims in place of the folders of K3s' nodes."""
+    namespaces = {volume.namespace for volume in inventory.folders}
+    members = (member for member in inventory.members if member.namespace in namespaces and workload_kind(member.kind).template)
+    return [MountClaims(member.kind, member.namespace, member.name) for member in members]
+
+
+def before_resume(inventory: AppInventory, resume: list[Item]) -> list[Item]:
+    """`resume`, after a question if GitOps would otherwise give the app an empty folder in place of its claim."""
+    changes = " and ".join(f"the claim {volume.claim} in place of the hostPath {volume.folder}" for volume in inventory.folders)
+    question = Question(f"GitOps on Talos is resumed next. Does the app's definition in Git mount {changes}? Without that, it loses its files.")
+    return [question, *resume] if changes and resume else resume
+
+
+# ---- one writer ----
+
+
+def record_writer(inventory: AppInventory) -> list[Item]:
+    """Checks that only the app writes, and records what `block_writer` needs. It runs before the app is stopped."""
+    return [Check("writer-is-known")] if inventory.images else []
+
+
+def block_writer(inventory: AppInventory) -> list[Item]:
+    """Blocks a client of Ceph on K3s whose node does not respond, because it could write again later."""
+    return [Blocklist(volume.image) for volume in inventory.images]
+
+
+def no_writer(inventory: AppInventory, side: Side) -> tuple[str, ...]:
+    """The checks that prove that no client on this side writes any more. Only Ceph RBD shows its clients; else the end of all Pods does."""
+    if side == "target":
+        return "target-is-quiet", "target-node-is-responsive"
+    return "source-is-quiet", *(["volume-has-no-writer"] if inventory.images else []), "node-is-responsive"
+
+
+def check_one_writer(inventory: AppInventory, side: Side) -> list[Item]:
+    """Checks that only the app on this side writes."""
+    return [Check("single-writer" if side == "target" else "source-has-single-writer")] if inventory.images else []
+
+
+# ---- copies ----
+
+
+def copy(inventory: AppInventory, sender: Side, name: str) -> list[Item]:
+    """Copies all volumes to the other cluster at the same time. `name`: `first` and `again` while the app runs, then `last`.
+
+    `again` can have days to catch up with. So a short pass follows, which leaves little to the last one and shows how long that takes.
+    """
+    steps = [(CopyVolume, name), *([(EndPull, name)] if name == FIRST else []), *([(CopyVolume, TIMED)] if name == AGAIN else [])]
+    return [step(volume.namespace, volume.claim, sender, copy, volume.qualified) for step, copy in steps for volume in inventory.copied]
+
+
+def check_downtime(inventory: AppInventory) -> list[Item]:
+    """Estimates the downtime from the pass before it, and from a checkpoint of each replicated database."""
+    return [Check("downtime-fits-the-limit")] if inventory.copied or inventory.replicated else []
+
+
+def hand_over(inventory: AppInventory, sender: Side) -> list[Item]:
+    """While the app is stopped on both clusters: a snapshot of each RBD image, and the last pass of each copy."""
+    return [*_restore_points(inventory, "t0" if sender == "source" else "rb"), *copy(inventory, sender, LAST)]
+
+
+def _restore_points(inventory: AppInventory, tag: str) -> list[Item]:
+    return [RestorePoint(volume.pool, volume.image, tag) for volume in inventory.images]
+
+
+def stop_copies(inventory: AppInventory, *names: str) -> list[Item]:
+    """Stops the copies from reading the volumes on K3s."""
+    return undo(CopyVolume(volume.namespace, volume.claim, "source", name, volume.qualified) for name in names for volume in inventory.copied)
+
+
+def end_copies(inventory: AppInventory, *names: str, sender: Side = "source") -> list[Item]:
+    """Removes the Pods of the copies on both clusters. It waits for them, so it belongs after the downtime."""
+    return [EndCopy(volume.namespace, volume.claim, sender, name, volume.qualified) for name in names for volume in inventory.copied]
+
+
+# ---- exports ----
+
+
+def export(inventory: AppInventory, name: str) -> list[Item]:
+    """Saves the data outside K3s. `name`: `first` while the app runs, then `last`. Each backup is restored beside the original, and compared."""
+    backups = (step(volume.namespace, volume.claim, name) for volume in inventory.copied for step in (BackUpVolume, TryRestore, EndExport))
+    return [*(_restore_points(inventory, "t0") if name == LAST else []), *backups]
+
+
+def end_exports(inventory: AppInventory, name: str) -> list[Item]:
+    """Removes what is left of exports on K3s. `name`: as in `export`, or `all`."""
+    return [EndExport(volume.namespace, volume.claim, name) for volume in inventory.copied]
+
+
+def restore(inventory: AppInventory) -> list[Item]:
+    """Gives Talos the data of K3s, which has ended."""
+    places = [(volume.namespace, volume.claim) for volume in inventory.copied]
+    restored = (step for place in places for step in (RestoreVolume(*place), EndExport(*place, RESTORE)))
+    return [*([] if inventory.installed else create_claims(inventory)), *restored]

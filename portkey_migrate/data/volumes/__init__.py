@@ -1,0 +1,1 @@
+"""Claims and volumes on both clusters, and the storage under them."""

@@ -1,0 +1,187 @@
+"""Objects that show that the storage of the target works: a Pod writes to a volume, and another one reads it, or a restored snapshot of it.
+
+They are in a Namespace of their own, and are removed after the test.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from portkey_migrate.apps.storage.helper_pods import why_it_failed
+from portkey_migrate.core.cluster.cluster_pod_resources import with_requests
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
+from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image
+from portkey_migrate.core.cluster.pod_problems import explain
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten, value_at
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.core.model.tasks import CopiedObjects
+from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import shell_line
+
+NAMESPACE = "pm-storage-test"
+#: The task that tests each storage of the target without a snapshot.
+KEEPS_A_WRITE = "storage-keeps-a-write"
+_SNAPSHOTS = "snapshot.storage.k8s.io"
+#: How the names of provisioners end that create no volumes.
+_WITHOUT_VOLUMES = ("/no-provisioner", "/bucket")
+
+
+def classes_to_test(context: Context) -> CopiedObjects:
+    """One StorageClass for each provisioner of the target: the default one, or the first by name."""
+    classes = sorted(context.list("target", "StorageClass"), key=lambda found: (not is_default_class(found), found["metadata"]["name"]))
+    chosen: dict[str, str] = {}
+    for storage_class in classes:
+        if not storage_class["provisioner"].endswith(_WITHOUT_VOLUMES):
+            chosen.setdefault(storage_class["provisioner"], storage_class["metadata"]["name"])
+    if not chosen:
+        raise Blocked("Talos has no StorageClass that creates volumes", why="install its storage first")
+    return CopiedObjects(tuple(f"StorageClass//{name}" for name in chosen.values()))
+
+
+def _claim(source: Mapping[str, Any]) -> dict[str, Any]:
+    return {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, **source}
+
+
+def _pod(claim: str, command: str) -> dict[str, Any]:
+    container = {"name": "main", "command": ["sh", "-ec", command], "volumeMounts": [{"name": "data", "mountPath": "/data"}]}
+    volume = {"name": "data", "persistentVolumeClaim": {"claimName": claim}}
+    return {"restartPolicy": "Never", "terminationGracePeriodSeconds": 0, "containers": [container], "volumes": [volume]}
+
+
+def _objects(key: str, storage_class: str = "") -> Mapping[str, tuple[str, dict[str, Any]]]:
+    """The kind and the spec of each object by name, in the order in which they are created.
+
+    `key`: the text that is written. Without `storage_class`, the default class is tested with a snapshot.
+    """
+    if storage_class:
+        claim = f"written-{storage_class}"
+        return {
+            claim: ("PersistentVolumeClaim", _claim({"storageClassName": storage_class})),
+            f"writer-{storage_class}": ("Pod", _pod(claim, f"echo {key} > /data/test; sync")),
+            f"reader-{storage_class}": ("Pod", _pod(claim, f"grep -x {key} /data/test")),
+        }
+    restored = {"dataSource": {"apiGroup": _SNAPSHOTS, "kind": "VolumeSnapshot", "name": "snapshot"}}
+    return {
+        "written": ("PersistentVolumeClaim", _claim({})),
+        "writer": ("Pod", _pod("written", f"echo {key} > /data/test; sync")),
+        "snapshot": ("VolumeSnapshot", {"source": {"persistentVolumeClaimName": "written"}}),
+        "restored": ("PersistentVolumeClaim", _claim(restored)),
+        "reader": ("Pod", _pod("restored", f"grep -x {key} /data/test")),
+    }
+
+
+@dataclass(frozen=True)
+class MakeTestObject(Step):
+    """Creates one object of the test, and waits until it has shown its result."""
+
+    kind: ClassVar[str] = "storage-test"
+    timeout: ClassVar[float] = 300.0  # a node may have to pull the image
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    object: str
+    storage_class: str = ""
+
+    @property
+    def name(self) -> str:
+        return f"storage-test:{self.object}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", _objects("", self.storage_class)[self.object][0], NAMESPACE, self.object)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {MADE_BY_FIELD: context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        """The spec is not compared, because the API server adds defaults to it."""
+        kind, spec = _objects(context.key, self.storage_class)[self.object]
+        if kind == "Pod":
+            spec["containers"] = with_requests([{**container, "image": helper_image(context, STORAGE_TEST)} for container in spec["containers"]])
+        return flatten(spec, "spec")
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        seen = context.get(change.ref)
+        if change.after is None or seen.object is None:
+            return super().verify(change, context)
+        status, watch = seen.object.get("status", {}), Ref("target", change.ref.kind, NAMESPACE, "")
+        if change.ref.kind == "Pod":
+            if status.get("phase") == "Failed":
+                logs = shell_line(["kubectl", "--context", "TARGET", "-n", NAMESPACE, "logs", self.object])
+                return block(f"{self.object}: the Pod has failed: it {why_it_failed(seen.object)}", logs)
+            if status.get("phase") == "Succeeded":
+                return ok("the Pod has succeeded")
+            why = self._missing_volume(context) or explain(context, change.ref, [seen.object])[0]
+            return not_yet(why or f"the Pod is {status.get('phase')}", watch=watch)
+        if change.ref.kind == "VolumeSnapshot":
+            why = value_at(status, "error.message") or "the snapshot is not ready"
+            return ok("the snapshot is ready") if status.get("readyToUse") else not_yet(str(why), watch=watch)
+        return ok("created")  # a claim can wait for its Pod
+
+    def _missing_volume(self, context: Context) -> str:
+        claim = context.get(MakeTestObject(object_names(self.storage_class)[0], self.storage_class).ref(context)).object
+        if value_at(claim, "spec.volumeName"):
+            return ""
+        return f"{f'StorageClass {self.storage_class}' if self.storage_class else 'the default StorageClass'} has created no volume"
+
+
+@dataclass(frozen=True)
+class DeleteVolumeWithClaim(Step):
+    """Sets the reclaim policy Delete on the volume of a claim of the test. With Retain, its image would stay in Ceph."""
+
+    kind: ClassVar[str] = "storage-test-policy"
+    claim: str
+
+    @property
+    def name(self) -> str:
+        return f"storage-test-policy:{self.claim}"
+
+    def ref(self, context: Context) -> Ref:
+        claim = context.get(Ref("target", "PersistentVolumeClaim", NAMESPACE, self.claim)).object
+        return Ref("target", "PersistentVolume", "", str(value_at(claim, "spec.volumeName") or f"{NAMESPACE}-none"))
+
+    def rolls_back(self, begun: Mapping[str, Change]) -> bool:
+        return MakeTestObject(self.claim).name in begun
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None if observed.object is None else {"spec.persistentVolumeReclaimPolicy": "Delete"}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()
+
+
+@dataclass(frozen=True)
+class RemoveTestObject(Step):
+    """Deletes one object of the test, and waits until its volume is gone too. "": the Namespace."""
+
+    kind: ClassVar[str] = "storage-test-remove"
+    timeout: ClassVar[float] = 300.0
+    verbs: ClassVar[tuple[str, ...]] = ("get", "delete")
+    object: str = ""
+    storage_class: str = ""
+
+    @property
+    def name(self) -> str:
+        return f"remove-storage-test:{self.object or 'namespace'}"
+
+    def ref(self, context: Context) -> Ref:
+        return MakeTestObject(self.object, self.storage_class).ref(context) if self.object else Ref("target", "Namespace", "", NAMESPACE)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        ours = observed.object is None or value_at(observed.object, MADE_BY_FIELD) == context.key
+        return None if ours else {}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        policy = context.changes.get(DeleteVolumeWithClaim(self.object).name)
+        for ref in (change.ref, *([policy.ref] if policy is not None else [])):
+            if change.after is None and context.get(ref).object is not None:
+                return not_yet(f"{ref} is not deleted yet", watch=Ref("target", ref.kind, ref.namespace, ""))
+        return ok("deleted" if change.after is None else "it belongs to somebody else and stays")
+
+
+def object_names(storage_class: str = "") -> tuple[str, ...]:
+    return tuple(_objects("", storage_class))

@@ -1,0 +1,257 @@
+"""Checks that no client, or exactly one, writes to the app's data.
+
+A client has stopped writing only if four conditions are true (facts/ceph#frozen-writers): its Pods have ended, the volume is detached, Ceph lists
+no watcher, and the node has responded since. Ceph stops listing a frozen client after 30 s, but the client can continue to write later.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from portkey_migrate.apps.nodes.node_liveness import allow_silent_node, app_pods, claims_of, copy_pods, nodes_of, nodes_responded, record_nodes
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.cluster.workloads import stopped_fields
+from portkey_migrate.core.model import Ref, matches, value_at
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.data.volumes.folder_users import pods_in_folders
+
+_RENEWAL = 45.0  # seconds; a node renews its Lease every 10 s, and a Pod has 30 s to end
+
+
+def _attached(context: Context, side: str) -> list[str]:
+    """The nodes to which a volume of the app is attached, unless a copy needs it there."""
+    claims = {volume.volume: volume.claim for volume in inventory_of(context).volumes}
+    of_copies = {(claim, node) for pod in copy_pods(context, side) for claim in claims_of(pod) for node in nodes_of([pod])}
+    specs = (attachment["spec"] for attachment in context.list(side, "VolumeAttachment"))
+    places = ((claims.get(value_at(spec, "source.persistentVolumeName")), str(spec.get("nodeName"))) for spec in specs)
+    return sorted(node for claim, node in places if claim is not None and (claim, node) not in of_copies)
+
+
+def _namespace(pods: Sequence[Mapping[str, Any]]) -> str:
+    """The namespace of these Pods, for a watch; "" if there are several."""
+    namespaces = {str(pod["metadata"].get("namespace", "")) for pod in pods}
+    return namespaces.pop() if len(namespaces) == 1 else ""
+
+
+def _quiet(context: Context, side: str) -> CheckResult:
+    """Whether the app has 0 replicas and no Pods on one cluster, and its volume is detached there."""
+    inventory, pods = inventory_of(context), app_pods(context, side)
+    attached = _attached(context, side)
+    record_nodes(context, side, pods, attached)
+    values: dict[str, Any] = {"value": len(pods), "threshold": 0, "cluster": side}
+    for member in inventory.members:
+        workload = next((one for one in context.list(side, member.kind, member.namespace) if one["metadata"]["name"] == member.name), None)
+        if workload is not None and not matches(workload, stopped_fields(member)):
+            return block(f"{member.kind} {member.name} was started again", **values)
+    if pods:
+        names = ", ".join(str(pod["metadata"]["name"]) for pod in pods)
+        return not_yet(f"{names} has not ended yet", watch=Ref(side, "Pod", _namespace(pods), ""), waits_for="Pods to end", **values)
+    if attached:
+        watch = Ref(side, "VolumeAttachment", "", "")
+        return not_yet(f"the volume is still attached to {', '.join(attached)}", watch=watch, waits_for="the volume to be detached", **values)
+    return ok("no Pod is left and the volume is detached", **values)
+
+
+@check(
+    confirms="pods-ended:source",
+    scenario="node-frozen-400",
+    when="moving",
+    reads=("source",),
+    timeout=400.0,
+    sources="facts/kubernetes#terminating-pods, facts/kubernetes#detaching-volumes",
+)
+def source_is_quiet(context: Context) -> CheckResult:
+    """The app has no Pod on the source, not even a Terminating one, its volume is detached, and no other Pod mounts its folders."""
+    if others := list(pods_in_folders(context, inventory_of(context))):
+        return block("; ".join(others), "end them, because Talos would lack what they write", value=len(others), threshold=0, cluster="source")
+    return allow_silent_node(context, _quiet(context, "source"))
+
+
+@check(
+    confirms="stopped:source",
+    scenario="lease-stands-still",
+    when="moving",
+    reads=("source",),
+    timeout=60.0,
+    sources="facts/kubernetes#silent-nodes, facts/kubernetes#volumes-in-use",
+)
+def node_is_responsive(context: Context) -> CheckResult:
+    """The source's node reported its Lease or its volumes after the app's last Pod ended, so no frozen process can continue to write."""
+    return allow_silent_node(context, nodes_responded(context, "source"))
+
+
+@check(
+    confirms="pods-ended:target",
+    scenario="target-pod-lingers",
+    when="moving",
+    reads=("target",),
+    timeout=120.0,
+    sources="facts/kubernetes#terminating-pods, facts/kubernetes#detaching-volumes",
+)
+def target_is_quiet(context: Context) -> CheckResult:
+    """The app has no Pod on the target, not even a Terminating one, and its volume is detached."""
+    return _quiet(context, "target")
+
+
+@check(
+    confirms="stopped:target",
+    scenario="target-lease-stands-still",
+    when="moving",
+    reads=("target",),
+    timeout=60.0,
+    sources="facts/kubernetes#silent-nodes, facts/kubernetes#volumes-in-use",
+)
+def target_node_is_responsive(context: Context) -> CheckResult:
+    """The target's node reported its Lease or its volumes after the app's last Pod ended."""
+    return nodes_responded(context, "target")
+
+
+@check(
+    confirms="pods-ended:source",
+    scenario="node-frozen-back",
+    when="moving",
+    reads=("source",),
+    timeout=_RENEWAL,
+    sources="facts/kubernetes#terminating-pods, facts/kubernetes#silent-nodes",
+)
+def source_pods_have_ended(context: Context) -> CheckResult:
+    """No Pod on the source is Terminating, and the nodes of ended Pods respond, so a scale-up cannot start a second writer."""
+    pods = app_pods(context, "source")
+    ending = [str(pod["metadata"]["name"]) for pod in pods if "deletionTimestamp" in pod["metadata"]]
+    record_nodes(context, "source", pods)
+    if ending:
+        watch = Ref("source", "Pod", _namespace(pods), "")
+        return not_yet(
+            f"{', '.join(ending)} has not ended yet", watch=watch, waits_for="Pods to end", value=len(ending), threshold=0, cluster="source"
+        )
+    if pods:
+        return ok(
+            f"{text_plurals.count(len(pods), 'Pod runs', 'Pods run')} on the source, none is Terminating", value=0, threshold=0, cluster="source"
+        )
+    if not any(name.startswith(("scale-to-0:source/", "suspend:source/")) for name in context.changes):
+        return ok("the source was not stopped by this move", value=0, threshold=0, cluster="source")
+    return nodes_responded(context, "source")
+
+
+def _watchers(context: Context) -> dict[str, list[str]]:
+    return {
+        volume.image: list(context.ask("ceph", "watchers", pool=volume.pool, image=volume.image)["addresses"])
+        for volume in inventory_of(context).images
+    }
+
+
+@check(scenario="stray-watcher", when="moving", reads=("ceph",), timeout=60.0, sources="facts/ceph#watchers")
+def volume_has_no_writer(context: Context) -> CheckResult:
+    """No client has the app's image open for writing, except for Pods that this move has already started on the target."""
+    watchers = _watchers(context)
+    open_images = {image: clients for image, clients in watchers.items() if clients}
+    if open_images:
+        started = _addresses_of_started_pods(context)
+        open_images = {
+            image: rest for image, clients in open_images.items() if (rest := [one for one in clients if one.partition(":")[0] not in started[image]])
+        }
+    values: dict[str, Any] = {"value": sum(map(len, open_images.values())), "threshold": 0, "cluster": "ceph"}
+    if not open_images:
+        return ok(f"{', '.join(watchers)}: no watcher", **values)
+    details = ", ".join(f"{image} is open on {', '.join(clients)}" for image, clients in open_images.items())
+    return not_yet(details, waits_for="the image to be unmapped", **values)
+
+
+def _addresses_of_started_pods(context: Context) -> dict[str, set[str]]:
+    """For each image: the addresses of the nodes on which Pods of the target mount it."""
+    has_started = not context.rolling_back and any(name.startswith(("scale-up:target/", "unsuspend:target/")) for name in context.changes)
+    pods = app_pods(context, "target") if has_started else []
+    return {
+        volume.image: {
+            address
+            for pod in pods
+            if volume.claim in claims_of(pod) and pod["metadata"]["namespace"] == volume.namespace
+            for node in nodes_of([pod])
+            for address in _addresses(context, "target", node)
+        }
+        for volume in inventory_of(context).images
+    }
+
+
+@check(
+    confirms="one-writer:source",
+    scenario="second-watcher",
+    when="moving",
+    reads=("source", "ceph"),
+    timeout=10.0,
+    sources="facts/ceph#frozen-writers",
+)
+def writer_is_known(context: Context) -> CheckResult:
+    """Exactly one client on the source's node has the image open. Its address is recorded while the app runs."""
+    return _one_writer(context, "source")
+
+
+@check(
+    confirms="one-writer:target",
+    scenario="stray-watcher-at-target",
+    when="moving",
+    reads=("target", "ceph"),
+    timeout=60.0,
+    sources="facts/ceph#watchers",
+)
+def single_writer(context: Context) -> CheckResult:
+    """Exactly one client has the image open, on the node of the target's Pod."""
+    return _one_writer(context, "target")
+
+
+@check(
+    confirms="one-writer:source",
+    scenario="stray-watcher-at-source",
+    when="moving",
+    reads=("source", "ceph"),
+    timeout=60.0,
+    sources="facts/ceph#watchers",
+)
+def source_has_single_writer(context: Context) -> CheckResult:
+    """Exactly one client has the image open, on the node of the source's Pod."""
+    return _one_writer(context, "source")
+
+
+def _one_writer(context: Context, side: str) -> CheckResult:
+    pods = [pod for pod in app_pods(context, side) if is_ready(pod)]
+    all_run = len(pods) >= sum(member.replicas for member in inventory_of(context).members)
+    nodes, unused = nodes_of(pods), _unused_images(context, side) if all_run else set()
+    addresses: dict[str, str] = {}
+    for image, clients in _watchers(context).items():
+        values: dict[str, Any] = {"value": len(clients), "threshold": 1, "cluster": side}
+        if image in unused:
+            if clients:
+                return not_yet(f"no Pod mounts {image}, but it is open on {', '.join(clients)}", waits_for="the image to be unmapped", **values)
+            addresses[image] = ""
+            continue
+        if len(clients) != 1:
+            return not_yet(f"{image} has {len(clients)} watchers, expected 1", waits_for="the image to be opened once", **values)
+        if not nodes:
+            return not_yet(f"no ready Pod on the {side}", watch=Ref(side, "Pod", _namespace(pods), ""), waits_for="Pods to be ready", **values)
+        if clients[0].partition(":")[0] not in {address for node in nodes for address in _addresses(context, side, node)}:
+            where = ", ".join(nodes)
+            return not_yet(
+                f"{image} is open on {clients[0]}, which is not an address of {where}", waits_for="the image to be opened by its own node", **values
+            )
+        addresses[image] = clients[0]
+    message = f"only {', '.join(nodes)} has the RBD image open" if nodes else "no Pod runs, and no client has the RBD image open"
+    return ok(message, value=1, threshold=1, cluster=side, nodes=nodes, addresses=addresses)
+
+
+def _unused_images(context: Context, side: str) -> set[str]:
+    """The images that no Pod of the app mounts, such as those of a workload that is switched off."""
+    mounted = {(pod["metadata"]["namespace"], claim) for pod in app_pods(context, side) for claim in claims_of(pod)}
+    return {volume.image for volume in inventory_of(context).images if (volume.namespace, volume.claim) not in mounted}
+
+
+def _addresses(context: Context, side: str, node: str) -> set[str]:
+    for item in context.list(side, "Node"):
+        if item["metadata"]["name"] == node:
+            return {
+                str(address["address"]) for address in value_at(item, "status.addresses") or [] if address["type"] in ("InternalIP", "ExternalIP")
+            }
+    return set()

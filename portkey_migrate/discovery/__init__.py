@@ -1,1 +1,0 @@
-"""Reads the objects of a cluster and finds out which of them make up each app."""

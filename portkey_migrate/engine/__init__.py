@@ -1,1 +1,0 @@
-"""Moves subjects. Only the engine sends changes, and only the engine waits."""

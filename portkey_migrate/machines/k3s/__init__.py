@@ -1,0 +1,1 @@
+"""The machines that leave K3s."""

@@ -1,0 +1,139 @@
+"""Checks that all data on a machine of K3s has a copy elsewhere before the machine gets Talos, or that the plan leaves it behind."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cache, partial
+from typing import Any
+
+from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked, NotServed
+from portkey_migrate.core.model import EXPORTED, AppInventory, Inventory, Plan
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
+from portkey_migrate.core.text import listed
+
+_SHOWN = 8
+_RESOLVER_TIMEOUT = 20.0
+_SOURCES = "facts/k3s#what-k3s-brings-along, facts/kubernetes#data-on-a-nodes-disk"
+
+
+@check(scenario="data-on-node-disk", reads=("source", "target"), sources=_SOURCES)
+def node_disk_has_no_data(context: Context) -> CheckResult:
+    """All data on the machine was copied or exported, or the plan leaves it behind."""
+    node, plan = context.node, context.plan
+    if node is None:
+        return unknown("the node is not known here", cluster="source")
+    # If everything moves at once, K3s ends with the first machine, and nothing can be read from the others any more.
+    machines = plan.k3s_machines if plan is not None and node.all_at_once else {node.name}
+    state = EXPORTED if node.all_at_once else "committed"
+    moved = [name for name in (plan.apps if plan is not None else ()) if context.reached(f"app/{name}", state)]
+    found, inventories = _data_on(context, machines), {name: context.recorded(f"app/{name}") for name in moved}
+    result = _judge(context, found, machines, inventories)
+    if result.passes or plan is None:
+        return result
+    # Nobody may be advised to give up data that an app of the plan is still going to take along.
+    expected, _ = _expected(context, (name for name, app in plan.apps.items() if app.copies and name not in moved))
+    later = _judge(context, found, machines, inventories | expected)
+    return result.changed(fix=f"the apps with this data have to be {state} first: migrate status") if later.passes else later
+
+
+@check(real_case="test_claims.py::test_data_without_an_app_stops_the_downtime_before_it_begins", reads=("source",), sources=_SOURCES)
+def data_on_machines_is_in_the_plan(context: Context) -> CheckResult:
+    """All data on the machines that get Talos belongs to an app whose volumes are copied, or the plan leaves it behind."""
+    plan = context.plan
+    if plan is None:
+        return unknown("the plan is not known here", cluster="source")
+    machines = plan.k3s_machines
+    found = _data_on(context, machines)
+    inventories, refused = _expected(context, plan.apps if found else ())
+    result = _judge(context, found, machines, inventories)
+    if refused and not result.passes:
+        return result.changed(message=f"{result.message}. Some of it can belong to an app that cannot move: {listed(refused, _SHOWN)}")
+    return result
+
+
+def _expected(context: Context, apps: Iterable[str]) -> tuple[dict[str, Inventory | None], list[str]]:
+    """The inventories that apps would move with, and why the others cannot move."""
+    inventories, refused = dict[str, Inventory | None](), []
+    for name in apps:
+        try:
+            inventories[name] = context.expected(f"app/{name}")
+        except Blocked as error:
+            refused.append(error.what)
+    return inventories, refused
+
+
+@dataclass(frozen=True)
+class _Clusters:
+    """Lists objects. A cluster that does not serve a kind has none of it."""
+
+    context: Context
+
+    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Object]:
+        with suppress(NotServed):
+            return self.context.list(system, kind, namespace)
+        return ()
+
+
+def _data_on(context: Context, machines: Collection[str]) -> list[Data]:
+    shared_address = context.plan.source.facts.get("vip", "") if context.plan is not None else ""
+    finder = MachineData(_Clusters(context), cache(partial(_resolve, context)), shared_address)
+    found = [*finder.on_machines(), *(finder.used_by_talos() if context.has_target else ())]
+    return [data for data in found if not data.machines.isdisjoint(machines)]
+
+
+def _resolve(context: Context, host: str) -> Collection[str] | None:
+    ran = context.run(["getent", "ahosts", "--", host], _RESOLVER_TIMEOUT)
+    return None if ran.code else {line.split()[0] for line in ran.stdout.splitlines() if line.strip()}
+
+
+def _judge(context: Context, found: Sequence[Data], machines: Collection[str], apps: dict[str, Inventory | None]) -> CheckResult:
+    """`apps`: the inventories of the apps whose data counts as moved."""
+    copied = set(_copied_volumes(apps.values()))
+    folders = set(_copied_folders(apps.values()))
+    named = set(_left_behind(context.plan, apps))
+    uncopied = [data for data in found if data.volume not in copied and (data.name, data.user) not in folders]
+    lost = [data for data in uncopied if (data.key, data.name) not in named]
+    values: dict[str, Any] = {"value": len(lost), "threshold": 0, "cluster": "source"}
+    if lost:
+        holders = ", ".join(sorted({machine for data in lost for machine in data.machines if machine in machines}))
+        what = "; ".join(sorted({data.what for data in lost}))
+        return block(f"data on {holders} would not reach Talos: {what}", _advice(lost), **values)
+    names = ", ".join(sorted(machines)) or "the machines"
+    if not uncopied:
+        return ok(f"no data was found that is only on {names}", **values)
+    left = ", ".join(sorted({f"claim {data.name}" if data.key == CLAIMS else data.what for data in uncopied}))
+    return ok(
+        f"the plan leaves behind: {left}", **values, **{FOR_THE_QUESTION: f"This data is left behind, and `migrate` has no copy of it: {left}."}
+    )
+
+
+def _copied_volumes(inventories: Iterable[Inventory | None]) -> Iterator[str]:
+    """The PersistentVolumes whose files are copied or exported. For the others, Talos uses the same storage as K3s."""
+    for inventory in inventories:
+        if isinstance(inventory, AppInventory):
+            yield from (volume.volume for volume in inventory.copied)
+            yield from (volume for cluster in inventory.replicated for volume in cluster.volumes)
+
+
+def _copied_folders(inventories: Iterable[Inventory | None]) -> Iterator[tuple[str, str]]:
+    """The folders of nodes that are copied or exported, each with the workloads for which it is."""
+    for inventory in inventories:
+        if isinstance(inventory, AppInventory):
+            members = [f"{member.kind} {member.namespace}/{member.name}" for member in inventory.members]
+            yield from ((volume.folder, member) for volume in inventory.folders for member in members)
+
+
+def _left_behind(plan: Plan | None, apps: Iterable[str]) -> Iterator[tuple[str, str]]:
+    if plan is not None:
+        yield from ((key, name.rstrip("/") if key == HOST_PATHS else name) for key, names in plan.leave_behind.items() for name in names)
+        yield from ((HOST_PATHS, folder) for app in apps for folder in plan.apps[app].leave_behind)
+
+
+def _advice(lost: Sequence[Data]) -> list[str]:
+    advice = ["move it to another computer, or into an app with `method: copy`.", "To give it up, add to phases/migration.yaml:"]
+    return [*advice, *leave_behind_lines(lost)]

@@ -1,0 +1,57 @@
+"""Unattended reboots and updates of K3s' machines, which must not happen while a node is converted (facts/k3s#unattended-reboots)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import ClassVar
+
+from portkey_migrate.apps.nodes.k3s_servers import machine_of
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import KURED_LOCK, UPDATE_TIMERS, is_kured
+from portkey_migrate.core.model import Fields, Observation, Ref, escape_key
+from portkey_migrate.core.steps import Step
+from portkey_migrate.machines.k3s.hosts import HostStep
+
+
+@dataclass(frozen=True)
+class LockKured(Step):
+    """Takes the lock of kured, so that it reboots no node."""
+
+    kind: ClassVar[str] = "lock-kured"
+
+    @property
+    def name(self) -> str:
+        return self.kind
+
+    def ref(self, context: Context) -> Ref:
+        found = next((one["metadata"] for one in context.list("source", "DaemonSet") if is_kured(one)), {"namespace": "kube-system", "name": "kured"})
+        return Ref("source", "DaemonSet", found["namespace"], found["name"])
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        if observed.object is None:  # there is no kured
+            return None
+        return {f"metadata.annotations.{escape_key(KURED_LOCK)}": '{"nodeID":"portkey-migrate"}'}
+
+
+@dataclass(frozen=True)
+class StopUpdates(HostStep):
+    """Stops a timer that installs updates on a machine. Does nothing if the machine does not have it."""
+
+    kind: ClassVar[str] = "stop-updates"
+    node: str
+    timer: str = UPDATE_TIMERS[0]
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.node}/{self.timer}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("hosts", "Unit", machine_of(context, self.node), self.timer)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None if observed.object is None else {"enabled": False, "active": False}
+
+
+def stop_updates(node: str) -> list[StopUpdates]:
+    """One step for each timer that can exist."""
+    return [StopUpdates(node, timer) for timer in UPDATE_TIMERS]

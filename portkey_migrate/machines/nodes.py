@@ -1,0 +1,142 @@
+"""Nodes of both clusters: cordons and deletes them, restores their labels, and removes their member from K3s' etcd."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import ClassVar
+
+from portkey_migrate.apps.nodes.k3s_servers import REMOVE, STARTUP_TAINTS, labels_of
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.steps import Step
+
+_REMOVE = f"metadata.annotations.{escape_key(REMOVE)}"
+
+
+@dataclass(frozen=True)
+class Cordon(Step):
+    """No new Pods on a node."""
+
+    kind: ClassVar[str] = "cordon"
+    side: Side
+    node: str
+
+    @property
+    def name(self) -> str:
+        return f"cordon:{self.side}/{self.node}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "Node", "", self.node)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return {"spec.unschedulable": True} if observed.object is not None else None
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return leaves_talos(self.side, self.node, recorded_changes)
+
+
+@dataclass(frozen=True)
+class RemoveEtcdMember(Step):
+    """Asks K3s to remove a server from etcd while it runs. Needed with two servers, because one alone could not remove the other.
+
+    The check `k3s-member-is-removed` waits for it. The server can join again (`JoinThrough`).
+    """
+
+    kind: ClassVar[str] = "remove-etcd-member"
+    timeout: ClassVar[float] = 300.0
+    node: str
+
+    @property
+    def name(self) -> str:
+        return f"remove-etcd-member:{self.node}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("source", "Node", "", self.node)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {_REMOVE: "true"}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """The annotation disappears with the Node."""
+        return ()
+
+
+@dataclass(frozen=True)
+class DeleteNode(Step):
+    """Deletes a Node whose machine is off. K3s keeps it until its etcd member is removed."""
+
+    kind: ClassVar[str] = "delete-node"
+    timeout: ClassVar[float] = 300.0
+    verbs: ClassVar[tuple[str, ...]] = ("get", "delete")
+    side: Side
+    node: str
+
+    @property
+    def name(self) -> str:
+        return f"delete-node:{self.side}/{self.node}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "Node", "", self.node)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """The machine registers its Node again when it starts."""
+        return ()
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return leaves_talos(self.side, self.node, recorded_changes)
+
+
+@dataclass(frozen=True)
+class RestoreLabelsAndTaints(Step):
+    """Gives a Node that K3s has registered again the labels and taints that it had before it was deleted.
+
+    Part of a rollback (facts/k3s#what-a-returning-node-loses).
+    """
+
+    kind: ClassVar[str] = "restore-labels-and-taints"
+    timeout: ClassVar[float] = 300.0
+    node: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.node}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("source", "Node", "", self.node)
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """The list of taints is written as a whole, so the step waits until the controllers have removed theirs."""
+        observed = context.get(ref)
+        starting = [taint["key"] for taint in value_at(observed.object, "spec.taints") or () if taint["key"] in STARTUP_TAINTS]
+        if starting and "spec.taints" in self.desired(observed, context):
+            raise Unreachable(f"{self.node} still has the taint {starting[0]}")
+        return observed
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        """A label that the Node has again keeps its new value."""
+        if context.machine is None or observed.object is None:
+            raise Blocked(f"K3s has no node {self.node}", hint="kubectl get nodes")
+        labels, taints = labels_of(observed.object), value_at(observed.object, "spec.taints") or []
+        present = {(taint["key"], taint["effect"]) for taint in taints}
+        lost = [taint for taint in context.machine.taints if (taint["key"], taint["effect"]) not in present]
+        return {
+            **{f"metadata.labels.{escape_key(key)}": value for key, value in context.machine.labels.items() if key not in labels},
+            **({"spec.taints": [*taints, *lost]} if lost else {}),
+        }
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """It restores what the Node had."""
+        return ()
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return DeleteNode("source", self.node).name in recorded_changes
+
+
+def leaves_talos(side: Side, node: str, recorded_changes: Mapping[str, Change]) -> bool:
+    """Whether a rollback has to take this machine out of the new cluster. It can have joined as soon as it had a configuration."""
+    return side == "target" and f"apply-config:{node}" in recorded_changes

@@ -1,0 +1,1 @@
+"""The VMs under the nodes."""

@@ -1,0 +1,137 @@
+"""Checks of the machines under the nodes, before they are converted."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from portkey_migrate.apps.nodes.k3s_servers import machine_of
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import KURED_LOCK, is_kured
+from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
+from portkey_migrate.core.text import shell_line
+
+_GIB = 2**30
+_MIB = 2**20
+
+
+@check(
+    scenario="other-vm", reads=("source", "proxmox"),
+    sources="facts/proxmox#identity-of-a-vm",
+)  # fmt: skip
+def vm_is_the_machine(context: Context) -> CheckResult:
+    """The VM in the plan is the machine on which the K3s node runs: both have the same hardware UUID."""
+    node = context.node
+    if node is None:
+        return unknown("the node is not known here", cluster="proxmox")
+    if node.new is not None or not node.vm:
+        return ok("the node has no VM yet", cluster="proxmox")
+    vm = context.ask("proxmox", "vm", vm=node.vm)
+    found = context.get(Ref("source", "Node", "", node.name)).object
+    uuid = str(value_at(found, "status.nodeInfo.systemUUID") or "").lower()
+    values = {"value": uuid or "unknown", "threshold": vm.get("uuid", "unknown"), "cluster": "proxmox"}
+    if not vm:
+        return block(f"Proxmox has no VM {node.vm}", "correct `vm:` in phases/migration.yaml, or give the token VM.Audit on /vms", **values)
+    if not uuid or not vm["uuid"]:
+        return unknown(f"the hardware UUID of {node.name if not uuid else f'VM {node.vm}'} is not known", **values)
+    if uuid != vm["uuid"].lower():
+        return block(f"VM {node.vm} is not the machine of {node.name}", "correct `vm:` in phases/migration.yaml", **values)
+    return ok(f"VM {node.vm} on {vm['host']} is {node.name}", **values)
+
+
+@check(
+    scenario="vm-id-taken", reads=("proxmox",),
+    sources="facts/proxmox#identity-of-a-vm",
+)  # fmt: skip
+def vm_id_is_free(context: Context) -> CheckResult:
+    """No other VM has the id of a VM that `migrate` is to create."""
+    node = context.node
+    if node is None:
+        return unknown("the node is not known here", cluster="proxmox")
+    if node.new is None or not node.vm:
+        return ok("no VM is created", cluster="proxmox")
+    other = context.ask("proxmox", "vms").get(str(node.vm))
+    values = {"value": other["name"] if other else "none", "threshold": "none", "cluster": "proxmox"}
+    if other:
+        return block(f"VM {node.vm} exists already: {other['name']} on {other['node']}", "choose another `vm:` in phases/migration.yaml", **values)
+    return ok(f"no VM has the id {node.vm}", **values)
+
+
+def _host(context: Context) -> str:
+    """The Proxmox host on which the machine is or will be; "" without Proxmox."""
+    return context.machine.host if context.machine is not None else ""
+
+
+@check(
+    scenario="vm-storage-full", reads=("proxmox",),
+    sources="facts/proxmox#room-for-a-machine",
+)  # fmt: skip
+def proxmox_has_room(context: Context) -> CheckResult:
+    """The storage has room for the new disk, and for a new VM the host has enough free memory."""
+    node, host = context.node, _host(context)
+    if node is None:
+        return unknown("the node is not known here", cluster="proxmox")
+    if not host:
+        return ok("the machine is not a VM of Proxmox", cluster="proxmox")
+    storage, needed = node.machine.storage, node.machine.disk * _GIB
+    space = context.ask("proxmox", "storage", host=host, storage=storage)
+    values: dict[str, Any] = {"value": f"{space.get('free', 0) // _GIB} GiB", "threshold": f"{node.machine.disk} GiB", "cluster": "proxmox"}
+    if not space:
+        return block(f"{host} has no storage {storage}", "set target: {machines: {storage: …}} in phases/migration.yaml", **values)
+    if space["free"] < needed:
+        return block(
+            f"{storage} on {host} has {values['value']} free, and the new disk needs {values['threshold']}", f"pvesm status # on {host}", **values
+        )
+    if node.new is not None:
+        free = context.ask("proxmox", "memory", host=host)["free"]
+        if free < node.new["memory"] * _MIB:
+            return block(f"{host} has {free // _MIB} MiB of memory free, and the VM needs {node.new['memory']} MiB", "free -m", **values)
+    return ok(f"{storage} on {host} has {values['value']} free", **values)
+
+
+@check(
+    scenario="iso-missing", reads=("proxmox",),
+    sources="facts/proxmox#settings-for-talos",
+)  # fmt: skip
+def talos_iso_exists(context: Context) -> CheckResult:
+    """The host of the VM has the Talos ISO that the plan names."""
+    node, host = context.node, _host(context)
+    if node is None:
+        return unknown("the node is not known here", cluster="proxmox")
+    if not host:
+        return ok("the machine is not a VM of Proxmox", cluster="proxmox")
+    iso = node.machine.iso
+    values = {"value": iso or "none", "threshold": "an ISO", "cluster": "proxmox"}
+    if not iso:
+        return block("the plan names no Talos ISO", "set target: {machines: {iso: …}} in phases/migration.yaml", **values)
+    if not context.ask("proxmox", "iso", host=host, volume=iso)["exists"]:
+        return block(f"{host} does not have {iso}", "download the nocloud ISO from factory.talos.dev to this storage", **values)
+    return ok(f"{host} has {iso}", **values)
+
+
+@check(
+    scenario="reboots-not-paused", reads=("source", "hosts"),
+    sources="facts/k3s#unattended-reboots",
+)  # fmt: skip
+def reboots_are_paused(context: Context) -> CheckResult:
+    """No machine of K3s reboots by itself: kured is locked, and no timer installs updates."""
+    active, fixes = [], []
+    for one in context.list("source", "DaemonSet"):
+        name, namespace = one["metadata"]["name"], one["metadata"]["namespace"]
+        if is_kured(one) and KURED_LOCK not in (value_at(one, "metadata.annotations") or {}):
+            active.append(f"kured ({namespace})")
+            lock = f'{KURED_LOCK}={{"nodeID":"manual"}}'
+            fixes.append(shell_line(["kubectl", "-n", namespace, "annotate", f"daemonset/{name}", lock]))
+    nodes = [one["metadata"]["name"] for one in context.list("source", "Node")]
+    for node in nodes:
+        machine = machine_of(context, node)
+        for timer in context.list("hosts", "Unit", machine):
+            if timer["active"]:
+                name = timer["metadata"]["name"]
+                active.append(f"{name} on {node}")
+                fixes.append(shell_line(context.ask("hosts", "command", machine=machine, line=f"systemctl disable --now {name}")["words"]))
+    values = {"value": len(active), "threshold": 0, "cluster": "source"}
+    if active:
+        return block(f"these can reboot a machine during the conversion: {', '.join(active)}", fixes, **values)
+    return ok(f"no machine reboots by itself ({len(nodes)} checked)", **values)

@@ -1,0 +1,1 @@
+"""The machines that get Talos, and the cluster that they form."""

@@ -1,0 +1,447 @@
+"""Checks of the machines that run Talos, of their etcd, and of what `migrate` needs to install them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict
+from typing import Any
+
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
+from portkey_migrate.core.errors import Blocked, Unreachable, Usage
+from portkey_migrate.core.model import Node, Ref, value_at
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.model.talos_settings import minor, plan_problems
+from portkey_migrate.core.text import listed, shell_line
+from portkey_migrate.machines.talos.discovery import (
+    CONTROL_PLANE,
+    address_of,
+    control_plane_addresses,
+    control_planes,
+    disks_to_erase,
+    first_control_plane,
+    hardware_of,
+    mac_of,
+    prefixed_address,
+    talosctl_line,
+    waits_for_bootstrap,
+)
+from portkey_migrate.machines.talos.nodes_talos_etcd_members import CONTROL_PLANE_LABEL, control_plane_nodes
+from portkey_migrate.machines.talos.nodes_talos_local_data import data_on
+from portkey_migrate.systems.talos.api import state_of
+from portkey_migrate.systems.talos.configuration import Setup
+
+_BOOT, _INSTALL = 900.0, 1800.0  # seconds to start from the ISO; to download the image, install it and restart
+_MACHINES = Ref("talos", "Machine", "", "")
+_ETCD_SIZE, _SHOWN = 3, 8
+_STARTED = ("booting", "running")  # a control plane is `booting` until it is a member of etcd (facts/talos#stages-of-a-machine)
+_KUBE_VIP_ADDRESS = ("address", "vip_address")  # of newer and of older versions (facts/k3s#the-address-of-the-api-server)
+
+
+def _machine(context: Context) -> tuple[str, str]:
+    """The name and the address of the subject's machine. For a task: those of the first control plane."""
+    if context.node is not None:
+        return context.node.name, address_of(context, context.node)
+    first = first_control_plane(context)
+    return first.name, first.namespace
+
+
+# ---- before anything is installed ----
+
+
+@check(
+    scenario="talosctl-of-another-version",
+    reads=("talos",),
+    sources="facts/talos#talosctl-has-the-version-of-the-machines",
+)
+def talosctl_has_the_machines_version(context: Context) -> CheckResult:
+    """`talosctl` has the minor version of Talos that the plan installs."""
+    wanted = context.plan.target.facts.get("talos", "") if context.plan is not None else ""
+    if not wanted:
+        return unknown("the plan does not say which version of Talos the machines get", "target: {talos: v1.12.11}", cluster="talos")
+    try:
+        found = context.ask("talos", "version")["version"]
+    except Usage as error:  # it is not installed, which is reported like a failed check
+        return block(error.what, error.why, value="", threshold=wanted, cluster="talos")
+    values = {"value": found, "threshold": wanted, "cluster": "talos"}
+    if minor(found) != minor(wanted):
+        why = f"talosctl is {found or 'of an unknown version'}, and the machines get Talos {wanted}"
+        return block(why, ["talosctl version --client", f"# install talosctl {wanted}"], **values)
+    return ok(f"talosctl is {found}", **values)
+
+
+@check(blocks=False, scenario="talos-secrets-not-copied", reads=("talos",), sources="facts/talos#secrets")
+def talos_secrets_are_backed_up(context: Context) -> CheckResult:
+    """The folder `backup` in your settings has a copy of the secrets of the new cluster. Without them, no machine can be added or repaired."""
+    secrets = context.ask("talos", "secrets")
+    values = {"value": 1 + secrets["copied"], "threshold": 2, "cluster": "talos"}
+    if not secrets["exists"]:
+        return warn("the new cluster has no secrets yet", "they are made before the first machine is installed", **{**values, "value": 0})
+    if secrets["copied"]:
+        return ok(f"{secrets['copy']} has the same content", **values)
+    copy = secrets["copy"] or "FOLDER/secrets.yaml"
+    fix = shell_line(["install", "-D", "-m", "600", secrets["file"], copy])
+    settings = [] if secrets["copy"] else ["# then add to your settings: talos: {backup: FOLDER}"]
+    return warn(f"{secrets['file']} is the only copy of the new cluster's secrets", [fix, *settings], **values)
+
+
+@check(scenario="talos-configuration-invalid", reads=("talos",), sources="facts/talos#machine-configuration")
+def talos_configuration_is_valid(context: Context) -> CheckResult:
+    """The versions and addresses of the plan fit together, and `talosctl validate` accepts the configuration of the node (for a task: of all)."""
+    if context.plan is None:
+        return unknown("the plan's nodes are not known here", cluster="talos")
+    if talosctl_has_the_machines_version(context).verdict == "block":
+        return skip("talosctl has another version", cluster="talos")
+    nodes = [context.node] if context.node is not None else [*context.plan.nodes.values()]
+    if problems := [*dict.fromkeys(problem for node in nodes for problem in plan_problems(context.plan, node))]:
+        return block("; ".join(problems), "correct it in phases/migration.yaml", value=len(problems), threshold=0, cluster="talos")
+    results = {node.name: context.ask("talos", "validate", setup=asdict(_setup(context, node))) for node in nodes}
+    invalid = {name: result["reason"] for name, result in results.items() if not result["valid"]}
+    values = {"value": len(invalid), "threshold": 0, "cluster": "talos"}
+    if invalid:
+        why = "; ".join(f"{name}: {reason}" for name, reason in invalid.items())
+        return block(f"Talos refuses the machine configuration of {why}", "correct the node or its patches in phases/migration.yaml", **values)
+    return ok(f"valid for {', '.join(results)}", **values)
+
+
+def _setup(context: Context, node: Node) -> Setup:
+    """The configuration as far as it is known before the machine has started. Its disk is an example, and so is what was not read yet."""
+    assert context.plan is not None  # noqa: S101 (the caller has checked it)
+    address = prefixed_address(context, node) or f"{address_of(context, node) or '192.0.2.1'}/24"
+    mac = mac_of(context, node) or "02:00:00:00:00:01"
+    return Setup.of(node, context.plan, address=address, mac=mac, disk="/dev/sda", hardware=hardware_of(context, node))
+
+
+# ---- one machine ----
+
+
+@check(scenario="machine-of-another-node", reads=("talos", "proxmox"), timeout=_BOOT, sources="facts/talos#the-right-machine")
+def machine_is_in_maintenance(context: Context) -> CheckResult:
+    """Talos waits for a configuration at the node's address, and the machine there has the node's MAC address."""
+    if context.node is None:
+        return unknown("only a node has a machine", cluster="talos")
+    name, address = _machine(context)
+    wanted = mac_of(context, context.node)
+    machine = context.ask("talos", "machine", address=address)
+    values = {"value": machine["stage"], "threshold": "maintenance", "address": address, "cluster": "talos"}
+    if machine["configured"]:
+        return block(f"{name} ({address}) has a configuration already", talosctl_line(context, address, "get", "machinestatus"), **values)
+    if machine["stage"] != "maintenance":
+        return not_yet(f"{name} ({address}) {state_of(machine)}", watch=_MACHINES, waits_for="the machine to start from the ISO", **values)
+    macs = context.ask("talos", "macs", address=address)["macs"]
+    values |= {"value": ", ".join(macs), "threshold": wanted}
+    if not wanted:
+        return unknown(f"the MAC address of {name} is not known", "add it to the node in phases/migration.yaml: mac: ADDRESS", **values)
+    if wanted not in macs:
+        owner = _owner(context, macs)
+        return block(f"the machine at {address} is {owner}, not {name}: it has the MAC address {', '.join(macs)} and not {wanted}",
+                     f"give {name} the address {address}, and the other machine its own", **values)  # fmt: skip
+    return ok(f"{name} waits for its configuration at {address}", **values)
+
+
+def _owner(context: Context, macs: Sequence[str]) -> str:
+    """The node with one of these MAC addresses."""
+    nodes = context.plan.nodes.values() if context.plan is not None else ()
+    return next((node.name for node in nodes if mac_of(context, node) in macs), "a machine that is not in the plan")
+
+
+@check(scenario="machine-with-two-disks", reads=("talos", "proxmox"), sources="facts/talos#the-right-disk")
+def install_disk_is_known(context: Context) -> CheckResult:
+    """Talos finds the disk that was chosen for it, and that disk is empty or was named in a question."""
+    if context.node is None:
+        return unknown("only a node has a machine", cluster="talos")
+    try:
+        disks, name = disks_to_erase(context, context.node)
+    except Blocked as error:
+        return block(error.what, error.why, cluster="talos")
+    sent = context.changes.get(f"apply-config:{context.node.name}")
+    recorded = value_at(sent.sent_only, "setup.disk") if sent is not None and not context.node.config else None
+    if recorded and recorded not in (disks[0].name, *disks[0].links):
+        why = f"the recorded configuration names {recorded}, and the disk for Talos is {disks[0]}"
+        return block(why, f"migrate rollback node {context.node.name}", cluster="talos")
+    return ok(f"Talos will be installed on {' or '.join(map(str, disks))}", value=name, cluster="talos")
+
+
+@check(scenario="talos-not-installed", reads=("talos",), timeout=_INSTALL, sources="facts/talos#stages-of-a-machine")
+def talos_runs_from_its_disk(context: Context) -> CheckResult:
+    """Talos is installed on the machine, and has started from its disk and not from the ISO."""
+    name, address = _machine(context)
+    if context.node is not None and waits_for_bootstrap(context, context.node):
+        return skip(f"{name} is a worker, which may not answer before the bootstrap; it is checked when it joins", cluster="talos")
+    machine = context.ask("talos", "machine", address=address)
+    values = {"value": machine["stage"], "threshold": " or ".join(_STARTED), "address": address, "cluster": "talos"}
+    if not machine["configured"] or machine["stage"] not in _STARTED:
+        return not_yet(f"{name} {state_of(machine)}", watch=_MACHINES, waits_for="Talos to be installed", **values)
+    disk = context.ask("talos", "system-disk", address=address)["disk"]
+    if not disk:
+        return not_yet(f"{name} still runs from the ISO", watch=_MACHINES, waits_for="Talos to start from its disk", **values)
+    return ok(f"{name} runs Talos from {disk}", disk=disk, **values)
+
+
+@check(scenario="target-node-not-ready", reads=("target", "talos"), timeout=_INSTALL, sources="facts/talos#joining")
+def node_has_joined(context: Context) -> CheckResult:
+    """The node is Ready in the new cluster under its planned name, and Talos has started. A control plane is ready, and votes in etcd."""
+    name, address = _machine(context)
+    is_control_plane = context.node is None or context.node.becomes == CONTROL_PLANE
+    if is_control_plane and (etcd := context.ask("talos", "etcd-service", address=address))["state"] == "Failed":
+        why = f"etcd on {name} has failed, and tries again only after a restart of the machine: {etcd['event']}"
+        return block(why, [talosctl_line(context, address, "reboot"), "migrate advance"], cluster="talos")
+    node = next((one for one in context.list("target", "Node") if one["metadata"]["name"] == name), None)
+    values: dict[str, Any] = {"value": "missing" if node is None else "Ready" if is_node_ready(node) else "NotReady", "threshold": "Ready"}
+    values["cluster"] = "target"
+    if node is None or not is_node_ready(node):
+        watch = Ref("target", "Node", "", "")
+        return not_yet(f"{name} is {'not in the cluster' if node is None else 'not Ready'}", watch=watch, waits_for="the node to be Ready", **values)
+    has_role = CONTROL_PLANE_LABEL in node["metadata"].get("labels", {})
+    if is_control_plane or has_role:
+        members = {one["name"]: one["learner"] for one in context.ask("talos", "members", address=address)["members"]}
+        if members.get(name, True):
+            state = "is still a learner of etcd" if name in members else "is no member of etcd"
+            return not_yet(f"{name} {state}", watch=_MACHINES, waits_for="etcd to make it a full member", **values)
+    machine = context.ask("talos", "machine", address=address)
+    # The Node of a control plane can be Ready before its API server runs, and before it has its role (facts/talos#joining).
+    if machine["stage"] != "running" or (is_control_plane and not (machine["ready"] and has_role)):
+        state = state_of(machine) if machine["stage"] != "running" else "is not ready in Talos" if has_role else f"lacks {CONTROL_PLANE_LABEL}"
+        return not_yet(f"{name} {state}", watch=_MACHINES, waits_for="Talos to start all its services", **values)
+    if address not in (reported := [*_internal_ips(node)]):
+        fix = "unless that is intended, set machine.kubelet.nodeIP.validSubnets in its configuration"
+        return warn(f"{name} has joined with the address {', '.join(reported)}, not {address}", fix, **values)
+    return ok(f"{name} has joined the new cluster", **values)
+
+
+# ---- the bootstrap ----
+
+
+@check(scenario="talos-bootstrapped-elsewhere", reads=("talos",), sources="facts/talos#bootstrap-once")
+def talos_is_not_bootstrapped(context: Context) -> CheckResult:
+    """No control plane of Talos has etcd data. A second bootstrap would create a second cluster."""
+    installed = control_planes(context)
+    with_data = [one.name for one in installed if context.get(one).object is not None]
+    values = {"value": len(with_data), "threshold": 0, "cluster": "talos"}
+    if with_data:
+        return block(f"etcd was bootstrapped already: {', '.join(with_data)} has data", "migrate history task/bootstrap-etcd", **values)
+    return ok(f"no etcd data on {', '.join(one.name for one in installed) or 'any machine'}", **values)
+
+
+@check(scenario="talos-member-down", reads=("talos",), timeout=600.0, sources="facts/talos#bootstrap-once")
+def talos_is_bootstrapped(context: Context) -> CheckResult:
+    """The etcd of Talos has a full member, so that other control planes can join it."""
+    if context.node is not None and not context.has_target:
+        return block("the new cluster does not exist yet", "migrate advance task bootstrap-etcd", cluster="talos")
+    first = first_control_plane(context)
+    members = context.ask("talos", "members", address=first.namespace)["members"]
+    full = [one["name"] for one in members if not one["learner"]]
+    values = {"value": len(full), "threshold": 1, "cluster": "talos"}
+    if not full:
+        return not_yet(f"etcd on {first.name} has no member yet", watch=_MACHINES, waits_for="etcd to start", **values)
+    return ok(f"members of etcd: {', '.join(full)}", **values)
+
+
+@check(scenario="target-api-down", reads=("target",), timeout=900.0, sources="facts/talos#an-address-of-its-own")
+def target_api_answers(context: Context) -> CheckResult:
+    """The API server of the new cluster answers at its virtual address."""
+    created = context.ask("pins", "created")
+    return ok(f"{created['server']} answers ({created['version']})", value=created["uid"], cluster="target")
+
+
+@check(scenario="target-has-another-node", reads=("target",), sources="facts/talos#bootstrap-once")
+def target_is_unused(context: Context) -> CheckResult:
+    """No app was moved to the new cluster, and only the control plane that was bootstrapped is in it, without volumes on its disk."""
+    if not context.has_target:
+        return ok("the target does not exist", cluster="target")
+    plan, first = context.plan, context.changes.get("bootstrap-etcd")
+    kept = {first.ref.name} if first is not None else set[str]()
+    apps = [name for name in (plan.apps if plan is not None else ()) if context.reached(f"app/{name}", "prepared")]
+    try:
+        nodes = {str(one["metadata"]["name"]) for one in context.list("target", "Node")}
+    except Unreachable:  # its last machine may be gone
+        nodes = {name for name in (plan.nodes if plan is not None else ()) if context.reached(f"node/{name}", "joined")}
+    others = sorted(nodes - kept) if kept else sorted(nodes)[1:]
+    values = {"value": len(apps) + len(others), "threshold": 0, "cluster": "target"}
+    if apps or others:
+        hint = f"migrate rollback app/{apps[0]} --to planned" if apps else f"migrate rollback node/{others[0]}"
+        return block(f"these are on the new cluster: {', '.join([*apps, *others])}", hint, **values)
+    with suppress(Unreachable):  # afterwards the rollback of its machine cannot ask the cluster for data
+        for name in sorted(nodes):
+            if found := data_on(context, name):
+                return block(f"{name} has data of the new cluster: {listed(found, _SHOWN)}", f"migrate rollback node/{name}", **values)
+    return ok("nothing else is on the new cluster", **values)
+
+
+# ---- the cluster ----
+
+
+@check(scenario="target-node-not-ready", reads=("target",), sources="facts/kubernetes#silent-nodes")
+def talos_nodes_are_ready(context: Context) -> CheckResult:
+    """Every node of the new cluster is Ready, and it has at least one."""
+    nodes = context.list("target", "Node")
+    down = sorted(one["metadata"]["name"] for one in nodes if not is_node_ready(one))
+    values = {"value": len(nodes) - len(down), "threshold": len(nodes) or 1, "cluster": "target"}
+    if down or not nodes:
+        fix = f"{context.ask('target', 'kubectl')['begins']} get nodes"
+        return block(f"not Ready: {', '.join(down)}" if nodes else "the new cluster has no node", fix, **values)
+    return ok(f"{len(nodes)} of {len(nodes)} nodes are Ready", **values)
+
+
+@check(scenario="control-planes-refuse-pods", reads=("target",), sources="facts/talos#machine-configuration")
+def control_planes_accept_pods(context: Context) -> CheckResult:
+    """Pods can run on the control planes of the new cluster. Otherwise all apps have to fit on its workers."""
+    if not context.has_target:
+        return ok("the new cluster does not exist yet", cluster="target")
+    nodes = control_plane_nodes(context)
+    refusing = sorted(one["metadata"]["name"] for one in nodes if any(taint["key"] == CONTROL_PLANE_LABEL for taint in one["spec"].get("taints", ())))
+    values: dict[str, Any] = {"value": len(nodes) - len(refusing), "threshold": len(nodes), "cluster": "target"}
+    if not refusing:
+        return ok(f"{text_plurals.count(len(nodes), 'control plane accepts', 'control planes accept')} Pods", **values)
+    own = context.plan is not None and all(name in context.plan.nodes and context.plan.nodes[name].config for name in refusing)
+    if own:
+        return warn(f"your own machine configuration keeps Pods away from {', '.join(refusing)}", **values)
+    allow = '{"cluster": {"allowSchedulingOnControlPlanes": true}}'
+    fixes = [talosctl_line(context, control_plane_addresses(context)[name], "patch", "machineconfig", "--patch", allow) for name in refusing]
+    return block(f"these control planes accept no Pods: {', '.join(refusing)}", fixes, **values)
+
+
+def _etcd(context: Context) -> tuple[dict[str, bool], list[str]]:
+    """The members of etcd (name → whether it is a learner), and those that answer."""
+    members: dict[str, bool] = {}
+    answering = []
+    for name, address in control_plane_addresses(context).items():
+        try:
+            found = context.ask("talos", "members", address=address)["members"]
+        except Unreachable:
+            continue
+        members |= {one["name"]: one["learner"] for one in found}
+        answering.append(name)
+    return members, answering
+
+
+def _list_members(context: Context, answering: Sequence[str]) -> str:
+    """The command that lists the members, on a control plane that answers if there is one."""
+    addresses = control_plane_addresses(context)
+    return talosctl_line(context, addresses.get(next(iter([*answering, *addresses]), ""), "ADDRESS"), "etcd", "members")
+
+
+def _internal_ips(node: Mapping[str, Any]) -> Iterator[str]:
+    return (str(one["address"]) for one in value_at(node, "status.addresses") or () if one["type"] == "InternalIP")
+
+
+@check(scenario="talos-member-down", reads=("target", "talos"), sources="facts/etcd#two-members")
+def talos_etcd_is_healthy(context: Context) -> CheckResult:
+    """Every control plane of Talos is a full member of its etcd and answers, so that another one can join."""
+    if not context.has_target:
+        return ok("the new cluster does not exist yet", cluster="talos")
+    members, answering = _etcd(context)
+    names = {*members, *control_plane_addresses(context)}
+    sick = sorted(name for name in names if members.get(name, True) or name not in answering)
+    values: dict[str, Any] = {"value": len(names) - len(sick), "threshold": len(names), "cluster": "talos"}
+    if sick or not names:
+        return block(
+            f"these control planes of Talos do not work in its etcd: {', '.join(sick) or 'all'}", _list_members(context, answering), **values
+        )
+    return ok(f"{len(names)} of {len(names)} members answer", **values)
+
+
+@check(scenario="talos-member-down", reads=("target", "talos"), sources="facts/etcd#two-members")
+def talos_etcd_has_3_of_3(context: Context) -> CheckResult:
+    """The etcd of Talos has three full members, and all of them answer. Then it survives the loss of one."""
+    members, answering = _etcd(context)
+    missing = sorted(name for name, learner in members.items() if learner or name not in answering)
+    values = {"value": len(members) - len(missing), "threshold": _ETCD_SIZE, "cluster": "talos"}
+    if len(members) != _ETCD_SIZE or missing:
+        why = f"; not working: {', '.join(missing)}" if missing else ""
+        return block(
+            f"the etcd of Talos has {text_plurals.count(len(members), 'member')}, not {_ETCD_SIZE}{why}", _list_members(context, answering), **values
+        )
+    return ok(f"{_ETCD_SIZE} of {_ETCD_SIZE} members answer: {', '.join(sorted(members))}", **values)
+
+
+@check(scenario="talos-member-left", reads=("target", "talos"), sources="facts/etcd#removing-a-member")
+def talos_keeps_quorum(context: Context) -> CheckResult:
+    """The etcd of Talos works without this node: more than half of the other members answer. The last one leaves only if no app is there."""
+    name, node = _machine(context)[0], context.node
+    if not context.has_target or (node is not None and (node.becomes != CONTROL_PLANE or f"apply-config:{name}" not in context.changes)):
+        return ok(f"{name} is not in the etcd of Talos", cluster="talos")
+    try:
+        members, answering = _etcd(context)
+    except Unreachable as error:
+        apps = [app for app in (context.plan.apps if context.plan is not None else ()) if context.reached(f"app/{app}", "quiesced")]
+        # No app can return to K3s before its last server has.
+        if apps and not (context.machine is not None and context.machine.is_last_server):
+            fix = f"if Talos will not answer again: migrate rollback app {apps[0]} --talos-is-off"
+            result = not_yet(f"{error.what}, and these apps are there: {', '.join(apps)}", waits_for="etcd to choose a leader")
+            return result.changed(fix=fix, values={RETRY_AFTER: 2.0, "cluster": "talos"})
+        return warn(f"{error.what}: nobody knows whether its etcd works without {name}", cluster="talos")
+    others = [one for one, learner in members.items() if one != name and not learner]
+    working = [one for one in others if one in answering]
+    needed = len(others) // 2 + 1
+    values: dict[str, Any] = {"value": len(working), "threshold": needed, "cluster": "talos"}
+    if not others:  # it is the last one, or none answers
+        return _ends_cluster(context, name).changed(values=values)
+    if len(working) < needed:
+        silent = ", ".join(sorted({*others} - {*working}))
+        return block(f"without {name}, the etcd of Talos loses its quorum: {silent} does not answer", _list_members(context, answering), **values)
+    return ok(f"{len(working)} of {len(others)} other members answer", **values)
+
+
+def _ends_cluster(context: Context, name: str) -> CheckResult:
+    """The last member of etcd may leave if no node and no app would lose its cluster."""
+    plan = context.plan
+    nodes = [node for node in (plan.nodes if plan is not None else ()) if node != name and context.reached(f"node/{node}", "joined")]
+    if nodes and plan is not None:
+        phase = plan.phase_of(f"node/{name}")  # also rolls back what creates the cluster
+        return block(
+            f"no other control plane of Talos answers, and these nodes would lose their cluster: {', '.join(nodes)}",
+            f"migrate rollback phase {phase}",
+        )
+    apps = [app for app in (plan.apps if plan is not None else ()) if context.reached(f"app/{app}", "prepared")]
+    if apps:
+        why = f"no other control plane of Talos answers, and these apps are there: {', '.join(apps)}"
+        return block(why, f"migrate rollback app {apps[0]} --to planned")
+    return warn(f"the etcd of Talos has no other member that answers: the new cluster ends with {name}")
+
+
+# ---- addresses ----
+
+
+@check(scenario="virtual-address-on-both-clusters", sources="facts/talos#an-address-of-its-own")
+def addresses_have_one_owner(context: Context) -> CheckResult:
+    """No IP address is used by both clusters: the virtual addresses of the plan, and the nodes and load balancers that the clusters report."""
+    owners: dict[str, dict[str, str]] = {}
+    for side in ("source", "target"):  # the virtual address of the target is planned before it exists
+        for address, what in _addresses(context, side):
+            owners.setdefault(address, {}).setdefault(side, what)
+    twice = {address: sides for address, sides in owners.items() if len(sides) > 1}
+    values = {"value": len(twice), "threshold": 0, "cluster": "both"}
+    if twice:
+        why = "; ".join(f"{address}: {sides['source']} on K3s and {sides['target']} on Talos" for address, sides in sorted(twice.items()))
+        return block(f"both clusters use {why}", "give one of them another address, or remove it there", **values)
+    return ok(f"no address is used by both clusters ({len(owners)} checked)", **values)
+
+
+def _addresses(context: Context, side: str) -> Iterator[tuple[str, str]]:
+    vip = getattr(context.plan, side).facts.get("vip") if context.plan is not None else None
+    if vip:
+        yield vip, "the API server"
+    if side not in context.sides:
+        return
+    if side == "source":
+        yield from _kube_vip(context)
+    for node in context.list(side, "Node"):
+        if is_node_ready(node):  # a machine that was converted can be listed in both clusters for some minutes
+            yield from ((address, f"node {node['metadata']['name']}") for address in _internal_ips(node))
+    for service in context.list(side, "Service"):
+        meta: Mapping[str, Any] = service["metadata"]
+        for one in value_at(service, "status.loadBalancer.ingress") or ():
+            if one.get("ip"):
+                yield one["ip"], f"Service {meta['namespace']}/{meta['name']}"
+
+
+def _kube_vip(context: Context) -> Iterator[tuple[str, str]]:
+    """The virtual address that kube-vip really announces on K3s, whatever the plan says."""
+    for one in context.list("source", "DaemonSet"):
+        for container in value_at(one, "spec.template.spec.containers") or ():
+            if "kube-vip" in container.get("image", ""):
+                values = {variable["name"]: variable.get("value", "") for variable in container.get("env") or ()}
+                yield from ((values[name], "kube-vip") for name in _KUBE_VIP_ADDRESS if values.get(name))

@@ -1,0 +1,139 @@
+"""Finds the Talos machines of the plan. After the bootstrap, the new cluster knows them; before it, only the plan and the journal do."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from portkey_migrate.apps.nodes import k3s_servers
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked, Unreachable, Usage
+from portkey_migrate.core.model import Node, NodeInventory, Ref
+from portkey_migrate.core.model.hardware import Disk, Hardware
+from portkey_migrate.core.text import shell_line
+from portkey_migrate.machines.talos.nodes_talos_etcd_members import control_plane_nodes
+from portkey_migrate.systems.k3s import hardware
+from portkey_migrate.systems.talos import install_disk, network
+
+CONTROL_PLANE = "controlplane"
+
+
+def survey(context: Context, node: Node, address: str) -> Hardware:
+    """Reads a machine of K3s, and chooses the disk for Talos. What prevents either is reported by the entry checks, and not raised."""
+    machine = f"{node.name}@{address}"
+    try:
+        try:
+            found = hardware.read(context, machine)
+        except Unreachable:  # a single lost reply
+            found = hardware.read(context, machine)
+    except (Unreachable, Usage, Blocked) as error:
+        return Hardware(unread=": ".join(filter(None, (error.what, error.why))))
+    if not node.vm and context.plan is not None:
+        with suppress(Blocked):
+            disks = install_disk.chosen(found, node, install_disk.own_install(node, context.plan.home))
+            return replace(found, erased=tuple(disk.name for disk in disks))
+    return found
+
+
+def _inventory(context: Context, node: Node) -> NodeInventory | None:
+    own = context.machine if context.node is not None and context.node.name == node.name else None
+    found = own or context.recorded(f"node/{node.name}")
+    return found if isinstance(found, NodeInventory) else None
+
+
+def address_of(context: Context, node: Node) -> str:
+    """The IP address of a node, which it keeps. "": it was not read from K3s yet."""
+    if node.new is not None:
+        return str(node.new["ip"])
+    found = _inventory(context, node)
+    return found.address if found is not None else ""
+
+
+def hardware_of(context: Context, node: Node) -> Hardware:
+    """What was read from a machine before it left K3s. It is empty for a new machine, and for a move that an earlier release began."""
+    found = _inventory(context, node)
+    return found.hardware if found is not None and found.hardware is not None else Hardware()
+
+
+def prefixed_address(context: Context, node: Node) -> str:
+    """The address of a node with its prefix, as this machine or another one in its network had it on K3s; "" if none was read."""
+    address, others = address_of(context, node), context.plan.nodes.values() if context.plan is not None else ()
+    prefixed = (network.with_prefix(hardware_of(context, other), address) for other in (node, *others))
+    return next(filter(None, prefixed), "") if address else ""
+
+
+def mac_of(context: Context, node: Node) -> str:
+    """The MAC address by which a machine is recognized: that of the card with its address. "": it is not known."""
+    card = network.main_card(hardware_of(context, node), address_of(context, node))
+    vm = context.ask("proxmox", "vm", vm=node.vm) if node.vm else {}
+    if card is not None and card.mac in vm.get("macs", [card.mac]):  # a VM whose card was replaced since has its address on its first one
+        return card.mac
+    return str(vm.get("mac") or node.mac).lower()
+
+
+def disks_to_erase(context: Context, node: Node) -> tuple[list[Disk], str]:
+    """The disks of a machine in maintenance that its installation may erase, and the name for its configuration.
+
+    Raises `Blocked` unless each one is empty, or is a disk that the operator was asked about.
+    """
+    now = [Disk(**disk) for disk in context.ask("talos", "disks", address=address_of(context, node))["disks"]]
+    own = install_disk.own_install(node, context.plan.home if context.plan is not None else "")
+    agreed = _agreed_disks(context, node, now)
+    disks = agreed if own is None and agreed else install_disk.named(now, node, own)
+    if other := next((disk for disk in disks if disk.content and disk not in agreed), None):
+        advice = f"in {node.config}, name the disk by its link in /dev/disk/by-id" if node.config else f"migrate rollback node {node.name}"
+        raise Blocked(f"Talos would erase {other} of {node.name}, which is not empty and was not named in a question", why=advice)
+    return disks, install_disk.name_in_configuration(disks[0], now)
+
+
+def _agreed_disks(context: Context, node: Node, now: Sequence[Disk]) -> list[Disk]:
+    if node.vm:
+        drives = (context.get(Ref("proxmox", "VMConfig", "", str(node.vm))).object or {}).get("drives", {}) if len(now) > 1 else {}
+        ours = {key: drive["serial"] for key, drive in drives.items() if (drive["serial"] or "").startswith("pm-")}
+        return [install_disk.new_disk_of_vm(ours, now, node)]
+    old = hardware_of(context, node)
+    if old.erased:
+        return [install_disk.found_again(disk, old.disks, now, node) for disk in old.erased_disks]
+    # An earlier release began this move. Without `install-disk`, it has asked whether Talos may replace K3s on the only disk.
+    return [*now] if len(now) == 1 and not node.install_disk else []
+
+
+def talosctl_line(context: Context, address: str, *words: str) -> str:
+    """A command for the operator, with the credentials of the new cluster and a configured machine to talk to."""
+    return shell_line(context.ask("talos", "command", address=address, words=words)["argv"])
+
+
+def control_planes(context: Context) -> list[Ref]:
+    """The etcd of each control plane on which Talos is installed, in the order of the plan."""
+    nodes = context.plan.nodes.values() if context.plan is not None else ()
+    return [
+        Ref("talos", "Etcd", address_of(context, node), node.name)
+        for node in nodes
+        if node.becomes == CONTROL_PLANE and context.reached(f"node/{node.name}", "installed")
+    ]
+
+
+def first_control_plane(context: Context) -> Ref:
+    """The control plane whose etcd was or will be bootstrapped. All others join it."""
+    installed = control_planes(context)
+    if not installed:
+        raise Blocked("Talos is not installed on any control plane yet", why="the plan installs one before this task", hint="migrate advance")
+    return next((one for one in installed if len(installed) > 1 and context.get(one).object is not None), installed[0])
+
+
+def waits_for_bootstrap(context: Context, node: Node) -> bool:
+    """Whether a machine may be unable to answer although Talos is installed (facts/talos#a-worker-before-the-bootstrap)."""
+    return node.becomes != CONTROL_PLANE and not context.has_target
+
+
+def control_plane_addresses(context: Context) -> dict[str, str]:
+    """Where Talos answers on each control plane of the cluster, by name. A Node can report another card (facts/talos#the-address-of-a-node)."""
+    planned = {etcd.name: etcd.namespace for etcd in control_planes(context)}
+    reported = {node["metadata"]["name"]: k3s_servers.address_of(node) for node in control_plane_nodes(context)}
+    return {name: planned.get(name) or address for name, address in reported.items()}
+
+
+def running_control_planes(context: Context) -> list[str]:
+    """The addresses of the cluster's control planes, also of those that the plan does not name."""
+    return sorted(filter(None, control_plane_addresses(context).values()))

@@ -1,0 +1,213 @@
+"""Checks that Talos can be installed on a machine: its disk, its network, the time and the secrets. Most run before the machine leaves K3s.
+
+For a task, they check every machine of the plan that is still a node of K3s.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+
+from portkey_migrate.apps.nodes import k3s_servers
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Node, Plan, value_at
+from portkey_migrate.core.model.hardware import Hardware
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn, worst_of
+from portkey_migrate.core.model.talos_settings import address_problems
+from portkey_migrate.core.text import shell_line
+from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, survey
+from portkey_migrate.systems.k3s.hardware import TUNNELS
+from portkey_migrate.systems.talos import install_disk, network
+from portkey_migrate.systems.talos.documents import documents_in, documents_of, sets_time
+
+_CASES = "test_talos_installation.py"
+_NAME_A_TIME_SERVER = (
+    "# add to a file of the node's `patches`:",
+    "apiVersion: v1alpha1",
+    "kind: TimeSyncConfig",
+    "ntp: {servers: [ADDRESS]}",
+)
+
+
+def each_machine(context: Context, judge: Callable[[Plan, Node, str, Hardware], Iterator[CheckResult]]) -> CheckResult:
+    """The worst of the results that `judge` yields for the plan, a node, its address and its hardware."""
+    if context.plan is None:
+        return unknown("the plan's nodes are not known here")
+    results: list[CheckResult] = []
+    for node, address, hardware in _machines(context, context.plan):
+        if hardware.unread:
+            results.append(unknown(hardware.unread, "migrate doctor"))
+        else:
+            results += judge(context.plan, node, address, hardware)
+    return worst_of(results, skip("no machine of K3s was read"))
+
+
+def _machines(context: Context, plan: Plan) -> Iterator[tuple[Node, str, Hardware]]:
+    if context.node is None:
+        yield from k3s_machines(context, plan)
+    elif context.machine is not None and context.machine.hardware is not None:
+        yield context.node, context.machine.address, context.machine.hardware
+
+
+def k3s_machines(context: Context, plan: Plan) -> Iterator[tuple[Node, str, Hardware]]:
+    for found in context.list("source", "Node"):
+        node, address = plan.nodes.get(found["metadata"]["name"]), k3s_servers.address_of(found)
+        if node is not None and node.new is None:
+            yield node, address, context.remembered(f"hardware of {node.name}", partial(survey, context, node, address))
+
+
+def addresses_of_k3s(context: Context, plan: Plan) -> set[str]:
+    """The names and addresses of the machines that are converted, and the addresses of Services."""
+    nodes = [k3s_servers.address_of(found) for found in context.list("source", "Node") if found["metadata"]["name"] in plan.nodes]
+    ingresses = (ingress for service in context.list("source", "Service") for ingress in value_at(service, "status.loadBalancer.ingress") or ())
+    return {*plan.nodes, *nodes, *(ingress.get("ip") for ingress in ingresses)}
+
+
+@check(
+    real_case=f"{_CASES}::test_disk_with_content_is_never_proposed",
+    reads=("hosts",),
+    sources="facts/talos#the-right-disk",
+)
+def disk_for_talos_is_certain(context: Context) -> CheckResult:
+    """The disk that Talos will erase is known, and can be told from the other disks of the machine."""
+
+    def judge(plan: Plan, node: Node, _address: str, hardware: Hardware) -> Iterator[CheckResult]:
+        if node.vm:
+            yield ok(f"{node.name} gets a new disk")
+            return
+        try:
+            disks = install_disk.chosen(hardware, node, install_disk.own_install(node, plan.home))
+        except Blocked as error:
+            yield block(error.what, error.why)
+        else:
+            yield ok(f"Talos will erase {' or '.join(map(str, disks))} of {node.name}")
+
+    return each_machine(context, judge)
+
+
+@check(
+    real_case=f"{_CASES}::test_network_that_talos_would_not_get_is_refused",
+    reads=("hosts", "source"),
+    sources="facts/talos#the-network-of-a-machine, facts/k3s#time-servers",
+)
+def network_fits_talos(context: Context) -> CheckResult:
+    """Talos can get the network and the time servers that the machine has, and the addresses of the plan fit it."""
+
+    def judge(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
+        yield from _time_servers(context, plan, node, hardware)
+        if node.config:
+            yield skip(f"your own machine configuration has the network of {node.name}")
+            return
+        yield from _links(plan, node, address, hardware)
+        for problem in address_problems(plan, node, network.with_prefix(hardware, address) or address):
+            yield block(problem, "correct it in phases/migration.yaml")
+        yield from _name_server(context, plan, node, address)
+
+    return each_machine(context, judge)
+
+
+def _links(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
+    card, is_patched = network.main_card(hardware, address), network.is_patched(node, plan)
+    patch = f"configure it in a patch of {node.name} in phases/migration.yaml, or remove its addresses from the machine"
+    if hardware.link_with(address) is None:
+        yield block(f"no link of {node.name} has its address {address}", "ip address show")
+    for link in network.not_reproduced(hardware, address):
+        lost = f"Talos does not get the {link.kind} {link.name} of {node.name} ({', '.join(link.addresses)})"
+        if link == hardware.link_with(address):
+            yield block(lost, f"give {node.name} a machine configuration of your own in phases/migration.yaml: config: FILE")
+        elif is_patched:
+            yield warn(f"{lost}, unless your patches have it")
+        else:
+            yield (warn if link.kind in TUNNELS else block)(lost, patch)
+    if card is None:
+        return
+    cards = network.cards(hardware, address, plan)
+    if is_patched and len(cards) > 1:
+        yield warn(f"your patches configure links, so the other cards of {node.name} get only what they say")
+    if not node.vm and node.mac and node.mac != card.mac:
+        yield block(
+            f"the card of {node.name} with the address {address} is {card.mac}, not {node.mac}", f"set in phases/migration.yaml: mac: {card.mac}"
+        )
+    if not node.machine.gateway and not any(route.destination == "default" for link in hardware.links for route in link.routes):
+        yield block(f"{node.name} has no default route, and the plan has no gateway", "add to phases/migration.yaml: machines: {gateway: ADDRESS}")
+    if not node.vm and not card.leased:
+        yield warn(f"{node.name} has a fixed address, and the Talos ISO asks DHCP for one", f"reserve {address} for {card.mac} in your DHCP server")
+    yield ok(f"{node.name} keeps {', '.join([network.with_prefix(hardware, address), *(own for other in cards for own in other['addresses'])])}")
+
+
+def _time_servers(context: Context, plan: Plan, node: Node, hardware: Hardware) -> Iterator[CheckResult]:
+    servers = ", ".join(hardware.time_servers)
+    if sets_time(documents_of(node, plan)):
+        return
+    if node.config:
+        yield from [warn(f"{node.config} lacks the time servers of {node.name}: {servers}", "add a TimeSyncConfig to it")] if servers else ()
+    elif servers and addresses_of_k3s(context, plan).issuperset(hardware.time_servers):
+        yield block(f"{node.name} gets the time only from {servers}, which ends with K3s", _NAME_A_TIME_SERVER)
+    elif not servers or not hardware.is_synchronized:
+        asked = ", ".join([*hardware.time_servers, "time.cloudflare.com"])
+        yield warn(f"no time server is known to answer {node.name}, and Talos needs one. It will ask {asked}", _NAME_A_TIME_SERVER)
+    else:
+        yield ok(f"{node.name} keeps the time servers {servers}")
+
+
+def _name_server(context: Context, plan: Plan, node: Node, address: str) -> Iterator[CheckResult]:
+    """Talos needs it to download its images."""
+    server = node.machine.nameserver
+    if server and server in addresses_of_k3s(context, plan):
+        is_stopped = plan.all_at_once is not None or server == address or (context.machine is not None and context.machine.is_last_server)
+        yield (block if is_stopped else warn)(
+            f"the name server {server} is on K3s, and Talos cannot download its images while that is stopped",
+            "set another one in phases/migration.yaml: machines: {nameserver: ADDRESS}",
+        )
+
+
+@check(
+    real_case="test_talos_configuration.py::test_own_configuration_needs_its_secrets",
+    reads=("talos",),
+    sources="facts/talos#secrets",
+)
+def talos_secrets_fit(context: Context) -> CheckResult:
+    """The secrets that `migrate` has are those of your own machine configurations, and of a Talos cluster that exists already."""
+    if context.plan is None:
+        return unknown("the plan's nodes are not known here", cluster="talos")
+    secrets = context.ask("talos", "secrets")
+    own = {node.config: Path(context.plan.home) / node.config for node in context.plan.nodes.values() if node.config}
+    authorities = {
+        name: value_at(document, "machine.ca.crt") for name, file in own.items() for document in documents_in(file) if "machine" in document
+    }
+    planes = [str(own[node.config]) for node in context.plan.nodes.values() if node.config and node.becomes == "controlplane"]
+    fix = [
+        shell_line(["install", "-D", "-m", "600", "YOUR/secrets.yaml", secrets["file"]]),
+        "# without that file, make it from the configuration of a control plane:",
+        shell_line(["talosctl", "gen", "secrets", "--from-controlplane-config", next(iter(planes), "controlplane.yaml")]),
+    ]
+    if not secrets["exists"]:
+        if own or context.has_target:
+            owner = f"your own machine configuration {next(iter(own))}" if own else "the Talos cluster that exists already"
+            return block(f"`migrate` lacks the secrets of {owner}, and could not reach a machine after its installation", fix, cluster="talos")
+        return ok("the secrets are made before the first machine is installed", cluster="talos")
+    if other := [name for name, authority in authorities.items() if authority != secrets["authority"]]:
+        return block(f"{', '.join(other)} was made from other secrets than {secrets['file']}", fix, cluster="talos")
+    for name, address in control_plane_addresses(context).items() if context.has_target else ():
+        if context.ask("talos", "machine", address=address).get("foreign"):
+            return block(f"{name} of the Talos cluster has other secrets than {secrets['file']}", fix, cluster="talos")
+    return ok(f"nothing contradicts {secrets['file']}", cluster="talos")
+
+
+@check(real_case="../talos/test_time.py::test_machine_without_the_time", reads=("talos",), timeout=120.0, sources="facts/talos#the-time")
+def talos_gets_the_time(context: Context) -> CheckResult:
+    """The machine in maintenance has the time, or its configuration has other time servers: yours, or those that answered the old system."""
+    node, plan = context.node, context.plan
+    if node is None or plan is None:
+        return unknown("only a node has a machine", cluster="talos")
+    time, old = context.ask("talos", "time", address=address_of(context, node)), hardware_of(context, node)
+    if time["synced"]:
+        return ok(f"{node.name} has the time", cluster="talos")
+    silent = f"{node.name} gets no time from {', '.join(time['servers'])}"
+    if sets_time(documents_of(node, plan)) or (old.is_synchronized and not node.config and {*old.time_servers} - {*time["servers"]}):
+        return warn(f"{silent}; its configuration has other settings", cluster="talos")
+    waiting = not_yet(f"{silent} (UDP port 123), and Talos would not start Kubernetes", waits_for="the time")
+    return waiting.changed(fix="\n".join(_NAME_A_TIME_SERVER), values={RETRY_AFTER: 5.0, "cluster": "talos"})

@@ -1,0 +1,288 @@
+"""The machines of the new cluster, its secrets, the bootstrap of etcd, and the pin of the cluster.
+
+Nothing here can be undone by an opposite call: a machine leaves Talos when its disk is removed, and the secrets stay as long as a machine has them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict, dataclass, replace
+from typing import ClassVar
+
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.model import Change, Fields, Node, Observation, Ref
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok
+from portkey_migrate.core.steps import Step
+from portkey_migrate.machines.talos.discovery import (
+    CONTROL_PLANE,
+    address_of,
+    control_planes,
+    disks_to_erase,
+    first_control_plane,
+    hardware_of,
+    mac_of,
+    prefixed_address,
+    running_control_planes,
+    waits_for_bootstrap,
+)
+from portkey_migrate.machines.talos.nodes_talos_etcd_members import member_at
+from portkey_migrate.systems.talos.api import state_of
+from portkey_migrate.systems.talos.configuration import Setup
+
+_EXISTS = {"exists": True}
+
+
+def planned_node(context: Context, name: str) -> Node:
+    own = context.node is not None and context.node.name == name
+    node = context.node if own else context.plan.nodes.get(name) if context.plan is not None else None
+    if node is None:
+        raise Blocked(f"the plan has no node {name}", hint="migrate lint")
+    return node
+
+
+class TalosStep(Step):
+    """A step whose result stays in a rollback."""
+
+    stays: ClassVar[bool] = True
+    verbs: ClassVar[tuple[str, ...]] = ("create",)
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        """None that needs a permission in Kubernetes or Proxmox."""
+        return ()
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return _EXISTS
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()
+
+
+@dataclass(frozen=True)
+class MakeSecrets(TalosStep):
+    """Creates the certificate authorities and tokens of the new cluster. Existing ones are used."""
+
+    kind: ClassVar[str] = "talos-secrets"
+
+    @property
+    def name(self) -> str:
+        return "make-talos-secrets"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("talos", "Secrets", "", context.plan.name if context.plan is not None else "")
+
+
+@dataclass(frozen=True)
+class ApplyConfig(TalosStep):
+    """Sends a machine in maintenance its configuration. It then installs Talos on its disk and restarts."""
+
+    kind: ClassVar[str] = "talos-config"
+    verbs: ClassVar[tuple[str, ...]] = ("patch",)
+    timeout: ClassVar[float] = 1800.0  # the machine downloads the installer image, and does not answer until it has restarted
+    node: str = ""
+
+    @property
+    def name(self) -> str:
+        return f"apply-config:{self.node}"
+
+    @property
+    def required_checks(self) -> tuple[str, ...]:
+        return ("machine-is-in-maintenance", "installer-fits-the-machine", "install-disk-is-known", "talos-secrets-fit", "talos-gets-the-time")
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("talos", "Machine", address_of(context, planned_node(context, self.node)), self.node)
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        if attempted and self._has_fallen_silent(ref.namespace, context):
+            return Observation({"configured": True, "stage": "absent"}, "absent", ref.namespace)
+        return context.get(ref)
+
+    def _has_fallen_silent(self, address: str, context: Context) -> bool:
+        """Whether a worker has left maintenance and cannot answer yet. It is asked twice, because one reply can be lost."""
+        if not waits_for_bootstrap(context, planned_node(context, self.node)):
+            return False
+        answers = (context.ask("talos", "machine", address=address) for _ in range(2))
+        return all(machine["stage"] == "absent" and not machine.get("foreign") for machine in answers)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return {"configured": True}
+
+    def sent_only(self, context: Context) -> Fields:
+        """What the configuration is made from. It contains no secret."""
+        node = planned_node(context, self.node)
+        address = address_of(context, node)
+        if (context.get(self.ref(context)).object or {}).get("configured"):
+            return {}
+        prefixed = prefixed_address(context, node) or context.ask("talos", "network", address=address)["address"]
+        if context.plan is None or not prefixed:
+            raise Blocked(f"{self.node} does not report the address {address}", hint=f"talosctl get addresses --insecure --nodes {address}")
+        try:
+            _, disk = disks_to_erase(context, node)
+        except Blocked:  # the required checks say why, and Talos accepts no configuration without a disk
+            disk = ""
+        setup = Setup.of(node, context.plan, address=prefixed, mac=mac_of(context, node), disk=disk, hardware=hardware_of(context, node))
+        asked = context.ask("talos", "time", address=address)["servers"]  # the fixed address ends DHCP, which may have named them
+        return {"setup": asdict(replace(setup, time_servers=(*setup.time_servers, *asked)))}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        machine = context.ask("talos", "machine", address=change.ref.namespace)
+        if machine["configured"]:
+            return ok(f"{self.node} has its configuration", stage=machine["stage"])
+        if self._has_fallen_silent(change.ref.namespace, context):
+            return ok(f"{self.node} has left maintenance, and answers after the bootstrap", stage="absent")
+        return not_yet(f"{self.node} {state_of(machine)}", watch=Ref("talos", "Machine", "", ""), waits_for="Talos to be installed")
+
+
+@dataclass(frozen=True)
+class ReplaceK3s(ApplyConfig):
+    """The same for a disk that K3s or its system needs. Talos overwrites it."""
+
+    kind: ClassVar[str] = "talos-config-over-k3s"
+    one_way: ClassVar[bool] = True
+
+    @property
+    def effect(self) -> str:
+        return "destroys-k3s"
+
+
+@dataclass(frozen=True)
+class Bootstrap(TalosStep):
+    """Creates the etcd cluster of Talos on the first control plane. All others join it."""
+
+    kind: ClassVar[str] = "talos-bootstrap"
+    timeout: ClassVar[float] = 600.0  # a machine that has just started refuses it for some seconds, and then downloads the image of etcd
+
+    @property
+    def name(self) -> str:
+        return "bootstrap-etcd"
+
+    @property
+    def required_checks(self) -> tuple[str, ...]:
+        return ("talos-is-not-bootstrapped",)
+
+    def ref(self, context: Context) -> Ref:
+        return first_control_plane(context)
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """Until etcd has data, only the stage shows a bootstrap. A second one would stop the starting etcd (facts/talos#bootstrap-once)."""
+        is_accepted = attempted and context.ask("talos", "machine", address=ref.namespace)["stage"] == "running"
+        return Observation(_EXISTS, ref.namespace, ref.namespace) if is_accepted else context.get(ref)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if (result := super().verify(change, context)).passes:
+            return result
+        service = context.ask("talos", "etcd-service", address=change.ref.namespace)
+        return result.changed(message=f"etcd on {change.ref.name} has no data yet ({service['state']}: {service['event']})")
+
+
+@dataclass(frozen=True)
+class FetchKubeconfig(TalosStep):
+    """Writes the kubeconfig of the new cluster to a file of its own. `~/.kube/config` is not changed."""
+
+    kind: ClassVar[str] = "talos-kubeconfig"
+    stays: ClassVar[bool] = False
+
+    @property
+    def name(self) -> str:
+        return "fetch-kubeconfig"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("talos", "Kubeconfig", "", context.plan.name if context.plan is not None else "")
+
+    def sent_only(self, context: Context) -> Fields:
+        return {"address": first_control_plane(context).namespace}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return (change.inverse,)
+
+
+@dataclass(frozen=True)
+class PinTarget(TalosStep):
+    """Pins the cluster that `migrate` has just created. The operator is not asked, because there is no other one to confuse it with."""
+
+    kind: ClassVar[str] = "pin-target"
+    stays: ClassVar[bool] = False
+
+    @property
+    def name(self) -> str:
+        return "pin-target"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("pins", "Cluster", "", "target")
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        created = context.ask("pins", "created")
+        return {"uid": created["uid"], "ca": created["ca"]}
+
+    def sent_only(self, context: Context) -> Fields:
+        return {key: value for key, value in context.ask("pins", "created").items() if key not in ("uid", "ca")}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return (change.inverse,)
+
+
+@dataclass(frozen=True)
+class LeaveEtcd(TalosStep):
+    """Makes a control plane leave the etcd cluster of Talos, before it is switched off for good. The last member stays: the cluster ends with it."""
+
+    kind: ClassVar[str] = "talos-leave-etcd"
+    verbs: ClassVar[tuple[str, ...]] = ("delete",)
+    timeout: ClassVar[float] = 600.0
+    node: str = ""
+
+    @property
+    def name(self) -> str:
+        return f"leave-etcd:{self.node}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("talos", "Etcd", address_of(context, planned_node(context, self.node)), self.node)
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """Another control plane knows whether a machine that does not answer is a member, and removes it."""
+        if planned_node(context, self.node).becomes != CONTROL_PLANE:
+            return Observation(None)
+        try:
+            seen = context.get(ref)
+            members = context.ask("talos", "members", address=ref.namespace)["members"] if seen.object is not None else []
+        except Unreachable:
+            seen, members = Observation(None), []
+        if any(member["name"] == self.node for member in members):
+            return replace(seen, object={**_EXISTS, "last": len(members) == 1})
+        member = self._listed_by_others(ref.namespace, context)
+        return Observation({**_EXISTS, **member}, ref.namespace, ref.namespace) if member is not None else Observation(None)
+
+    def _listed_by_others(self, address: str, context: Context) -> dict[str, str] | None:
+        """The journal's control planes come first, because the API server can be away for a minute (facts/talos#removing-a-member)."""
+        with suppress(Unreachable):
+            if others := [etcd.namespace for etcd in control_planes(context) if etcd.name != self.node]:
+                return member_at(context, self.node, address, others)
+        return member_at(context, self.node, address, running_control_planes(context))
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return _EXISTS if (observed.object or {}).get("last") else None
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.compare(self.observe(change.ref, context, attempted=True)) == "after":
+            return ok()
+        return not_yet(f"{self.node} is still a member of etcd", watch=Ref("talos", "Machine", "", ""), waits_for="etcd to remove it")
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return f"apply-config:{self.node}" in recorded_changes
+
+
+@dataclass(frozen=True)
+class TalosEtcdSnapshot(TalosStep):
+    """Saves a snapshot of Talos' etcd in the plan's folder for them. It contains all Secrets of the cluster."""
+
+    kind: ClassVar[str] = "talos-etcd-snapshot"
+    timeout: ClassVar[float] = 900.0
+
+    @property
+    def name(self) -> str:
+        return "talos-etcd-snapshot"
+
+    def ref(self, context: Context) -> Ref:
+        if context.plan is None or not context.plan.etcd_snapshots:
+            raise Blocked("the plan names no folder for snapshots of etcd", why="etcd-snapshots: ~/etcd-snapshots", hint="migrate lint")
+        return Ref("talos", "EtcdSnapshot", first_control_plane(context).namespace, f"talos-{context.key}.db")

@@ -1,0 +1,1 @@
+"""What only the moves that earlier releases have begun need."""

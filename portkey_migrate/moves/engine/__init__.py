@@ -1,0 +1,1 @@
+"""Runs transitions: `transitions.py` chooses them, and `transition_runner.py` records and sends their changes."""

@@ -1,0 +1,97 @@
+"""Runs checks outside of a recipe: the entry checks on the arrow of a transition, and those of `preflight` and `guard`."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Mapping, Sequence
+from datetime import datetime
+from typing import TYPE_CHECKING, Any
+
+from portkey_migrate.core import checks
+from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.items import Check, Item
+from portkey_migrate.core.model.results import CheckResult, block
+from portkey_migrate.core.steps import Step
+from portkey_migrate.journal.rows import CheckRecord
+from portkey_migrate.moves.engine.waiting import RETRY_INTERVAL, check_until
+
+if TYPE_CHECKING:
+    from portkey_migrate.core.cluster.context import Context
+    from portkey_migrate.journal.rows import Subject
+    from portkey_migrate.moves.engine.engine_events import EventHandler
+    from portkey_migrate.moves.engine.subjects import Subjects
+
+
+MAX_WAIT = 60.0  # seconds; a check that waits for a machine to start can take longer, but only during a move
+
+
+def failure_of(subject: str, records: Sequence[CheckRecord]) -> Blocked | None:
+    """The error that begins with the first check that has failed. Its fix names the others, each with its own fix. None: all have passed."""
+    failed = [record for record in records if not record.result.passes]
+    if not failed:
+        return None
+    first, names = failed[0], [record.check for record in failed]
+    what, hint = f"{first.check}: {first.result.message}", f"migrate preflight {subject}"
+    lines = [first.result.fix]
+    for record in failed[1:]:
+        lines += [*fix_comment(f"also failed: {record.check}: {record.result.message}"), record.result.fix]
+    result = first.result.changed(fix="\n".join(filter(None, lines)))
+    return Blocked(what, why=result.fix, hint=hint, check=first.check, result=result, checks=names)
+
+
+def fix_comment(text: str) -> list[str]:
+    """A comment above lines to copy. The screen does not wrap such lines, so it is wrapped here."""
+    return textwrap.wrap(text, 64, initial_indent="# ", subsequent_indent="# ", break_long_words=False, break_on_hyphens=False)
+
+
+def run_checks(context: Context, subject: str, definitions: Sequence[checks.CheckDefinition], say: EventHandler) -> list[CheckRecord]:
+    """Runs each check once. They share the results of LIST calls, so the number of calls does not grow with the number of checks."""
+    now = context.now()  # one time for all, since they see the same state
+    return [run_check(context, subject, check, now, say) for check in definitions]
+
+
+def run_check(context: Context, subject: str, check: checks.CheckDefinition, now: datetime, say: EventHandler) -> CheckRecord:
+    """Runs one check and reports its result."""
+    result = _result_of(context, check)
+    if not check.blocks and result.verdict in ("block", "unknown"):
+        result = result.changed(verdict="warn")
+    uid = context.identity.get(check.reads[0] if check.reads else "", ("", ""))[0]
+    say({"event": "check", "subject": subject, "name": check.id, "verdict": result.verdict, "why": result.message, "took": 0.0, "guard": True})
+    return CheckRecord(subject, check.id, result, now, None, uid, recorded_data(check))
+
+
+def _result_of(context: Context, check: checks.CheckDefinition) -> CheckResult:
+    """One lost reply does not end the command. If the system does not answer twice, raises `Unreachable`."""
+    try:
+        try:
+            result = check.run(context)
+        except Unreachable:
+            context.clock.sleep(RETRY_INTERVAL)
+            result = check.run(context.refresh())
+    except Blocked as error:
+        return block(error.what, error.why)
+    if result.verdict == "not-yet":
+        result = check_until(context, check.id, min(check.timeout, MAX_WAIT))
+    return result.changed(verdict="block") if result.verdict == "not-yet" else result
+
+
+def recorded_data(check: checks.CheckDefinition) -> Mapping[str, Any]:
+    """What the journal records about the check itself."""
+    about_data = bool(check.data) and check.data != checks.NO_DATA
+    return {"blocks": check.blocks, "says": check.summary, "effect": check.confirms, "about_data": about_data}
+
+
+def remaining_checks(subjects: Subjects, subject: Subject) -> list[str]:
+    """The checks that the rest of the recipe will run, in their order. They depend on changes that were not made yet."""
+    method, life = subjects.method(subject), subjects.lifecycle(subject)
+    recipe = method.forward(subjects.entry(subject), subjects.context(subject).subject_inventory)
+    out: dict[str, None] = {}
+    for state, to_do in recipe.items():
+        for item in to_do if not life.reached(subject.state, state) else ():
+            out.update(dict.fromkeys(checks_of(item)))
+    return list(out)
+
+
+def checks_of(item: Item) -> Sequence[str]:
+    """The checks that an item of a recipe runs itself."""
+    return [item.check] if isinstance(item, Check) else item.required_checks if isinstance(item, Step) else ()

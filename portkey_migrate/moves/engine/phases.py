@@ -1,0 +1,329 @@
+"""Moves phases: `advance` without a subject continues the open phase until an item stops at a gate; `rollback phase` undoes a phase.
+
+Items are moved in the plan's order, those of an inner list in parallel. The command also stops at an item that is refused.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING
+
+from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, Interrupted, MigrateError, Refused
+from portkey_migrate.core.model import Need, Task
+from portkey_migrate.core.model.results import block
+from portkey_migrate.core.model.tasks import OwnCommand
+from portkey_migrate.core.text import listed
+from portkey_migrate.moves import kinds_init
+from portkey_migrate.moves.engine import questions
+from portkey_migrate.moves.engine.entry_checks import fix_comment
+from portkey_migrate.moves.engine.transitions import Outcome, Transitions
+from portkey_migrate.moves.engine.unfinished import unfinished
+from portkey_migrate.moves.rollback.engine_ended_target import target_has_ended
+from portkey_migrate.moves.rollback.question import lost_writes_warning, question_about_all
+from portkey_migrate.moves.rollback.rows import states_to_roll_back_to
+from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips
+from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF
+from portkey_migrate.moves.rollback.without_talos import COMPLETES
+from portkey_migrate.moves.state_machines.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
+from portkey_migrate.moves.triggers.phase import AdvancePhase, RollBackPhase
+
+if TYPE_CHECKING:
+    from portkey_migrate.core.model import Phase, PhaseItem
+    from portkey_migrate.journal.rows import Subject
+
+
+_SHOWN = 12  # items of a phase in one line
+_THE_END = "Next, to end the migration: migrate finish"
+
+
+@dataclass
+class Phases:
+    """All phases of the plan."""
+
+    transitions: Transitions
+
+    def __post_init__(self) -> None:
+        self.subjects, self.journal, self.plan = self.transitions.subjects, self.transitions.subjects.journal, self.transitions.subjects.plan
+
+    def advance(self, only: str | None = None) -> Outcome:
+        """Completes unfinished moves. If there are none, continues the open phase, or starts the next one, until an item stops at a gate.
+
+        `only`: the phase that the operator has named. Another one is not advanced in its place.
+        """
+        completed = self._complete_unfinished_moves()
+        if completed is not None:
+            return completed
+        waiting: list[str] = []
+        for phase in self.plan.phases:
+            id_ = phase.id
+            state = self._state(id_)
+            if state == CLOSED:
+                if id_ == only:
+                    return Outcome(id_, state, lines=(f"{id_} is {state}: nothing to do",))
+                continue
+            if state != OPEN and not (advance := self._advance_to(phase, CLOSED if state == SOAKING else OPEN)).is_allowed():
+                left = [item.subject for row in phase.items for item in row if not self.subjects.reached(item.subject, item.to)]
+                waiting.append(advance.refusals[0].what + (f"; then come {listed(left, _SHOWN)}" if state == PENDING else ""))
+                continue
+            _refuse_another(only, id_)
+            return self._enter(phase, CLOSED) if state == SOAKING else self._phase(phase)
+        return Outcome("", "", lines=tuple(waiting)) if waiting else Outcome("", "", lines=("all phases are closed: nothing to do",), next=_THE_END)
+
+    def rollback(self, id_: str) -> Outcome:
+        """Rolls back everything that the phase has moved, the latest first."""
+        name = id_.partition("/")[2]
+        phase = self.subjects.find(id_)
+        started = [subject for subject in self._started_subjects() if subject.phase == name]
+        if started and self._lacks_talos():
+            return _waiting_for_talos(id_, self._return_apps(started), "Tasks and nodes")
+        order = self._dependents_first(started)
+        confirm = partial(self._confirm_rollback, order, f"phase {name}")
+        back = RollBackPhase(PHASE, phase, PENDING, self.subjects, confirm, partial(self._roll_back_each, order))
+        back.fire()
+        return Outcome(id_, PENDING, lines=(*back.lines, f"{id_} is {PENDING}"))
+
+    def rollback_all(self) -> Outcome:
+        """Rolls back every app and task that was begun, also those that are in no phase or no longer in the plan. Then the phases."""
+        lines: list[str] = []
+        if self._lacks_talos():
+            lines += self._return_apps(self._started_subjects())
+            if "target" in self.subjects.connect()[1]:
+                return _waiting_for_talos("all", lines, "Tasks and nodes")
+            machines = [subject for subject in self._started_subjects() if kinds_init.by_name(subject.kind).changes_machines]
+            returned = self._roll_back_completely(machines, f"all {TALOS_IS_OFF}")
+            if self._lacks_talos():
+                return _waiting_for_talos("all", [*lines, *returned], "Tasks")
+            lines = returned  # the cluster has ended with its machines, so no app waits for it
+        lines += self._roll_back_completely(self._started_subjects(), "all")
+        for subject in reversed(self.journal.subjects()):
+            lines += self.rollback(subject.id).lines if not kinds_init.by_name(subject.kind).has_steps else ()
+        return Outcome("all", "", lines=tuple(lines))
+
+    def _lacks_talos(self) -> bool:
+        """Whether Talos is off and may return. If everything has moved at once, the machines return first, and nothing is undone on Talos."""
+        if not self.transitions.waiver.talos_is_off or self.plan.all_at_once is not None:
+            return False
+        context = self.subjects.phase_context("all")
+        return context.has_target and not target_has_ended(context)
+
+    def _return_apps(self, subjects: Sequence[Subject]) -> list[str]:
+        """Starts apps on K3s again. What was prepared for them stays."""
+        apps = [app for app in subjects if self.subjects.full_lifecycle(app).prepared and not self._has_not_begun(app.id)]
+        order = self._dependents_first([app for app in apps if not self._is_cleaning_up(app)])
+        return [line for app in order for line in self.transitions.rollback(app.id, among_others=True).lines]
+
+    def _is_cleaning_up(self, app: Subject) -> bool:
+        """Whether the app is back on K3s, and its unfinished rollback needs Talos."""
+        open_ = self.journal.open_transition(app.id)
+        return open_ is not None and (open_.why == COMPLETES or open_.reaches == self.subjects.full_lifecycle(app).first)
+
+    # ---- unfinished moves ----
+
+    def _complete_unfinished_moves(self) -> Outcome | None:
+        """Takes every unfinished move to its gate or rolls it back. A failure does not stop the others. None: there was no such move."""
+        outcomes = []
+        for move in unfinished(self.subjects):
+            try:
+                outcomes.append(self.transitions.advance(move.subject.id, limit=self.subjects.goal(move.subject.id)))
+            except Interrupted:
+                raise
+            except MigrateError as error:
+                outcomes.append(Outcome(move.subject.id, self._state(move.subject.id), error.exit, (), error))
+        if not outcomes:
+            return None
+        worst = max(outcomes, key=lambda outcome: outcome.exit)
+        lines = [line for outcome in outcomes for line in outcome.lines]
+        if worst.error is not None:
+            raise _with_other_results(worst.error, lines)
+        return Outcome(worst.subject, worst.state, lines=(*lines, "No unfinished move is left."), next="Next: migrate advance")
+
+    # ---- one phase ----
+
+    def _phase(self, phase: Phase) -> Outcome:
+        """Moves the items that are left. Closes the phase, or begins its soak, when none is."""
+        lines: list[str] = []
+        for group in phase.items:
+            todo = items_to_go(group, self.subjects.reached)
+            stopped = self._move_group(phase, todo, lines) if todo else None
+            if stopped is not None:
+                return stopped
+        return self._close(phase, lines)
+
+    def _move_group(self, phase: Phase, todo: Sequence[PhaseItem], lines: list[str]) -> Outcome | None:
+        """Moves items in parallel and adds their results to `lines`. None: the phase continues with its next group."""
+        id_ = phase.id
+        lines += self._begin_items(phase, todo)
+        outcomes = self._in_parallel(todo)
+        lines += [line for outcome in outcomes for line in outcome.lines]
+        worst = max(outcomes, key=lambda outcome: outcome.exit)
+        if worst.error is not None:
+            raise _with_other_results(_joint_refusal(id_, outcomes) or worst.error, lines)
+        if worst.exit:
+            return Outcome(id_, self._state(id_), worst.exit, tuple(lines))
+        left = [self.subjects.find(item.subject) for item in items_to_go(todo, self.subjects.reached)]
+        if not left:
+            return None
+        after = ", after the soak" if all(self.subjects.soaks(subject) for subject in left) else ""
+        return Outcome(id_, self._state(id_), 0, tuple(lines), next=f"Next{after}: migrate advance")
+
+    def _close(self, phase: Phase, lines: Sequence[str]) -> Outcome:
+        """Runs the `done-when` checks of a phase whose items are done, and closes it or begins its soak."""
+        id_ = phase.id
+        if self._state(id_) == PENDING:
+            self._enter(phase, OPEN)
+        soak = self._advance_to(phase, SOAKING)
+        soak.fire()
+        if (until := soak.soak_until) is not None:
+            waits = all(Need(id_, SOAKING) not in later.needs for later in self.plan.phases)
+            next_ = f"{'After the soak' if waits else 'Next, also during the soak'}: migrate advance"
+            return Outcome(id_, SOAKING, 0, (*lines, f"{id_} soaks until {until:%Y-%m-%d %H:%M} UTC"), next=next_)
+        closed = self._enter(phase, CLOSED)
+        return Outcome(id_, CLOSED, 0, (*lines, *closed.lines), next=closed.next)
+
+    def _begin_items(self, phase: Phase, todo: Sequence[PhaseItem]) -> list[str]:
+        """Everything that is asked or refused once for all items of a group."""
+        methods = [self.subjects.method(self.subjects.find(item.subject)) for item in todo]  # raises `NoMethod` before the phase opens
+        if any(method.connects for method in methods):
+            self.subjects.connect()  # the first run asks the operator to confirm the clusters: once, not in each thread
+        commands = self._own_commands(todo)
+        if any("{target}" in word for command in commands for word in command.words):
+            self.subjects.connect()[0]["target"]  # raises `NoTarget` before the operator is asked
+        questions.confirm(commands, "advance", self.journal, self.subjects.ports.operator, self.transitions.say)
+        if self._state(phase.id) == PENDING:
+            self._enter(phase, OPEN)
+        return self._renew_results() if any(self._needs_fresh_results(self.subjects.find(item.subject)) for item in todo) else []
+
+    def _needs_fresh_results(self, subject: Subject) -> bool:
+        """Whether snapshots must not be too old: before a machine is converted, and before an app with data is prepared."""
+        return (
+            kinds_init.by_name(subject.kind).changes_machines
+            or self.subjects.method(subject).renews_results
+            or (self._has_not_begun(subject.id) and self.subjects.method(subject).guarantee.data not in ("none", "unknown"))
+        )
+
+    def _own_commands(self, todo: Sequence[PhaseItem]) -> list[OwnCommand]:
+        return [command for item in todo if isinstance(entry := self.plan.entry(item.subject), Task) for command in entry.commands.of(entry.name)]
+
+    def _in_parallel(self, todo: Sequence[PhaseItem]) -> list[Outcome]:
+        if len(todo) == 1:
+            return [self.transitions.advance(todo[0].subject, limit=todo[0].to)]
+        at_once = self.plan.at_once["prepare" if all(self._has_not_begun(item.subject) for item in todo) else "cutover"]
+        if any(kinds_init.by_name(self.subjects.find(item.subject).kind).changes_machines for item in todo):
+            at_once = 1  # etcd may lose its quorum if two machines leave it at the same time
+        out: list[Outcome] = []
+        for n in range(0, len(todo), at_once):
+            batch = todo[n : n + at_once]
+            jobs = [(item.subject, partial(self.transitions.advance, item.subject, limit=item.to)) for item in batch]
+            for item, result in zip(batch, self.subjects.ports.tasks.run_all(jobs), strict=True):
+                if isinstance(result, MigrateError):
+                    out.append(Outcome(item.subject, self._state(item.subject), result.exit, (), result))
+                elif isinstance(result, BaseException):
+                    raise result
+                else:
+                    out.append(result)
+        return out
+
+    def _renew_results(self) -> list[str]:
+        """Repeats finished tasks whose results are too old, such as snapshots."""
+        expired = [subject.id for subject in self.journal.subjects() if self.subjects.has_expired(self.subjects.find(subject.id))]
+        return [line for id_ in expired for line in self.transitions.advance(id_).lines]
+
+    # ---- states ----
+
+    def _advance_to(self, phase: Phase, state: str) -> AdvancePhase:
+        return AdvancePhase(PHASE, self.subjects.find(phase.id), state, self.subjects, phase)
+
+    def _enter(self, phase: Phase, state: str) -> Outcome:
+        self._advance_to(phase, state).fire()
+        self.transitions.say({"event": "state", "subject": phase.id, "state": state})
+        is_over = all(self._state(other.id) == CLOSED for other in self.plan.phases)
+        return Outcome(phase.id, state, lines=(f"{phase.id} is {state}",), next=_THE_END if is_over else "Next: migrate advance")
+
+    def _state(self, id_: str) -> str:
+        return self.subjects.find(id_).state
+
+    def _has_not_begun(self, id_: str) -> bool:
+        subject = self.subjects.find(id_)
+        return subject.state == self.subjects.full_lifecycle(subject).first
+
+    def _started_subjects(self) -> list[Subject]:
+        """Apps and tasks with something to undo, the latest first."""
+        started = [
+            subject for subject in self.journal.subjects() if kinds_init.by_name(subject.kind).has_steps and self.subjects.recorded_method(subject)
+        ]
+        started = [subject for subject in started if subject.state not in self.subjects.full_lifecycle(subject).one_way]
+        return sorted(started, key=lambda subject: self.journal.transitions(subject.id)[-1].id, reverse=True)
+
+    def _dependents_first(self, subjects: Sequence[Subject]) -> list[Subject]:
+        order, left = [], list(subjects)
+        while left:
+            not_needed = (candidate for candidate in left if not any(self.subjects.needs(dependent, candidate.id) for dependent in left))
+            order.append(next(not_needed, left[0]))
+            left.remove(order[-1])
+        return order
+
+    def _roll_back_completely(self, subjects: Sequence[Subject], what: str) -> list[str]:
+        """Rolls back each subject to its first state, after the subjects that need it. Asks once for all of them."""
+        order = self._dependents_first(subjects)
+        self._confirm_rollback(order, what)
+        return self._roll_back_each(order)
+
+    def _roll_back_each(self, order: Sequence[Subject]) -> list[str]:
+        return [line for subject in order for line in self.transitions.rollback(subject.id, self.subjects.full_lifecycle(subject).first).lines]
+
+    def _confirm_rollback(self, subjects: Sequence[Subject], what: str) -> None:
+        """Refuses a rollback that would stop halfway at a step without an undo, or at one that its recipe does not know."""
+        if not subjects:
+            return
+        undone = {}
+        for subject in (self.subjects.find(listed_subject.id) for listed_subject in subjects):
+            life = self.subjects.full_lifecycle(subject)
+            first = life.first
+            if step := self.subjects.step_without_undo(subject, first):
+                raise Refused(f"{subject.id} cannot be rolled back, because {step} has no undo", hint="migrate status")
+            to_states = states_to_roll_back_to(life, subject, self.journal.open_transition(subject.id), first)
+            refuse_rollback_that_skips(self.subjects, subject, to_states)
+            undone.update({transition.id: transition for transition, _ in self.subjects.started_rows(subject, first)})
+        warning = lost_writes_warning(self.subjects)
+        question = question_about_all([subject.id for subject in subjects], [*undone.values()], warning)
+        self.transitions.preconditions.ask(question, f"migrate rollback {what}", typed=bool(warning))
+
+
+def _waiting_for_talos(id_: str, lines: Sequence[str], left: str) -> Outcome:
+    stays = f"{left} were not rolled back, and what was prepared for the apps stays on K3s. When Talos answers: migrate rollback {id_}"
+    return Outcome(id_, "", lines=(*lines, stays))
+
+
+def _refuse_another(only: str | None, next_: str) -> None:
+    if only not in (None, next_):
+        raise Refused(f"{only} is not the next phase: {next_} comes first", hint="migrate advance")
+
+
+def _with_other_results(error: MigrateError, lines: Sequence[str]) -> MigrateError:
+    """Adds what the same command did with other subjects: the error must not say that nothing was changed."""
+    if lines and error.safe == SAFE_UNCHANGED:
+        error.safe = f"{'; '.join(lines)}."
+    return error
+
+
+def _joint_refusal(id_: str, outcomes: Sequence[Outcome]) -> Blocked | None:
+    """One refusal for several failed checks, with all fixes, so that one commit is enough. None: fewer than two failed."""
+    refused = [(outcome.subject, outcome.error) for outcome in outcomes if outcome.error is not None]
+    if len(refused) < 2 or not all(isinstance(error, Blocked) and error.data.get("result") for _, error in refused):  # noqa: PLR2004 (two are several)
+        return None
+    names = [str(error.data["check"]) for _, error in refused]
+    lines = [
+        line
+        for subject, error in refused
+        for line in (*fix_comment(f"{subject}: {error.data['result'].message}"), *error.data["result"].fix.split("\n"))
+    ]
+    result = block(f"{len(refused)} of {len(outcomes)} checks failed", lines)
+    what = f"{id_}: {len(refused)} of {len(outcomes)} checks failed: {', '.join(names)}"
+    return Blocked(what, hint="migrate advance", check=names[0], checks=names, result=result)
+
+
+def items_to_go(items: Sequence[PhaseItem], reached: Callable[[str, str], bool]) -> list[PhaseItem]:
+    """The items whose subject has not reached the state that the phase asks for."""
+    return [item for item in items if not reached(item.subject, item.to)]

@@ -1,0 +1,122 @@
+"""Computes what `migrate plan APP` shows: every step that would run, with its undo. It only reads."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.items import Check, Confirm, Question
+from portkey_migrate.core.model import Change, products, split_path
+from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import shell_line
+from portkey_migrate.moves.engine.engine_estimates import fill_in
+from portkey_migrate.traffic.stand_ins.discovery import with_stand_ins
+
+if TYPE_CHECKING:
+    from portkey_migrate.moves.engine.subjects import Subjects
+
+
+@dataclass(frozen=True)
+class Line:
+    """One row of the plan screen."""
+
+    n: int
+    transition: str
+    name: str
+    sign: str  # + create, ~ change, - delete, = already as needed, ? a check, "" a question
+    object: str
+    change: str
+    undo: str
+    down: bool = False
+    switchover: bool = False
+
+
+@dataclass(frozen=True)
+class PlanView:
+    subject: str
+    method: str
+    state: str
+    lines: tuple[Line, ...]
+    outage: float  # budget, seconds; 0: none
+    plan_hash: str
+    words: dict[str, str]
+
+
+class _StepPreview(NamedTuple):
+    sign: str
+    object: str
+    change: str
+    undo: str
+
+
+def preview(subjects: Subjects, id_: str) -> PlanView:
+    """All remaining items of the recipe, with the changes that they would make to the current objects."""
+    subject = subjects.find(id_)
+    method, life, entry = subjects.method(subject), subjects.lifecycle(subject), subjects.entry(subject)
+    context = subjects.context(subject)
+    context.key = context.key or "pm-next"
+    lines: list[Line] = []
+    down = False
+    for state, items in method.forward(entry, context.subject_inventory).items():
+        for item in with_stand_ins(items, context) if not life.reached(subject.state, state) else ():
+            n = len(lines) + 1
+            if isinstance(item, Step):
+                step = _step(item, context)
+                undo = "stays" if item.stays else step.undo
+                lines.append(Line(n, state, item.name, step.sign, step.object, step.change, undo, down, item.switchover))
+                down = down and not item.switchover
+            elif isinstance(item, Confirm):
+                question = fill_in(item.question, subjects.journal.transitions(id_), method)
+                lines.append(Line(n, state, "confirm", "", "you", question, "", down))
+                down = bool(method.outage_states)
+            elif isinstance(item, Question):
+                lines.append(Line(n, state, "question", "", "you", item.question, "", down))
+            elif isinstance(item, Check):
+                lines.append(Line(n, state, item.check, "?", "", "checked at this point of the move", "", down))
+    outage = entry.outage if method.outage_states else 0.0
+    words = dict(method.words)
+    if context.inventory is not None:
+        words["products"] = products(context.inventory.platforms)
+    return PlanView(id_, method.name, subject.state, tuple(lines), outage, subjects.plan.hash, words)
+
+
+def _step(step: Step, context: Any) -> _StepPreview:
+    """If the object does not exist yet, the change shows only the new values."""
+    if own := step.commands():
+        texts = {purpose: "; ".join(shell_line(one.words) for one in own if one.purpose == purpose) for purpose in ("run", "done", "undo")}
+        return _StepPreview("~", "", texts["run"] or texts["done"], texts["undo"] or "no command; what was installed stays")
+    ref = None
+    try:
+        ref = step.ref(context)
+        observed = context.get(ref)
+        desired = step.desired(observed, context)
+    except MigrateError as error:
+        return _StepPreview("~", str(ref or ""), error.what, "restores the recorded values")
+    before = None if observed.object is None else observed.fields(list(desired or {}))
+    change = Change(ref, before, desired)
+    if change.is_noop or desired == {}:
+        return _StepPreview("=", str(ref), "already as needed", "-")
+    sign = {"create": "+", "patch": "~", "delete": "-"}[change.call]
+    if observed.object is None and "create" not in step.verbs:
+        return _StepPreview("~", str(ref), _changed_fields(None, desired), "restores the recorded values")
+    return _StepPreview(
+        sign,
+        str(ref),
+        _changed_fields(before, desired) if sign == "~" else "",
+        {"+": "remove", "~": _changed_fields(desired, before), "-": "create again"}[sign],
+    )
+
+
+def _changed_fields(before: Any, after: Any) -> str:
+    """The fields that differ, for example `replicas 1 -> 0`."""
+    if after is None:
+        return "as found"
+    parts = []
+    for path, value in after.items():
+        was = (before or {}).get(path)
+        if was != value and not isinstance(value, (list, dict)) and not isinstance(was, (list, dict)):
+            parts.append(f"{split_path(path)[-1]} {was if was is not None else '-'} -> {value if value is not None else '-'}")
+        elif was != value:
+            parts.append(split_path(path)[-1])
+    return ", ".join(parts[:3])

@@ -1,0 +1,367 @@
+"""Moves one subject: forward to a gate, or back. A repeated command continues where an interrupted one stopped.
+
+This module chooses the triggers (`triggers/`).
+It alone decides whether a failed transition is rolled back automatically, is parked for the operator, or is refused.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field, replace
+from typing import Any, Literal, NoReturn
+
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, NeedsOperator, Refused, RolledBack, Unreachable, Usage  # fmt: skip
+from portkey_migrate.data.copy import copies
+from portkey_migrate.journal.journal_leftovers import leftovers
+from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
+from portkey_migrate.moves.engine.engine_events import EventHandler
+from portkey_migrate.moves.engine.engine_outage_events import resumed_event
+from portkey_migrate.moves.engine.execution import Execution
+from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.rollback.copies_back import copy_back, lacks_room_to_keep, replication_back
+from portkey_migrate.moves.rollback.engine_ended_target import target_has_ended
+from portkey_migrate.moves.rollback.rows import place_of_data, states_to_roll_back_to, staying_steps
+from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
+from portkey_migrate.moves.rollback.waivers import OVERWRITE, TALOS_IS_OFF, WITHOUT_COPY, RollbackNeeds, Waiver, before_talos_returns
+from portkey_migrate.moves.rollback.without_talos import COMPLETES, needs_talos, rows_to_complete
+from portkey_migrate.moves.triggers.back import Abort, Complete, Continue, ResumeRollback, Rollback, Waive
+from portkey_migrate.moves.triggers.forward import Advance, Resume
+from portkey_migrate.moves.triggers.preconditions import Preconditions
+from portkey_migrate.moves.triggers.without_steps import Resolve
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """The result of one command on one subject."""
+
+    subject: str
+    state: str
+    exit: int = 0
+    lines: tuple[str, ...] = ()
+    error: MigrateError | None = None
+    next: str = ""  # what comes next, and its command
+
+
+@dataclass
+class Transitions:
+    """Advances and rolls back single subjects."""
+
+    subjects: Subjects
+    preconditions: Preconditions
+    say: EventHandler
+    waiver: Waiver = field(default_factory=Waiver)
+    stopping: bool = False  # the operator has pressed Ctrl-C
+
+    def __post_init__(self) -> None:
+        self.execution = Execution(self.subjects, self.preconditions, self.say, lambda: self.stopping)
+
+    @classmethod
+    def of(cls, subjects: Subjects, say: EventHandler, *, rehearsal: bool = False) -> Transitions:
+        return cls(subjects, Preconditions(subjects, say, rehearsal), say)
+
+    # ---- commands ----
+
+    def advance(self, id_: str, to: str | None = None, *, limit: str | None = None) -> Outcome:
+        """Moves to the state `to`, through gates. Without `to` it stops at the next gate, or at `limit` if that comes first."""
+        subject = self.subjects.find(id_)
+        if subject.state in self.subjects.full_lifecycle(subject).one_way:
+            return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}, nothing to do",))
+        with self.preconditions.moving(id_), self._progress_in_errors(id_):
+            return self._advance(id_, to, limit)
+
+    def _advance(self, id_: str, to: str | None, limit: str | None) -> Outcome:
+        subject = self.subjects.find(id_)
+        life = self.subjects.lifecycle(subject)
+        self.preconditions.report_changed_method(subject)
+        self.preconditions.refuse_invalid_goal(subject, to)
+        open_ = self.subjects.journal.open_transition(id_)
+        if open_ is not None and open_.direction == "back":
+            return self._rolled_back(id_, self._resume_rollback(subject, open_))
+        if undone := self._undone_by_operator(subject):
+            return self._roll_back_undone(subject, undone)
+        if open_ is not None:
+            self.preconditions.refuse_while_others_unfinished(subject)
+            self._resume(subject, open_)
+            subject = self.subjects.find(id_)
+            if to is None and (subject.state in life.gates or subject.state == limit):
+                return self._at_gate(subject)
+        if self.subjects.has_expired(subject):
+            return self._do_again(subject)
+        goal = to or life.next_gate(subject.state, limit)
+        if goal is None or life.reached(subject.state, goal) or (to is None and self.subjects.soaks(subject)):
+            return self._at_gate(subject, "nothing to do before that" if self.subjects.soaks(subject) else "nothing to do")
+        self.preconditions.refuse_while_others_unfinished(subject, goal)
+        while subject.state != goal:
+            self._forward(subject, life.next(subject.state), goal)
+            subject = self.subjects.find(id_)
+        return self._at_gate(subject)
+
+    def _do_again(self, subject: Subject) -> Outcome:
+        """Does a finished task again, because its result is too old or incomplete."""
+        self.preconditions.refuse_while_others_unfinished(subject, subject.state)
+        self._forward(subject, subject.state, subject.state)
+        return self._at_gate(self.subjects.find(subject.id))
+
+    def rollback(self, id_: str, to: str | None = None, *, among_others: bool = False) -> Outcome:
+        """Rolls back to where the subject was prepared, or to the state `to`.
+
+        `among_others`: the statement that machines are off was made for many apps, so one whose nodes are ready gets its normal rollback.
+        """
+        with self.preconditions.moving(id_), self._progress_in_errors(id_):
+            return self._rollback(id_, to, among_others=among_others)
+
+    def _rollback(self, id_: str, to: str | None, *, among_others: bool) -> Outcome:
+        subject = self.subjects.find(id_)
+        if subject.state in self.subjects.full_lifecycle(subject).one_way:
+            raise Refused(f"{id_} is {subject.state} and cannot be rolled back", hint=f"migrate history {id_}")
+        life = self.subjects.lifecycle(subject)
+        targets, stays = dict.fromkeys((life.rollback_state, life.first)), ""
+        open_, left = self.subjects.journal.open_transition(id_), list[str]()
+        if (to is None or to in targets) and (ended := self._end_earlier_rollback(subject, open_, among_others=among_others)) is not None:
+            left, subject, open_ = self._what_stays(ended), self.subjects.find(id_), None
+            if to is None or subject.state == to or rows_to_complete(self.subjects.journal, id_):
+                return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}", *left))
+        if to is not None and to not in targets:
+            raise Usage(f"{id_} can be rolled back to {' or '.join(targets)}, not to {to}", hint=f"migrate rollback {id_}")
+        to_states, method = states_to_roll_back_to(life, subject, open_, to), self.subjects.method(subject)
+        if to_states and rows_to_complete(self.subjects.journal, id_):
+            raise Refused(
+                f"{id_} was rolled back while Talos was off, and that is not complete there",
+                why=f"It can return to {to_states[-1]} when Talos answers, or when all machines of Talos are rolled back",
+                hint=f"migrate rollback {id_} --to {to_states[-1]} (without {TALOS_IS_OFF})",
+            )
+        for part, to_state in enumerate(to_states, 1):
+            back = Rollback(life, subject, to_state, self.execution, self._park_rollback, "requested by the operator", to_states[part:])
+            back.fire()
+            rows = self.subjects.journal.rows(back.transition.id)
+            stays = "" if rows else method.words.get("stays", "")
+            left, subject = [*left, *leftovers(rows)], self.subjects.find(id_)
+        further = f"To remove what was prepared: migrate rollback {id_} --to {life.first}" if subject.state == life.prepared else ""
+        return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}{f'; {stays}' if stays else ''}", *left), next=further)
+
+    def _end_earlier_rollback(self, subject: Subject, open_: Transition | None, *, among_others: bool) -> Transition | None:
+        """Runs the rows that were postponed, a rollback with a waiver, or the open rollback. Returns that rollback. None: there is none."""
+        life = self.subjects.lifecycle(subject)
+        unfinished = open_ if open_ is not None and open_.direction == "back" else None
+        goals = [unfinished.reaches] if unfinished is not None else states_to_roll_back_to(life, subject, open_, None)
+        postponed = rows_to_complete(self.subjects.journal, subject.id)
+        waives = bool(self.waiver.option) and [*goals] == [life.rollback_state] and not (open_ is not None and open_.why == COMPLETES)
+        needs = self.execution.rollback_needs(subject) if waives or postponed else None
+        back: Complete | Waive
+        if needs is not None and postponed:
+            if self.waiver.talos_is_off and not target_has_ended(needs.context):
+                return None
+            back = Complete(life, subject, "", self.execution, self._park_rollback, COMPLETES, needs, postponed)
+        elif needs is not None and self._waiver_applies(subject, open_, needs, among_others=among_others):
+            back = Waive(life, subject, life.rollback_state, self.execution, self._park_rollback, self.waiver.reason, needs, self.waiver)
+        else:
+            return self._resume_rollback(subject, unfinished) if unfinished is not None else None
+        back.fire()
+        return back.transition
+
+    def _waiver_applies(self, subject: Subject, open_: Transition | None, needs: RollbackNeeds, *, among_others: bool) -> bool:
+        """Whether the waiver changes a row that lies ahead."""
+        to_state = self.subjects.full_lifecycle(subject).rollback_state
+        if needs.has_nothing_on_talos(to_state) or (among_others and needs.has_ready_nodes()):
+            return False
+        refuse_rollback_that_skips(self.subjects, subject, [to_state])
+        ahead: Sequence[Row | NewRow] = rows_of_rollback(self.subjects, subject, to_state)[0]
+        if open_ is not None and open_.direction == "back":
+            ahead = [row for row in self.subjects.journal.rows(open_.id) if row.done_at is None]
+        # A statement that was made while the API server answered has postponed only the rows that need the machine.
+        can_widen = self.waiver.talos_is_off and "target" not in needs.context.identity
+        is_repeated = open_ is not None and open_.why == self.waiver.reason and not can_widen
+        return not is_repeated and any(self.waiver.applies_to(row, needs.context) for row in ahead)
+
+    def resolve(self, row: Row, outcome: Literal["done", "undone"]) -> None:
+        """Records whether the call of an open row was successful, as the operator says."""
+        journal = self.subjects.journal
+        id_ = next(known.id for known in journal.subjects() if any(transition.id == row.transition for transition in journal.transitions(known.id)))
+        subject = self.subjects.find(id_)
+        Resolve(self.subjects.full_lifecycle(subject), subject, "", journal, row, outcome, self.subjects.ports.operator.confirm_typed).fire()
+
+    def _what_stays(self, back: Transition) -> list[str]:
+        """What the operator has to know after a rollback."""
+        rows, subject = self.subjects.journal.rows(back.id), self.subjects.find(back.subject)
+        return [*leftovers(rows), *before_talos_returns(subject, rows, self.subjects.inventory(subject))]
+
+    @contextmanager
+    def _progress_in_errors(self, id_: str) -> Iterator[None]:
+        """A refusal after the first transition of a command must not say that nothing was changed."""
+        before = self.subjects.find(id_).state
+        try:
+            yield
+        except MigrateError as error:
+            state = self.subjects.find(id_).state
+            if state != before and error.safe == SAFE_UNCHANGED:
+                error.safe = f"{id_} was moved from {before} to {state}."
+            raise
+
+    # ---- forward ----
+
+    def _forward(self, subject: Subject, to_state: str | None, goal: str) -> None:
+        """Runs the transition to `to_state`. Raises an error if it fails, after an automatic rollback if that is needed."""
+        if to_state is None:
+            raise Usage(f"{subject.id} is {subject.state}, and no state follows", hint="migrate status")
+        life = self.subjects.lifecycle(subject)
+        advance = Advance(life, subject, to_state, self.execution, self.fail, goal)
+        if (refusal := advance.try_to_fire()) is None:
+            return
+        if not isinstance(refusal, Blocked) or life.rests(subject.state) or self.subjects.needs_operator_after_failure(subject):
+            raise refusal
+        self._roll_back_failed(subject, refusal)  # an app must not stay between two gates
+
+    def _resume(self, subject: Subject, transition: Transition) -> None:
+        rows = self.subjects.journal.rows(transition.id)
+        resume = Resume(self.subjects.lifecycle(subject), subject, transition.reaches, self.execution, self.fail, transition, rows)
+        self.say(resumed_event(transition, rows))
+        refusal = resume.try_to_fire()
+        if isinstance(refusal, (Refused, Unreachable)):
+            self.fail(transition, subject, refusal)
+        if refusal is not None:
+            raise refusal
+
+    def fail(self, transition: Transition, subject: Subject, error: MigrateError) -> NoReturn:
+        """Ends a failed transition: refused if nothing was sent, else rolled back automatically, or parked after the switchover."""
+        attempts = any(row.attempt for row in self.subjects.journal.rows(transition.id))
+        if not attempts and self.subjects.full_lifecycle(subject).rests(transition.leaves):
+            self.subjects.journal.end_transition(transition.id, state=transition.leaves, outcome="blocked", why=error.what)
+            if isinstance(error, (Unreachable, Usage)):
+                raise error
+            raise _blocked(subject, error) from error
+        if self.subjects.needs_operator_after_failure(subject):
+            raise self._park(transition, subject, error) from error
+        self._roll_back_failed(subject, error, transition)
+
+    def _roll_back_failed(self, subject: Subject, error: MigrateError, transition: Transition | None = None) -> NoReturn:
+        """Rolls back automatically, to the last gate: undoing only the failed transition would leave the app down."""
+        life = self.subjects.lifecycle(subject)
+        to_state = life.first if subject.state == life.first else life.rollback_state
+        if transition is not None and transition.leaves == transition.reaches:
+            to_state = transition.leaves  # a task that was done again: its earlier result stays
+        started_rows = self.subjects.started_rows(subject, to_state)
+        down = any(transition.down_from for transition, _ in started_rows)
+        stays = ", ".join(staying_steps(row for _, row in started_rows))
+        undone = f"All changes of this move were undone{f', except {stays}' if stays else ''}."
+        abort = Abort(life, subject, to_state, self.execution, self._park_rollback, error.what, transition)
+        if (refusal := abort.try_to_fire()) is not None:
+            if not isinstance(refusal, Refused):
+                raise refusal
+            raise self._park(transition, subject, error, "; ".join(refused.what for refused in abort.refusals)) from error
+        back = abort.transition
+        left = "".join(f" {leftover}." for leftover in leftovers(self.subjects.journal.rows(back.id)))
+        safe = f"{subject.id} is {self.subjects.find(subject.id).state}. {undone}{left}"
+        if (isinstance(error, (Refused, Usage)) or error.data.get("check") or error.data.get("declined")) and not down:
+            raise _blocked(subject, error, safe) from error
+        what = f"{subject.id} was rolled back to {to_state}: {error.what}"
+        raise RolledBack(
+            what, why=error.what, safe=safe, hint=f"migrate history {subject.id} | migrate advance {subject.id}", failed=error,
+            row=error.data.get("name", ""), failed_transition=self._failure_data(subject.id, back.id),
+        ) from error  # fmt: skip
+
+    # ---- rollback ----
+
+    def _undone_by_operator(self, subject: Subject) -> str:
+        """The name of a finished step whose change is gone: an operator has followed the rollback runbook. "" if there is none."""
+        life = self.subjects.full_lifecycle(subject)
+        rows = [row for _, row in self.subjects.started_rows(subject, life.rollback_state)]
+        deleted = {replace(row.change.ref, kind="") for row in rows if row.change is not None and row.change.after is None}  # by this move
+        changes = [(row.name, row.change) for row in rows if row.done_at is not None and row.undo and row.change is not None]
+        changes = [(name, change) for name, change in changes if change.ref.system != copies.SYSTEM]  # each pass replaces the one before
+        if not life.prepared or not changes or self.subjects.needs_operator_after_failure(subject):
+            return ""
+        context = self.subjects.context(subject)
+        return next(
+            (name for name, change in changes if replace(change.ref, kind="") not in deleted and change.compare(context.get(change.ref)) == "before"),
+            "",
+        )
+
+    def _roll_back_undone(self, subject: Subject, name: str) -> Outcome:
+        """Completes the rollback that an operator has begun by hand."""
+        life = self.subjects.lifecycle(subject)
+        back = Continue(life, subject, life.rollback_state, self.execution, self._park_rollback, f"{name} was undone outside of `migrate`")
+        back.fire()
+        return self._rolled_back(subject.id, back.transition)
+
+    def _resume_rollback(self, subject: Subject, back: Transition) -> Transition:
+        ResumeRollback(self.subjects.lifecycle(subject), subject, back.reaches, self.execution, self._park_rollback, back.why, back).fire()
+        return back
+
+    def _park_rollback(self, back: Transition, subject: Subject, context: Context, error: MigrateError) -> NoReturn:
+        parked, prepared = self._park(back, subject, error, "the rollback is not complete"), self.subjects.full_lifecycle(subject).prepared
+        if isinstance(row := error.data.get("row"), Row) and prepared and back.reaches == prepared and back.why != COMPLETES:
+            step = copy_back(row)
+            can_go_without = (step and not step.overwrites) or replication_back(row)
+            applies = {OVERWRITE: lacks_room_to_keep(error), WITHOUT_COPY: can_go_without, TALOS_IS_OFF: needs_talos(row, context)}
+            options = [option for option, is_offered in applies.items() if is_offered]
+            command = f"migrate rollback {subject.id}"
+            parked.hint = " | ".join(f"{command} {option}" for option in ("(tries again)", *options)) if options else parked.hint
+        raise parked from error
+
+    # ---- ends ----
+
+    def _park(self, transition: Transition | None, subject: Subject, error: MigrateError, more: str = "") -> NeedsOperator:
+        if transition is not None:
+            self.subjects.journal.park(transition.id, error.what)
+        safe = "Completed steps are recorded."
+        if self.subjects.method(subject).guarantee.data not in ("none", "unknown"):
+            safe = place_of_data([row for _, row in self.subjects.started_rows(subject, self.subjects.full_lifecycle(subject).rollback_state)])
+        step = f"{transition.leaves} -> {transition.reaches}" if transition is not None else subject.state
+        why = "; ".join(part for part in (more, error.why) if part)
+        return NeedsOperator(
+            f"{subject.id} has stopped in {step}: {error.what}", why=why, safe=safe,
+            hint=f"migrate advance {subject.id} (tries again) | migrate rollback {subject.id}", failed=error,
+            failed_transition=self._failure_data(subject.id, transition.id if transition is not None else 0),
+        )  # fmt: skip
+
+    def _failure_data(self, id_: str, transition_id: int) -> dict[str, Any]:
+        """What a failure message needs to say where the data is and whether users are down."""
+        journal = self.subjects.journal
+        transitions = journal.transitions(id_)
+        failed = next((transition for transition in transitions if transition.id == transition_id), None)
+        rows = journal.rows(transition_id) if failed is not None else []
+        now = self.subjects.ports.clock.now()
+        return {"subject": journal.subject(id_), "transitions": transitions, "transition": failed, "rows": rows, "now": now}
+
+    def _rolled_back(self, id_: str, back: Transition) -> Outcome:
+        state = self.subjects.find(id_).state
+        error = RolledBack(
+            f"{id_} was rolled back to {state}: {back.why}", why=back.why, safe="All changes of the move were undone.",
+            hint=f"migrate advance {id_}", failed_transition=self._failure_data(id_, back.id),
+        )  # fmt: skip
+        return Outcome(id_, state, error.exit, (), error)
+
+    def _at_gate(self, subject: Subject, more: str = "") -> Outcome:
+        lines = [f"{subject.id} is {subject.state}"]
+        if subject.soak_until is not None:
+            lines.append(f"soaks until {subject.soak_until:%Y-%m-%d %H:%M} UTC")
+        lines += [more] if more else []
+        return Outcome(subject.id, subject.state, lines=(", ".join(lines),), next=self._next(subject))
+
+    def _next(self, subject: Subject) -> str:
+        """What `advance` does next, and the command."""
+        if self.subjects.lifecycle(subject).next_gate(subject.state) is None:
+            return "Next in the plan: migrate advance"
+        after = "After the soak" if self.subjects.soaks(subject) else "Next"
+        does = self.subjects.method(subject).next.get(subject.state, "")
+        return f"{after}{f', {does}' if does else ''}: migrate advance {subject.id}"
+
+    def renew_runbooks(self) -> None:
+        """Replaces the runbooks that are not signed. If that is not possible now, they stay refused, and the next command tries again."""
+        with suppress(MigrateError, OSError):
+            for subject in self.subjects.journal.subjects_with_unsigned_runbook():
+                if self.subjects.inventory(subject) is not None:
+                    self.execution.write_runbook(subject, self.subjects.method(subject))
+
+
+def _blocked(subject: Subject, error: MigrateError, safe: str = "Nothing was changed.") -> Refused:
+    if isinstance(error, Refused) and not isinstance(error, Blocked):
+        error.safe = safe
+        return error
+    if error.data.get("declined"):
+        return Refused(f"{subject.id}: {error.data['result'].message}", safe=safe, hint=f"migrate advance {subject.id}")
+    check, result = error.data.get("check") or error.data.get("name", ""), error.data.get("result")
+    why = getattr(result, "fix", "") or error.hint
+    return Blocked(error.what, why=why, safe=safe, hint=f"migrate preflight {subject.id}", check=check, result=result)

@@ -1,0 +1,78 @@
+"""Repeats a check until it no longer returns `not-yet`, or until a timeout. Only this module and the transition runner wait."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.errors import NotServed, Unreachable
+from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.ports import Clock
+from portkey_migrate.moves import registry
+
+POLL_INTERVAL = 0.05  # seconds between two checks of something that cannot be watched, such as an HTTP reply; a longer interval adds downtime
+MIN_PAUSE = 0.01  # the shortest pause between two checks, for those that take longer than POLL_INTERVAL themselves (rbd)
+WATCH_TIMEOUT = 30.0  # seconds after which a watch is opened again
+RETRY_INTERVAL = 2.0  # seconds before the next try to read a system that did not answer
+
+
+def repeat_until_final(
+    context: Context,
+    check_once: Callable[[], CheckResult],
+    timeout: float,
+    on_wait: Callable[[CheckResult, float], Any] = lambda *_: None,
+) -> CheckResult:
+    """Repeats `check_once` until its result is not `not-yet`, or until `timeout` seconds have passed.
+
+    After a timeout it returns the last result. `on_wait(result, seconds_so_far)` is called before each wait, to report progress.
+    """
+    began, is_unread = context.clock.monotonic(), False
+    while True:
+        looked = context.clock.monotonic()
+        result = _run(context, check_once)
+        passed = context.clock.monotonic() - began
+        if result.verdict != "not-yet" or passed >= timeout:
+            return result if result.verdict != "not-yet" else result.changed(message=f"{result.message}, after {passed:.0f} s")
+        is_unread, was_unread = "unread" in result.values, is_unread
+        if is_unread and not was_unread:
+            continue  # a single lost reply costs no downtime
+        on_wait(result, passed)
+        left = timeout - passed
+        if result.watch is None:
+            spent = context.clock.monotonic() - looked
+            usual = RETRY_INTERVAL if is_unread else max(POLL_INTERVAL - spent, MIN_PAUSE)
+            context.clock.sleep(min(float(result.values.get(RETRY_AFTER, usual)), left))
+            continue
+        watch, again = result.watch, min(WATCH_TIMEOUT, left, float(result.values.get(RETRY_AFTER, WATCH_TIMEOUT)))
+        try:
+            context.systems[watch.system].watch(watch.kind, watch.namespace, context.watch_version(watch), again)
+        except Unreachable:
+            context.clock.sleep(min(RETRY_INTERVAL, left))
+
+
+def check_until(context: Context, id_: str, timeout: float = 0.0) -> CheckResult:
+    """Repeats a check until it passes or fails. `timeout`: 0 means the check's own timeout."""
+    check = registry.check_by_id(id_)
+    return repeat_until_final(context, lambda: check.run(context), timeout or check.timeout)
+
+
+def _run(context: Context, check_once: Callable[[], CheckResult]) -> CheckResult:
+    context.refresh()
+    try:
+        return check_once()
+    except (Unreachable, NotServed) as error:  # a starting API server serves custom resources a moment later than its own
+        return CheckResult("not-yet", {"unread": True}, f"cannot be read: {error.what}")
+
+
+@contextmanager
+def holding(lock: threading.Lock, clock: Clock) -> Iterator[None]:
+    """Waits for the lock by the clock, because the lab runs one thread at a time and does not know of locks."""
+    while not lock.acquire(blocking=False):
+        clock.sleep(POLL_INTERVAL)
+    try:
+        yield
+    finally:
+        lock.release()

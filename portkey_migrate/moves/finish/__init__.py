@@ -1,0 +1,1 @@
+"""What `migrate finish` finds and removes."""

@@ -1,0 +1,174 @@
+"""Removes, at the end of a migration, what is no single object of Talos: objects of K3s, namespaces of stand-ins, kept files and RBD snapshots."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import ClassVar
+
+from portkey_migrate.apps.objects.temporary import RemoveTemporary
+from portkey_migrate.apps.storage.helper_pods import why_it_failed
+from portkey_migrate.apps.storage.volumes_volume_place import node_of_app
+from portkey_migrate.core.cluster.cluster_pod_resources import OF_A_HELPER
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.cluster.own_pods import COPY, helper_image
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten, value_at
+from portkey_migrate.core.model.results import LEFTOVER, CheckResult, not_yet, ok, warn
+from portkey_migrate.core.steps import Step
+
+#: In place of a kind: a namespace that is deleted only if it is empty, and a folder in a volume.
+EMPTY_NAMESPACE, KEPT_FILES = "empty-namespace", "kept-files"
+_ALWAYS_THERE = (("ConfigMap", "kube-root-ca.crt"), ("ServiceAccount", "default"))
+_DISCARD_SECONDS = 600
+#: It follows no link, so the app cannot lead it to other files of its volume.
+_DISCARD = """
+import os, shutil, sys
+folder = os.path.join("/volume", sys.argv[1])
+if os.path.realpath(folder) != folder:
+    sys.exit(1)
+for path in (folder, folder + "-blocks"):
+    if os.path.lexists(path):
+        shutil.rmtree(path)
+top = os.path.dirname(folder)
+if os.path.isdir(top) and not os.listdir(top):
+    os.rmdir(top)
+"""
+
+
+@dataclass(frozen=True)
+class RemoveFromK3s(RemoveTemporary):
+    """Deletes one temporary object of K3s. If K3s was switched off since the step was recorded, the object has ended with it."""
+
+    kind: ClassVar[str] = "remove-temporary-from-k3s"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("source", self.object_kind, self.namespace, self.object_name)
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        return context.get(ref) if "source" in context.sides else Observation(None)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return super().verify(change, context) if "source" in context.sides else ok("K3s does not answer any more")
+
+
+@dataclass(frozen=True)
+class RemoveEmptyNamespace(RemoveTemporary):
+    """Deletes the namespace of a stand-in whose app has not come, unless somebody has put something into it."""
+
+    kind: ClassVar[str] = "remove-empty-namespace"
+
+    def reason_to_leave(self, context: Context) -> str:
+        others = other_contents(context, self.object_name, ())
+        return super().reason_to_leave(context) or (f"namespace {self.object_name} stays, because it has {others[0]}" if others else "")
+
+
+def other_contents(context: Context, namespace: str, removed: Iterable[Ref]) -> list[str]:
+    """What a namespace of Talos has or may have, besides these objects and what they own."""
+    try:
+        contents = context.ask("target", "contents", namespace=namespace)
+    except Unreachable as error:
+        return [f"unknown contents ({error.what})"]
+    ignored = {*_ALWAYS_THERE, *((ref.kind, ref.name) for ref in removed if ref.namespace == namespace)}
+    objects = [(found["kind"], found["metadata"]) for found in contents["objects"]]
+    return [
+        *(
+            f"{kind} {metadata['name']}"
+            for kind, metadata in objects
+            if (kind, metadata["name"]) not in ignored and not (kind in ("Pod", "EndpointSlice") and _ends_with_its_owner(metadata))
+        ),
+        *(f"{resource} that `migrate` may not list" for resource in contents["forbidden"]),
+    ]
+
+
+def _ends_with_its_owner(metadata: Fields) -> bool:
+    """Any other owner is listed itself."""
+    return any(owner["kind"] in ("ReplicaSet", "Service") for owner in metadata.get("ownerReferences") or ())
+
+
+@dataclass(frozen=True)
+class DiscardKeptFiles(Step):
+    """Starts a Pod that deletes one folder in which a copy has kept replaced files. If that fails, the folder stays."""
+
+    kind: ClassVar[str] = "discard-kept-files"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    timeout: ClassVar[float] = _DISCARD_SECONDS + 60.0
+    namespace: str
+    claim: str
+    folder: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.namespace}/{self.claim}"
+
+    @property
+    def pod(self) -> str:
+        return f"pm-discard-{hashlib.sha256(f'{self.claim}/{self.folder}'.encode()).hexdigest()[:10]}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", "Pod", self.namespace, self.pod)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {MADE_BY_FIELD: context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        container = {
+            "name": "discard",
+            "image": helper_image(context, COPY),
+            "command": ["python3", "-c", _DISCARD, self.folder],
+            "resources": OF_A_HELPER,
+            "volumeMounts": [{"name": "volume", "mountPath": "/volume"}],
+        }
+        spec = {
+            "restartPolicy": "Never",
+            "automountServiceAccountToken": False,
+            "activeDeadlineSeconds": _DISCARD_SECONDS,
+            "containers": [container],
+            "volumes": [{"name": "volume", "persistentVolumeClaim": {"claimName": self.claim}}],
+        }
+        return flatten({**spec, **node_of_app(context, "target", self.namespace, self.claim)}, "spec")
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        """A Pod that cannot be scheduled never reaches its deadline, so the time is also counted here."""
+        pod, now = context.get(change.ref).object, context.clock.monotonic()
+        if value_at(pod, "status.phase") == "Succeeded":
+            return ok(f"{self.folder} is deleted")
+        is_late = now - context.observations.setdefault(f"began:{self.pod}", now) > _DISCARD_SECONDS
+        if failure := "was deleted" if pod is None else why_it_failed(pod) or ("has not ended" if is_late else ""):
+            what = f"The folder {self.folder} stays in claim {self.namespace}/{self.claim} on Talos: the Pod that deletes it {failure}"
+            return warn(what, **{LEFTOVER: self.folder})
+        return not_yet(f"{self.folder} is being deleted", Ref("target", "Pod", self.namespace, ""), "Pods to end", **{RETRY_AFTER: 5.0})
+
+
+@dataclass(frozen=True)
+class DropRestorePoint(Step):
+    """Deletes an RBD snapshot that a move has taken. The image stays as it is."""
+
+    kind: ClassVar[str] = "drop-restore-point"
+    verbs: ClassVar[tuple[str, ...]] = ()
+    timeout: ClassVar[float] = 600.0
+    pool: str
+    snapshot: str  # IMAGE@NAME
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:ceph/{self.snapshot}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("ceph", "Snapshot", self.pool, self.snapshot)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()
+
+
+def discard_kept_files(namespace: str, claim: str, folder: str) -> Sequence[Step]:
+    step = DiscardKeptFiles(namespace, claim, folder)
+    return step, RemoveTemporary("Pod", namespace, step.pod)

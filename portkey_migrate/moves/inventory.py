@@ -1,0 +1,131 @@
+"""Builds the inventory of an app from the objects that are assigned to it.
+
+This runs while the app is `planned`. The result is recorded with the first transition. An app that cannot be moved completely is refused
+here, before anything is changed.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import replace
+
+from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.apps.assignment.discovery_refusal import refuse
+from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.apps.objects.arrival import with_arrival
+from portkey_migrate.apps.objects.secrets import required_secrets
+from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.workloads.discovery_operators import with_operators
+from portkey_migrate.apps.workloads.members import Workload, claims_of, members_of, read_workloads
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import is_off
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import App, AppInventory, Database
+from portkey_migrate.core.model.relays import BY_RELAYS
+from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.data.discovery import read_data
+from portkey_migrate.traffic.addresses.discovery_open_ports import read_open_ports
+from portkey_migrate.traffic.network_needs import read_network_needs
+from portkey_migrate.traffic.relays.discovery import read_relays, twin_of
+from portkey_migrate.traffic.routes import read_hosts
+from portkey_migrate.traffic.stand_ins.discovery import called_by_earlier_moves
+
+
+def read_inventory(app: App, context: Context, data: str) -> AppInventory:
+    """The objects of an app. Raises `Blocked` if its method cannot move them. `data`: what the method guarantees about data."""
+    products = context.plan.platforms if context.plan is not None else {}
+    source, target = platforms.clusters_of(products)
+    try:
+        require_all_kinds(context)
+    except Blocked as error:
+        refuse(app, f"its objects are not known: {error.what}", error.why)
+    assignment = read_assignment(context, app)
+    assigned, workloads = assignment.apps[app.name], read_workloads(app, assignment)
+    hosts = read_hosts(app, assignment, workloads, context)
+    tls = {(host.namespace, host.tls_secret) for host in hosts}
+    secrets = {(one.namespace, name) for one in workloads for name in required_secrets(one, assignment)}
+    inventory = AppInventory(
+        applications=_applications(app, assignment),
+        members=members_of(workloads),
+        hosts=hosts,
+        secrets=tuple("/".join(name) for name in sorted(secrets - tls)),
+        source_address=source.ingress.address(context),
+        target_address=target.ingress.address(context),
+        installed=app.installed,
+        strategy=app.strategy,
+        platforms=products,
+        deployed_by=tuple(str(key) for key in assigned.deployed_by if key.kind in source.gitops.deployer_kinds),
+        owned=tuple(map(str, assigned.owned)),
+        shared=tuple(map(str, assigned.shared)),
+        open_ports=read_open_ports(app, assignment, workloads, context),
+        network_needs=read_network_needs(assigned, assignment, context),
+        route_namespaces=_other_namespaces(assigned, assignment),
+        traffic=BY_RELAYS,
+        relays=read_relays(workloads, assignment) if app.strategy == ROLLING else (),
+        **read_data(app, assignment, workloads, context, data),
+    )
+    inventory = replace(inventory, called=called_by_earlier_moves(inventory, context))
+    inventory = with_operators(app, replace(inventory, databases=_running_databases(inventory)), workloads, assignment, data)
+    _refuse_unmoved_claims(app, assigned, workloads, inventory)
+    _refuse_equal_names(app, inventory)
+    _refuse_twins(app, inventory, assignment)
+    try:
+        inventory = inventory if app.installed else replace(inventory, objects=target.gitops.objects(inventory, context))
+        inventory = with_arrival(inventory, assignment.objects)
+        return replace(inventory, shared_deployers=source.gitops.shared_deployers(inventory, context))
+    except Blocked as error:
+        refuse(app, error.what, error.why)
+
+
+def _applications(app: App, assignment: Assignment) -> tuple[str, ...]:
+    """The Applications that deploy its workloads or have its name, or else those of its members. The entry checks refuse a missing one."""
+    deploying = [key.name for key in assignment.apps[app.name].deployed_by if key.kind == "Application"]
+    existing = {key.name for key in assignment.index.of_kind("Application")}
+    if app.name in existing:
+        return tuple(dict.fromkeys([app.name, *deploying]))
+    named = [name for name in app.members if name in existing]
+    is_beside_argo_cd = bool(existing)  # somebody has deployed it without Argo CD, and it is copied
+    return tuple(dict.fromkeys([*named, *deploying])) or (() if is_beside_argo_cd else (app.name,))
+
+
+def _other_namespaces(assigned: AssignedApp, assignment: Assignment) -> tuple[str, ...]:
+    """Those in which its routes are, and what they name, such as a Middleware that many apps use."""
+    found, waiting = set(assigned.routes), list(assigned.routes)
+    while waiting:
+        needed = {key for key in assignment.companions_of(waiting.pop()) if assigned.name in assignment.places[key].apps} - found
+        found |= needed
+        waiting += needed
+    return tuple(sorted({key.namespace for key in found} - {"", *assigned.namespaces}))
+
+
+def _refuse_unmoved_claims(app: App, assigned: AssignedApp, workloads: Sequence[Workload], inventory: AppInventory) -> None:
+    """A claim that a workload without data mounts is left to the check `app-keeps-no-data`."""
+    known = {(volume.namespace, volume.claim) for volume in inventory.volumes}
+    known |= {(workload.namespace, claim) for workload in workloads for claim in claims_of(workload)}
+    known |= {(cluster.namespace, claim) for cluster in inventory.replicated for claim in cluster.claims}
+    for claim in assigned.claims:
+        if (claim.namespace, claim.name) not in known:
+            fix = f"use a method that moves data, or give the claim up in phases/apps.yaml: leave-behind: [{claim}]"
+            refuse(app, f"its claim {claim.namespace}/{claim.name} would not move", fix)
+
+
+def _refuse_equal_names(app: App, inventory: AppInventory) -> None:
+    """The steps for backups have no namespace in their names, so a rollback could undo only one of two."""
+    for name, count in Counter(backup.partition("/")[2] for backup in inventory.backups).items():
+        if count > 1:
+            refuse(app, f"it has ReplicationSource {name} in {count} namespaces, which is not supported", "rename all but one of them")
+
+
+def _refuse_twins(app: App, inventory: AppInventory, assignment: Assignment) -> None:
+    for relay in inventory.relays:
+        if twin := twin_of(relay, app.name, assignment):
+            other = assignment.places[twin].apps[0]
+            what = f"its Pods have the same selector as {twin} of the app {other}, so their relays would lead to each other"
+            refuse(app, what, f"make {app.name} and {other} one app in phases/apps.yaml")
+
+
+def _running_databases(inventory: AppInventory) -> tuple[Database, ...]:
+    """A database that is switched off cannot be asked for its rows. Its files move like any others."""
+    running = {(member.namespace, member.name): member.label for member in reversed(inventory.members) if not is_off(member)}
+    return tuple(replace(one, member=running[one.namespace, one.member]) for one in inventory.databases if (one.namespace, one.member) in running)

@@ -1,0 +1,57 @@
+"""All methods: the ways in which an app is moved, a machine gets Talos, or a task is done."""
+
+from __future__ import annotations
+
+from portkey_migrate.apps.platform.tasks_charts import DOWNLOAD_CHARTS_TASK
+from portkey_migrate.apps.platform.tasks_seed import SEED_TASKS
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE
+from portkey_migrate.core.recipes import Method
+from portkey_migrate.data.volumes.tasks_storage_test import STORAGE_TEST_TASKS
+from portkey_migrate.machines.etcd_snapshots import ETCD_SNAPSHOT_TASKS
+from portkey_migrate.machines.k3s.tasks_k3s_disks import FREE_DISKS_TASK
+from portkey_migrate.machines.k3s.tasks_k3s_reboots import PAUSE_REBOOTS_TASK
+from portkey_migrate.machines.nodes_convert_stopped import CONVERT_STOPPED
+from portkey_migrate.machines.nodes_create import CREATE
+from portkey_migrate.machines.proxmox.tasks_vm_snapshots import VM_SNAPSHOTS_TASK
+from portkey_migrate.machines.recipes import CONVERT
+from portkey_migrate.machines.talos.tasks_bootstrap import BOOTSTRAP_TASK
+from portkey_migrate.moves.finish.recipe import FINISH_TASK
+from portkey_migrate.moves.recipes.adopted import ADOPTION
+from portkey_migrate.moves.recipes.all_at_once import at_once
+from portkey_migrate.moves.recipes.apps_stopping_methods import STOPPING_METHODS
+from portkey_migrate.moves.recipes.own_tasks import OWN_TASKS
+from portkey_migrate.moves.recipes.stateless import STATELESS
+from portkey_migrate.moves.recipes.tasks_all_at_once_tasks import ALL_AT_ONCE_TASKS
+from portkey_migrate.traffic.addresses.tasks_ingress_address import INGRESS_ADDRESS_TASK
+from portkey_migrate.traffic.tasks_names import NAMES_TASK
+
+_OF_APPS = (STATELESS, *STOPPING_METHODS)
+_OF_NODES = (CONVERT, CONVERT_STOPPED, CREATE)
+_OF_TASKS = (
+    *OWN_TASKS,
+    VM_SNAPSHOTS_TASK,
+    *ETCD_SNAPSHOT_TASKS,
+    PAUSE_REBOOTS_TASK,
+    DOWNLOAD_CHARTS_TASK,
+    *ALL_AT_ONCE_TASKS,
+    BOOTSTRAP_TASK,
+    *SEED_TASKS,
+    *STORAGE_TEST_TASKS,
+    INGRESS_ADDRESS_TASK,
+    NAMES_TASK,
+    FREE_DISKS_TASK,
+)
+#: The methods that a plan can name. Those for apps have the rolling strategy.
+METHODS = {method.name: method for method in sorted((*_OF_APPS, *_OF_NODES, *_OF_TASKS), key=lambda method: method.name)}
+#: The methods that a command records, and that no plan can name.
+_OF_COMMANDS = {method.name: method for method in (ADOPTION, FINISH_TASK)}
+
+
+def method_for(name: str, strategy: str) -> Method | None:
+    """A method as a strategy runs it; None if this version has none of that name."""
+    if name in _OF_COMMANDS:
+        return _OF_COMMANDS[name]
+    method = METHODS.get(name)
+    if method is None or method.kind != "app" or strategy != ALL_AT_ONCE:
+        return method
+    return at_once(method)

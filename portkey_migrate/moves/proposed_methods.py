@@ -1,0 +1,143 @@
+"""Proposes the method of each app for `migrate init`, with the reason. The volume with the weakest guarantee decides."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from typing import Any, NamedTuple
+
+from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.apps.assignment.discovery_object_index import CLAIM, Object
+from portkey_migrate.apps.nodes.machine_data import data_folders, only_node, single_files
+from portkey_migrate.apps.storage.nfs import overlap, share_of, shares_of_pod
+from portkey_migrate.apps.storage.ways import Ways, storage_of
+from portkey_migrate.apps.workloads.discovery_operators import replicated_claims
+from portkey_migrate.core.cluster.cluster_operators import POSTGRES_CLUSTER
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.ways import COPY, REBIND
+from portkey_migrate.data.databases.discovery_databases import engine_of
+from portkey_migrate.data.discovery_mounts import pod_specs, volume_of
+
+#: Programs of which only one cluster may run one, by a part of their image's name, and what happens otherwise.
+SINGLE = {
+    "external-dns": "two of them overwrite each other's DNS records",
+    "cloudflared": "the tunnel sends requests to any cluster that is connected",
+    "tailscale/tailscale": "its key belongs to one device",
+    "zerotier": "it is one member of its network",
+    "renovate": "two of them open the same pull requests",
+    "actions-runner": "GitHub gives a job to any runner",
+    "gitlab-runner": "GitLab gives a job to any runner",
+    "alertmanager": "two of them send each alert twice",
+    "ddclient": "two of them overwrite each other's DNS records",
+    "ddns": "two of them overwrite each other's DNS records",
+}
+_SINGLE_KINDS = {"Alertmanager": SINGLE["alertmanager"], "AutoscalingRunnerSet": SINGLE["actions-runner"]}
+
+
+class Proposal(NamedTuple):
+    method: str
+    reason: str  # a comment in the plan; "": the method explains itself
+    tell: str
+    settings: Mapping[str, Any]  # further keys of the app's entry: `volumes` and `concurrent-shares`
+    uncopied_folders: tuple[str, ...]  # of its nodes, which cannot be copied: those of a DaemonSet, and single files
+    databases: tuple[str, ...]  # their engines
+
+
+def propose_methods(assignment: Assignment, target_drivers: Collection[str] | None = None) -> dict[str, Proposal]:
+    """A proposal for each app. `target_drivers`: the provisioners of the StorageClasses on Talos; None if Talos does not exist yet."""
+    proposer = _Proposer(assignment, target_drivers)
+    return {name: proposer.propose(app) for name, app in assignment.apps.items()}
+
+
+class _Proposer:
+    def __init__(self, assignment: Assignment, target_drivers: Collection[str] | None) -> None:
+        self._assignment, self._target_drivers, self._ways = assignment, target_drivers, Ways(assignment.index)
+        self._written = {workload: set(self._written_shares(workload)) for workload in assignment.index.workloads}
+        self._writers: dict[str, set[ObjectKey]] = {}
+        for workload, shares in self._written.items():
+            for share in shares:
+                self._writers.setdefault(share, set()).add(workload)
+
+    def propose(self, app: AssignedApp) -> Proposal:
+        replicated, has_cluster = replicated_claims(app.workloads, self._assignment), any(key.kind == POSTGRES_CLUSTER for key in app.workloads)
+        volumes = {f"{claim.namespace}/{claim.name}": volume_of(self._assignment, claim) for claim in app.claims if claim not in replicated}
+        ways = {claim: self._way(volume) for claim, volume in volumes.items()}
+        copied = [volume for claim, volume in volumes.items() if ways[claim] == COPY]
+        rebound = {claim: way for claim, way in ways.items() if way == REBIND}
+        folders, uncopied_folders = self._folders(app)
+        shares = {share for workload in app.workloads for share in self._written.get(workload, ())}
+        databases = self._databases(app)
+        separated = [claim for claim, volume in volumes.items() if self._overlaps_own_claims(volume, app)]
+        corrected = {**rebound, **dict.fromkeys(separated, COPY)}
+        settings: dict[str, Any] = {"volumes": corrected} if corrected and (copied or folders or has_cluster) else {}
+        if concurrent := sorted(share for share in shares - set(map(share_of, copied)) if self._has_other_writers(share, app)):
+            settings["concurrent-shares"] = concurrent
+        down = f"{app.name.replace('-', ' ').capitalize()} is not available for"
+        if copied or folders:
+            warning = ". The claims with `copy` below have files in common, and get separate copies" if separated else ""
+            choice = "copy", self._why_copied(copied, folders) + warning, f"{down} some minutes."
+        elif has_cluster:
+            choice = "copy", "CloudNativePG replicates its database", f"{down} some minutes."
+        elif (volumes or shares) and databases:
+            choice = "database", f"has a database ({', '.join(databases)})", f"{down} about 10 minutes."
+        elif rebound:
+            choice = "handover", "", f"{down} about 3 minutes."
+        elif volumes or shares:
+            choice = "shared", "its files are on a share, which both clusters can mount", f"{down} about 5 minutes."
+        elif why := self._why_single(app):
+            choice = "singleton", why, ""
+        else:
+            choice = "stateless", "", "No downtime."
+        return Proposal(*choice, settings, uncopied_folders, databases)
+
+    def _way(self, volume: Object) -> str:
+        """A share is mounted again even if Talos lacks its driver: preflight asks for the driver, instead of a copy that nobody has asked for."""
+        way = self._ways.best(volume)
+        lacks_driver = self._target_drivers is not None and value_at(volume, "spec.csi.driver") not in self._target_drivers
+        return COPY if way == REBIND and lacks_driver else way
+
+    def _overlaps_own_claims(self, volume: Object, app: AssignedApp) -> bool:
+        """Whether further claims have the files of a local volume, but none of another app. A share can be served from elsewhere instead."""
+        others = [] if share_of(volume) else self._ways.claims_with_the_same_files(volume)
+        places = (self._assignment.places.get(ObjectKey(CLAIM, *other.split("/"))) for other in others)
+        return bool(others) and all(place is None or set(place.apps) <= {app.name} for place in places)
+
+    def _why_copied(self, copied: list[Object], folders: list[str]) -> str:
+        if ending := sorted({"its file server" if share_of(volume) else "its Ceph" for volume in copied if self._ways.ends_with_k3s(volume)}):
+            return f"{' and '.join(ending)} {'ends' if len(ending) == 1 else 'end'} with K3s"
+        if nodes := sorted(filter(None, set(map(only_node, copied)))):
+            return f"its data is only on the disk of {', '.join(nodes)}"
+        if copied:
+            return f"Talos cannot use its volumes on {', '.join(sorted(set(map(storage_of, copied))))}"
+        return f"on Talos, a claim replaces {', '.join(folders)}"
+
+    def _folders(self, app: AssignedApp) -> tuple[list[str], tuple[str, ...]]:
+        """The folders of nodes that can be copied, and the others."""
+        specs = [(workload, pods.spec) for workload in app.workloads for pods in self._assignment.pods_of(workload)]
+        uncopied = {folder for workload, spec in specs for folder in (data_folders(spec) if workload.kind == "DaemonSet" else single_files(spec))}
+        return sorted({folder for _, spec in specs for folder in data_folders(spec)} - uncopied), tuple(sorted(uncopied))
+
+    def _written_shares(self, workload: ObjectKey) -> Iterator[str]:
+        claims = (key for key in self._assignment.companions_of(workload) if key.kind == CLAIM)
+        shares = {claim.name: share_of(volume_of(self._assignment, claim)) for claim in claims}
+        for pods in self._assignment.pods_of(workload):
+            yield from (share for share, writes in shares_of_pod(pods.spec, shares) if writes)
+
+    def _has_other_writers(self, share: str, app: AssignedApp) -> bool:
+        return any(overlap(share, other) and not writers.issubset(app.workloads) for other, writers in self._writers.items())
+
+    def _databases(self, app: AssignedApp) -> tuple[str, ...]:
+        engines = (engine_of(container, spec) for spec in pod_specs(self._assignment, app) for container in spec["containers"])
+        return tuple(dict.fromkeys(filter(None, (*engines, *("postgres" for key in app.workloads if key.kind == POSTGRES_CLUSTER)))))
+
+    def _why_single(self, app: AssignedApp) -> str:
+        """Why only one cluster may run an app without data; "" if both may."""
+        images = [str(spec["containers"][0].get("image", "")) for spec in pod_specs(self._assignment, app)]
+        jobs = [key for key in (*app.owned, *app.created) if key.kind == "Job" and key not in self._assignment.index.owners]
+        reasons = [
+            *(_SINGLE_KINDS[workload.kind] for workload in app.workloads if workload.kind in _SINGLE_KINDS),
+            *(why for image in images for part, why in SINGLE.items() if part in image),
+            *(f"its Job {job.name} would run on both clusters" for job in jobs),
+            *(["it runs at fixed times"] if all(workload.kind == "CronJob" for workload in app.workloads) else []),
+        ]
+        return next(iter(reasons), "")

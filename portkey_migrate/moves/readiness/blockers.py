@@ -1,0 +1,63 @@
+"""Finds what keeps the apps of a plan from moving, as far as the objects of K3s show it. It needs no Talos, and sends no request to an app."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import App
+from portkey_migrate.core.model.results import block
+from portkey_migrate.journal.rows import CheckRecord, Subject
+from portkey_migrate.moves import kinds_init, registry
+from portkey_migrate.moves.engine.entry_checks import run_checks
+
+if TYPE_CHECKING:
+    from portkey_migrate.moves.engine.subjects import Subjects
+
+#: Checks whose failure lasts until somebody changes the app or the plan, unlike that of a Pod that is not ready.
+_LASTING = ("app-keeps-no-data", "host-paths-exist-on-talos", "statefulsets-keep-their-claims")
+
+
+def blockers(subjects: Subjects) -> dict[str, list[CheckRecord]]:
+    """The failed checks of each app of the plan, by its name. An app whose move has begun has none. `subjects`: as from `Subjects.of_source`."""
+    return {app.name: [] if subjects.recorded_method(app) else _of_app(subjects, app) for app in _apps(subjects)}
+
+
+def stranded_apps(subjects: Subjects) -> dict[str, str]:
+    """The apps that have workloads on K3s and cannot move, each with the first reason. An entry that selects nothing keeps nothing there."""
+    apps = read_assignment(subjects.phase_context("K3s")).apps
+    lasting = blockers(subjects)
+    failed = {app.name: lasting[app.name] or _before_common_stop(subjects, app) for app in _apps(subjects)}
+    return {name: records[0].result.message for name, records in failed.items() if records and apps[name].workloads}
+
+
+def refusal(subjects: Subjects, subject: Subject, error: Blocked) -> CheckRecord:
+    """A refusal to read or to plan a subject, as a failed check."""
+    result = error.data.get("result") or block(error.what, error.why or error.hint)
+    return CheckRecord(subject.id, error.data.get("check") or "app-is-as-planned", result, subjects.ports.clock.now())
+
+
+def _apps(subjects: Subjects) -> list[Subject]:
+    return [subjects.find(id_) for id_ in subjects.plan.subjects() if isinstance(subjects.plan.entry(id_), App)]
+
+
+def _of_app(subjects: Subjects, app: Subject) -> list[CheckRecord]:
+    method = subjects.method(app)
+    try:
+        context = subjects.context(app)
+        method.forward(subjects.entry(app), context.subject_inventory)
+    except Blocked as error:
+        return [refusal(subjects, app, error)]
+    lasting = [check for check in map(registry.check_by_id, _LASTING) if not check.data or method.guarantee.data in check.data]
+    return [record for record in run_checks(context, app.id, lasting, lambda _: None) if not record.result.passes]
+
+
+def _before_common_stop(subjects: Subjects, app: Subject) -> list[CheckRecord]:
+    """The checks that would refuse a prepared app which stops together with all others, when those are down already."""
+    method = subjects.recorded_method(app) and subjects.method(app)
+    if not method or not method.outage_task or app.state != (life := subjects.lifecycle(app)).prepared:
+        return []
+    context = subjects.context(app)
+    before_stop = kinds_init.entry_checks(method, life, method.outage_states[0], context)
+    return [record for record in run_checks(context, app.id, before_stop, lambda _: None) if not record.result.passes]

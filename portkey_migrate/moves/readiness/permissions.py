@@ -1,0 +1,228 @@
+"""The permissions that a move needs on both clusters. `permissions-suffice` checks them, and `migrate roles` prints them as roles."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from portkey_migrate.apps.apps_neighbours import TEMPLATES
+from portkey_migrate.apps.network.route_addresses import GATEWAY, GATEWAY_CLASS
+from portkey_migrate.apps.network.routes import GATEWAY_ROUTES
+from portkey_migrate.apps.nodes.node_liveness import LEASE_NAMESPACE
+from portkey_migrate.apps.objects.checks_namespace import RUNS
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import OPERATED
+from portkey_migrate.core.model import Node
+from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.data import checks_shares
+from portkey_migrate.data.volumes import checks as volumes_checks
+from portkey_migrate.machines.proxmox.nodes_vm_privileges import missing, paths_of, privileges_for
+
+SIDES = ("source", "target")
+# Kinds that checks and steps only read. Without these permissions, a move would stop halfway.
+_OF_THE_CLUSTER = ("Node", "Deployment", "DaemonSet", "Service", "Ingress", "IngressClass")
+_OF_THE_SOURCE = ("Pod", "Service", "EndpointSlice", "Secret", "StatefulSet", "ResourceQuota")
+_OF_STORAGE = ("PersistentVolume", "StorageClass", "VolumeAttachment", "Job")
+#: For the conversion of a machine: what a drain moves, and what would be lost with the disk.
+_OF_DRAINED_NODES = ("Node", "Pod", "PodDisruptionBudget", "PersistentVolume", "Deployment", "StatefulSet", "DaemonSet", "CronJob")
+_OF_K3S_SERVERS = ("Ingress", "EndpointSlice", "Service", "PersistentVolumeClaim")
+_SCALED = ("Deployment", "StatefulSet")
+_FIX = "apply the roles that `migrate roles` prints"
+_FIX_OPTIONAL = "uncomment these rules in the roles that `migrate roles` prints, then apply the roles"
+
+
+class Permission(NamedTuple):
+    """A verb on a kind, as in RBAC."""
+
+    verb: str
+    side: str
+    kind: str
+    namespace: str = ""
+    subresource: str = ""
+    #: What does not work without the permission. "": the move needs it.
+    without_it: str = ""
+
+    def __str__(self) -> str:
+        resource = f"{self.kind}/{self.subresource}" if self.subresource else self.kind
+        return f"{self.verb} {resource} in {self.namespace or 'the cluster'} on the {self.side}"
+
+
+def permissions_of(context: Context) -> list[Permission]:
+    """All permissions that a move and its rollback need, on the clusters that exist."""
+    read = _read_for_node if context.node is not None else _read_for_app
+    return sorted({*_sent(context), *read(context)})
+
+
+def optional_permissions(context: Context) -> list[Permission]:
+    """Permissions that only some clusters need, or that only improve messages. `permissions-suffice` does not check them."""
+    if context.node is not None:
+        return [Permission("list", "source", "Replica", without_it="no node can be converted if K3s has Longhorn")]
+    places = [(side, namespace) for side in SIDES for namespace in inventory_of(context).namespaces]
+    events = [Permission("list", side, "Event", namespace, without_it="messages about Pods do not include events") for side, namespace in places]
+    logs = [Permission("get", side, "Pod", namespace, "log", "messages about Pods do not include the end of their log") for side, namespace in places]
+    operated = [Permission("list", "source", kind, without_it="apps that an operator runs are not found") for kind in OPERATED]
+    drivers = Permission("get", "target", "CSIDriver", without_it="a volume whose driver has no StorageClass on Talos is refused")
+    of_helm = [
+        Permission("patch", "target", kind, namespace, without_it="the first `helm upgrade` on Talos needs --force-conflicts")
+        for kind, namespace, _ in (name.split("/", 2) for name in inventory_of(context).helm_objects)
+    ]
+    return [*events, *logs, drivers, *operated, *of_helm]
+
+
+def uses_rbd(context: Context) -> bool:
+    """Whether the app has RBD volumes."""
+    return context.inventory is not None and bool(context.inventory.images)
+
+
+def removes_blocklist_entries(context: Context) -> bool:
+    """Whether a rollback of this app may have to remove an entry from Ceph's blocklist."""
+    return context.app is not None and context.app.silent_node == "blocklist" and uses_rbd(context)
+
+
+def _sent(context: Context) -> Iterator[Permission]:
+    for call in context.planned_calls():
+        side, kind, namespace = call.ref.system, call.ref.kind, call.ref.namespace
+        if side not in SIDES:
+            continue
+        if call.verb == "patch" and kind in _SCALED:
+            yield Permission("patch", side, kind, namespace, "scale")
+            # A delayed duplicate fails only if the object was changed since. For that, `migrate` changes an annotation, which `scale` does not allow.
+            yield Permission("patch", side, kind, namespace, without_it="a rollback stops where the reply to a scale request was lost")
+            continue
+        if call.verb == "get-log":
+            yield Permission("get", side, kind, namespace, "log")
+            continue
+        if call.verb == "annotate":  # a patch that the subresource `scale` does not allow
+            yield Permission("patch", side, kind, namespace)
+            continue
+        if call.verb == "patch-status":  # the role for a move of an earlier release lacks it
+            is_needed = bool(inventory_of(context).versions)
+            yield Permission("patch", side, kind, namespace, "status", "" if is_needed else "a CronJob can repeat its last run on the other cluster")
+            continue
+        if call.verb == "patch-stand-in":  # only a preparation sends it, and the role for a move of an earlier release lacks it
+            if context.recorded(context.subject) is None:
+                yield Permission("patch", side, kind, namespace)
+            continue
+        if kind == "Drain":
+            yield Permission("create", side, "Pod", subresource="eviction")
+            yield Permission("list", side, "PodDisruptionBudget")
+            continue
+        yield Permission(call.verb, side, "Application" if kind == "Operation" else kind, namespace)
+
+
+def _read_for_node(context: Context) -> Iterator[Permission]:
+    for side in context.sides:
+        yield from (Permission("list", side, kind) for kind in _OF_DRAINED_NODES)
+    yield from (Permission("list", "source", kind) for kind in _OF_K3S_SERVERS)
+
+
+def _behind_a_login(namespace: str) -> Iterator[Permission]:
+    """To ask an app through the API server, and to know whether a policy can keep that out."""
+    yield Permission("get", "target", "Pod", namespace, "proxy")
+    yield from (Permission("list", side, "NetworkPolicy", namespace) for side in SIDES)
+
+
+def _read_for_app(context: Context) -> Iterator[Permission]:
+    inventory = inventory_of(context)
+    is_counted = bool(inventory.databases or (context.app is not None and context.app.count))
+    for side in SIDES:
+        yield Permission("get", side, "Namespace")
+        yield from (Permission("list", side, kind) for kind in _OF_THE_CLUSTER)
+        if any(host.kind in GATEWAY_ROUTES for host in inventory.hosts):
+            yield from (Permission("list", side, kind) for kind in (GATEWAY, GATEWAY_CLASS, "EndpointSlice"))
+        if inventory.volumes or inventory.shares:
+            yield from (Permission("list", side, kind) for kind in _OF_STORAGE)
+            yield Permission("list", side, "Lease", LEASE_NAMESPACE)
+        if rook := volumes_checks.rook_namespace(context):
+            yield Permission("get", side, "ConfigMap", rook)
+        if inventory.shares:
+            yield from (Permission("list", side, kind) for kind in checks_shares.READ)
+    for namespace in inventory.namespaces:
+        yield from (Permission("list", "source", kind, namespace) for kind in _OF_THE_SOURCE)
+        yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it
+        yield from _behind_a_login(namespace) if inventory.has_relays or inventory.strategy != ROLLING else ()
+        yield from (Permission("list", "target", kind, namespace) for kind in RUNS)
+        if inventory.own_name:
+            yield from (Permission("list", "source", kind, namespace) for kind in TEMPLATES)
+            yield Permission("list", "target", "ResourceQuota", namespace)
+        if is_counted:
+            yield from (Permission("create", side, "Pod", namespace, "exec") for side in SIDES)  # counts rows and saves a dump
+        if inventory.volumes:
+            kinds = ("PersistentVolumeClaim", "ReplicationSource")
+            yield from (Permission("list", side, kind, namespace) for side in SIDES for kind in kinds)
+
+
+@check(
+    needs_target=False,
+    scenario="permission-missing",
+    sources="facts/kubernetes#permissions, facts/ceph#blocklist, facts/proxmox#privileges",
+)
+def permissions_suffice(context: Context) -> CheckResult:
+    """Both clusters, and Proxmox for a node or a USB device, allow every call that the move and its rollback send, and every read that they need."""
+    if context.inventory is None and context.node is None:
+        return unknown("neither an app nor a node is known here", cluster="both")
+    checked, lacking, optional = 0, [], []
+    # A cluster that does not exist yet will give `migrate` all permissions.
+    rules = {side: context.ask(side, "rules")["rules"] for side in context.sides}  # they save a request for each permission that they contain
+    for permission in (one for one in permissions_of(context) if one.side in context.sides):
+        checked += 1
+        wanted = {"verb": permission.verb, "kind": permission.kind, "namespace": permission.namespace, "subresource": permission.subresource}
+        if context.ask(permission.side, "can-i", **wanted, rules=rules[permission.side])["allowed"]:
+            continue
+        if permission.without_it:
+            optional.append(f"{permission}: without it, {permission.without_it}")
+        else:
+            lacking.append(permission)
+    refused = _by_kind(lacking)
+    merged = len(lacking) - len(refused)
+    if removes_blocklist_entries(context):
+        checked += 1
+        reply = context.ask("ceph", "may-unlist")
+        if not reply["allowed"]:
+            # `profile rbd` can add an entry but not remove it (facts/ceph#blocklist). Then a rollback could not give the node access again.
+            refused.append(f"osd blocklist rm in Ceph ({reply['reason']}): silent-node: blocklist needs it for a rollback")
+    if node := _changed_machine(context):
+        privileges = _privileges(context)
+        checked += len(privileges)
+        refused += [f"{privilege} in Proxmox" for privilege in missing(privileges, _granted(context, node, privileges))]
+    values = {"value": checked - len(refused) - merged - len(optional), "threshold": checked, "cluster": "both"}
+    if refused:
+        return block(f"missing permissions: {'; '.join(refused)}", _FIX, **values)
+    if optional:
+        return warn(f"missing permissions: {'; '.join(optional)}", _FIX_OPTIONAL, **values)
+    return ok(f"{checked} of {checked} permissions are granted", **values)
+
+
+def _by_kind(permissions: Iterable[Permission]) -> list[str]:
+    """One text for all verbs on a kind: `create, delete Secret in notes on the target`."""
+    verbs: dict[Permission, list[str]] = {}
+    for permission in permissions:
+        verbs.setdefault(permission._replace(verb=""), []).append(permission.verb)
+    return [str(kind._replace(verb=", ".join(missing_verbs))) for kind, missing_verbs in verbs.items()]
+
+
+def _changed_machine(context: Context) -> Node | None:
+    """The node that is converted, or that gets the USB device of the app."""
+    if context.app is not None and context.app.usb and context.plan is not None:
+        return context.plan.nodes.get(context.app.usb[0])
+    return context.node
+
+
+def _privileges(context: Context) -> list[str]:
+    """What the subject needs in Proxmox."""
+    calls = {(call.verb, call.ref.kind) for call in context.planned_calls() if call.ref.system == "proxmox"}
+    return privileges_for(calls) if calls else []
+
+
+def _granted(context: Context, node: Node, privileges: Iterable[str]) -> dict[str, list[str]]:
+    """The privileges of the token on the VM of the node, its storage, its network and its host, and on the USB mapping of the app."""
+    host = context.machine.host if context.machine is not None else ""
+    mapping = context.app.usb[1] if context.app is not None and context.app.usb else ""
+    own = {"/vms": node.vm, "/storage": node.machine.storage, "/sdn/zones": "localnetwork", "/nodes": host, "/mapping/usb": mapping}
+    granted: dict[str, list[str]] = {}
+    for path in paths_of(privileges):
+        granted.update(context.ask("proxmox", "privileges", path=f"{path}/{own[path]}"))
+    return granted

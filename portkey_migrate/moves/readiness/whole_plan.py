@@ -1,0 +1,57 @@
+"""Whether the plan can finish: each of its apps can move, and everything else on K3s is accounted for."""
+
+from __future__ import annotations
+
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown
+from portkey_migrate.core.text import listed
+
+_SHOWN = 8
+_SOURCES = "facts/k3s#the-last-server"
+_CASE = "test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot_finish"
+
+
+@check(real_case=_CASE, reads=("source",), sources=_SOURCES)
+def everything_is_assigned(context: Context) -> CheckResult:
+    """Each workload, claim and route of K3s moves with an app, is part of the platform, or is left behind by the plan."""
+    try:
+        unassigned = context.unassigned()
+    except Blocked as error:
+        return unknown(error.what, error.why, cluster="source")
+    if unassigned:
+        fix = [
+            "add each to an app in phases/apps.yaml. To give them up, add to phases/migration.yaml:",
+            "leave-behind:",
+            "  objects:",
+            *(f"  - {name}" for name in unassigned),
+        ]
+        what = f"these would end with K3s, because they move with no app: {listed(unassigned, _SHOWN)}"
+        return block(what, fix, value=len(unassigned), threshold=0, cluster="source")
+    return ok("each workload, claim and route of K3s is accounted for", value=0, threshold=0, cluster="source")
+
+
+@check(real_case=_CASE, reads=("source",), sources=_SOURCES)
+def plan_can_finish(context: Context) -> CheckResult:
+    """Before K3s loses its first machine: no app on it is refused, and if K3s is to end, everything on it is assigned."""
+    plan = context.plan
+    if plan is None:
+        return unknown("the plan is not known here", cluster="source")
+    if context.node is not None and context.node.new is not None:
+        return skip("a new machine takes nothing from K3s", cluster="source")
+    if any(context.reached(f"node/{name}", "detached") for name in plan.k3s_machines):
+        return skip("a machine has left K3s already", cluster="source")
+    if refused := context.stranded():
+        what = f"the plan cannot finish, because these apps cannot move: {listed([f'{name} ({why})' for name, why in refused.items()], _SHOWN)}"
+        return block(what, "migrate preflight", value=len(refused), threshold=0, cluster="source")
+    if ends_k3s(plan, context) and not (assigned := everything_is_assigned(context)).passes:
+        return assigned
+    return ok("no app on K3s is refused", value=0, threshold=0, cluster="source")
+
+
+def ends_k3s(plan: Plan, context: Context) -> bool:
+    """Whether the phases of the plan convert every node of K3s."""
+    converted = {name for name in plan.k3s_machines if plan.phase_of(f"node/{name}")}
+    return bool(converted) and all(node["metadata"]["name"] in converted for node in context.list("source", "Node"))

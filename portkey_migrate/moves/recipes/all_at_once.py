@@ -1,0 +1,164 @@
+"""The recipe of all methods for apps, in a home in which everything moves at once.
+
+Each app stops on K3s, and its data is exported. Then it waits in `transferred` until all machines run Talos, where it starts again. A rollback begins
+with the machines, so it finds K3s as it was stopped.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from portkey_migrate.apps.fence import Fence, always_fenced, close_fence, objects_of_fence, open_fence, prepare_fence
+from portkey_migrate.apps.objects.namespace import MakeNamespace, copy_secrets
+from portkey_migrate.apps.objects.temporary import RemoveTemporary
+from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.workloads.scaling import scale
+from portkey_migrate.core.cluster.names import FENCE
+from portkey_migrate.core.items import Check, Recipe, undo
+from portkey_migrate.core.model import App, AppInventory
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE
+from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.steps import Step
+from portkey_migrate.data import apps_installed
+from portkey_migrate.data import recipe as data_recipe
+from portkey_migrate.machines.proxmox.steps_usb import MapUsbDevice
+from portkey_migrate.moves.recipes import arrival
+from portkey_migrate.moves.recipes.stop_and_start import (
+    OUTAGE_STATES,
+    SOURCE_HAS_ENDED,
+    back_up,
+    by_hand,
+    count_and_dump,
+    keeps_claims,
+    snapshot_of_files,
+    start_source,
+    try_dumps,
+)
+from portkey_migrate.moves.recipes.tasks_all_at_once_tasks import BEGIN
+from portkey_migrate.traffic.addresses import apps_addresses
+from portkey_migrate.traffic.relays.policies import EXPORT_POLICY, admit_exports
+
+
+def forward(app: App, inventory: AppInventory) -> Recipe:
+    source, target = platforms.clusters_of(inventory.platforms)
+    is_counted = bool(inventory.databases or app.count)
+    return {
+        "prepared": [
+            *_prepare_fence(inventory),
+            *data_recipe.prepare_source(inventory),
+            *back_up(inventory),
+            *admit_exports("source", inventory),
+            *data_recipe.export(inventory, "first"),
+        ],
+        "quiesced": [
+            *source.gitops.pause(inventory),
+            *source.gitops.check_paused(),
+            *map(Check, keeps_claims(inventory)),
+            *count_and_dump(app, inventory),
+            *close_fence("source", always_fenced(inventory)),
+            *scale("source", inventory, up=False),
+            Check("source-is-quiet"),
+            Check("node-is-responsive"),
+        ],
+        "transferred": [*data_recipe.export(inventory, "last"), *snapshot_of_files(app, inventory)],
+        "started": [
+            *by_hand(app, "talos"),
+            *([MapUsbDevice(*app.usb)] if app.usb else []),
+            *map(MakeNamespace, inventory.target_namespaces),
+            *prepare_fence("target", inventory, closed=True),
+            *(Fence("target", namespace, on=True) for namespace in _fenced_for_calls(inventory)),
+            *([] if inventory.installed else copy_secrets(inventory)),
+            *(apps_installed.create_claims(inventory) if inventory.installed else []),
+            *admit_exports("target", inventory),  # another app can have brought the policies of the namespace
+            *data_recipe.restore(inventory),
+            *([] if inventory.installed else target.gitops.create_app(inventory)),
+            *data_recipe.mount_claims(inventory),
+            *arrival.pin_images(inventory),
+            *scale("target", inventory, up=False),
+            *apps_addresses.without_source(inventory),
+            *open_fence("target", inventory),
+            *(Fence("target", namespace, on=False) for namespace in _fenced_for_calls(inventory)),
+            *scale("target", inventory, up=True, switchover=True),
+            *([Check("database-is-complete")] if is_counted else []),
+        ],
+        "routed": [Check("app-answers-on-new-address" if inventory.is_public else "app-runs-on-target")],
+        "protected": [
+            *arrival.give_to_helm(inventory),
+            *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
+            *arrival.say_where_names_lead(inventory),
+        ],
+        "committed": [
+            *(
+                []
+                if inventory.installed
+                else data_recipe.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])
+            ),
+            *(RemoveTemporary(*place) for place in objects_of_fence(inventory)),
+            *(RemoveTemporary("NetworkPolicy", step.namespace, EXPORT_POLICY) for step in admit_exports("target", inventory)),
+            *(RemoveTemporary("ResourceQuota", namespace, FENCE) for namespace in _fenced_for_calls(inventory)),
+        ],
+    }
+
+
+def _prepare_fence(inventory: AppInventory) -> list[Step]:
+    """Earlier releases have created it when they closed it."""
+    return prepare_fence("source", inventory, closed=False) if inventory.own_name else []
+
+
+def _fenced_for_calls(inventory: AppInventory) -> list[str]:
+    """Earlier releases have put a quota also into the namespaces that the app only calls. Their moves have to remove it."""
+    own = [switch.namespace for switch in open_fence("target", inventory)]
+    return [] if inventory.own_name else [namespace for namespace in inventory.target_namespaces if namespace not in own]
+
+
+def back(app: App, inventory: AppInventory) -> Recipe:
+    """Nothing is undone on Talos, because its machines have returned to K3s."""
+    source, _ = platforms.clusters_of(inventory.platforms)
+    return {
+        "prepared": [
+            *undo(close_fence("source", always_fenced(inventory)), required_checks=SOURCE_HAS_ENDED),
+            *by_hand(app, "k3s"),
+            *arrival.carry_last_runs("source", inventory, other_has_ended=True),
+            *start_source(inventory),
+            *([Check("source-answers")] if inventory.hosts else []),
+            Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
+            *undo(try_dumps(inventory)),
+            *undo(source.gitops.pause(inventory)),
+            *data_recipe.end_exports(inventory, "last"),
+        ],
+        "planned": [
+            *data_recipe.end_exports(inventory, "all"),
+            *undo(admit_exports("source", inventory)),
+            *undo(back_up(inventory)),
+            *data_recipe.release_source(inventory),
+            *undo(_prepare_fence(inventory)),
+        ],
+    }
+
+
+def at_once(method: Method) -> Method:
+    """A method for apps with this strategy."""
+    data = method.guarantee.data
+    return replace(
+        method,
+        strategy=ALL_AT_ONCE,
+        forward=forward,
+        back=back,
+        rollback_seconds=60.0,
+        outage_states=OUTAGE_STATES,
+        guarantee=replace(method.guarantee, writes="lost" if data == "copied" else method.guarantee.writes),
+        rollback_checks=("only-k3s-runs", *SOURCE_HAS_ENDED),
+        outage_task=f"task/{BEGIN.name}",
+        before_target=("prepared", "quiesced", "transferred"),
+        next={"prepared": "stop the app until Talos runs", "protected": "complete the move"},
+        words={
+            "moves": {
+                "none": "The app stops on K3s. When all machines run Talos, it starts there.",
+                "copied": "The files are exported while K3s runs, and restored on Talos.",
+            }.get(data, "The app stops on K3s. When all machines run Talos, it starts there with the same data."),
+            "back": {
+                "none": "no data to keep",
+                "copied": "K3s continues with its own files: what was written on Talos is lost",
+            }.get(data, "keeps all writes (same data)"),
+        },
+    )

@@ -1,0 +1,96 @@
+"""The items with which an app arrives as it ran: with its images, its scheduled runs, and its Helm release."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from portkey_migrate.apps.objects.copying import pins_images
+from portkey_migrate.apps.objects.steps_helm_fields import GiveToHelm
+from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.steps_images import PinImages, RestoreStrategy, UnpinImages
+from portkey_migrate.apps.workloads.cron_jobs import CarryLastRun
+from portkey_migrate.apps.workloads.scaling import scale
+from portkey_migrate.core.cluster.names import ARGOCD
+from portkey_migrate.core.cluster.workloads import is_off
+from portkey_migrate.core.items import Check, Confirm, Item
+from portkey_migrate.core.model import AppInventory, Member, Side
+from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.text import listed
+
+
+def pin_images(inventory: AppInventory) -> list[Item]:
+    return [PinImages(member.kind, member.namespace, member.name) for member in _synced_with_tags(inventory)]
+
+
+def pin_images_again(inventory: AppInventory) -> list[Item]:
+    """Before the downtime. A rollback can follow a commit, and the digest of a CronJob is known only after its first run."""
+    members = inventory.members if pins_images(inventory) else ()
+    cron_jobs = [member for member in members if member.kind == "CronJob" and f"CronJob/{member.namespace}/{member.name}" in inventory.objects]
+    return [*pin_images(inventory), *(PinImages(member.kind, member.namespace, member.name) for member in cron_jobs)]
+
+
+def compare_images(inventory: AppInventory) -> list[Item]:
+    """Without data, the versions may differ. The images of another operator's Pods are in its object, which is copied as it is."""
+    has_images = any(not member.stopped for member in inventory.members)
+    return [Check("images-are-equal")] if has_images and pins_images(inventory) and not inventory.installed else []
+
+
+def unpin_images(inventory: AppInventory) -> list[Item]:
+    """Before Argo CD takes over, because the digests are a difference from Git."""
+    members = _synced_with_tags(inventory)
+    if not members:
+        return []
+    question = (
+        f"Argo CD takes over {listed([f'{member.kind} {member.name}' for member in members])}. An image that Git names by a tag loses the "
+        "digest that the move has added, and its Pods restart once. Continue?"
+    )
+    return [Confirm(question), *(step for member in members for step in _unpin(member))]
+
+
+def _unpin(member: Member) -> list[Item]:
+    """A StatefulSet ends a Pod before it starts the next one. A Deployment does so only with the strategy Recreate."""
+    place = member.kind, member.namespace, member.name
+    return [UnpinImages(*place, recreates=True), RestoreStrategy(*place)] if member.kind == "Deployment" else [UnpinImages(*place)]
+
+
+def note_on_tags(inventory: AppInventory) -> str:
+    """For the question before an app without data is switched over."""
+    tags = list(dict.fromkeys(image for member in inventory.members for image in member.tagged_images))
+    return f" A tag can name a newer image on Talos: {listed(tags)}." if tags else ""
+
+
+def carry_last_runs(side: Side, inventory: AppInventory, *, other_has_ended: bool = False) -> list[Item]:
+    """After the CronJobs were suspended on the other side, and before they start on this one."""
+    return [
+        CarryLastRun(side, member.namespace, member.name, scale("target", _only(inventory, [member]), up=True)[0].name, other_has_ended)
+        for member in inventory.members
+        if member.kind == "CronJob" and not is_off(member)
+    ]
+
+
+def split_off_cron_jobs(inventory: AppInventory) -> tuple[AppInventory, AppInventory]:
+    """The app without its CronJobs, and with only them."""
+    cron_jobs = [member for member in inventory.members if member.kind == "CronJob"]
+    return _only(inventory, [member for member in inventory.members if member not in cron_jobs]), _only(inventory, cron_jobs)
+
+
+def give_to_helm(inventory: AppInventory) -> list[Item]:
+    """After the last change that the move makes to these objects."""
+    return [GiveToHelm(*name.split("/", 2)) for name in inventory.helm_objects]
+
+
+def _only(inventory: AppInventory, members: Sequence[Member]) -> AppInventory:
+    return replace(inventory, members=tuple(members))
+
+
+def _synced_with_tags(inventory: AppInventory) -> list[Member]:
+    """A workload that `migrate` copies has its digests from the start."""
+    _, target = platforms.clusters_of(inventory.platforms)
+    members = inventory.members if target.gitops.name == ARGOCD and inventory.applications and pins_images(inventory) else ()
+    return [member for member in members if member.tagged_images and f"{member.kind}/{member.namespace}/{member.name}" not in inventory.objects]
+
+
+def say_where_names_lead(inventory: AppInventory) -> list[Item]:
+    """After a move or a rollback, when users are served again. A route of an earlier release serves only through K3s."""
+    return [Check("names-lead-to-the-app")] if inventory.hosts and (inventory.has_relays or inventory.strategy != ROLLING) else []

@@ -1,0 +1,42 @@
+"""The operator's own tasks: `ask` needs their answer, `check` needs a check to pass, and `run` runs their commands."""
+
+from __future__ import annotations
+
+from portkey_migrate.apps.platform.installation import RunCommands
+from portkey_migrate.core.items import Check, Question, Recipe, Undo
+from portkey_migrate.core.model import Task
+from portkey_migrate.core.recipes import Method
+
+
+def _ask(task: Task, inventory: None) -> Recipe:
+    return {"done": [Question(task.text)]}
+
+
+def _check(task: Task, inventory: None) -> Recipe:
+    return {"done": [Check(task.text)]}
+
+
+def _nothing(task: Task, inventory: None) -> Recipe:
+    """These tasks have nothing to undo."""
+    return {"todo": []}
+
+
+def _step(task: Task) -> RunCommands:
+    own = task.commands
+    return RunCommands(task.name, own.run, own.done, own.undo, own.timeout)
+
+
+def _run(task: Task, inventory: None) -> Recipe:
+    return {"done": [_step(task)]}
+
+
+def _undo(task: Task, inventory: None) -> Recipe:
+    return {"todo": [Undo(_step(task))]}
+
+
+ASK = Method("ask", _ask, _nothing, 0.0, (), {}, kind="task", connects=False)
+CHECK = Method("check", _check, _nothing, 0.0, (), {}, kind="task")
+RUN = Method(
+    "run", _run, _undo, 0.0, (), {"moves": "runs your own commands", "stays": "what its commands have installed stays"}, kind="task", rolls_back=False
+)
+OWN_TASKS = (ASK, CHECK, RUN)

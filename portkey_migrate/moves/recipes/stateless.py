@@ -1,0 +1,121 @@
+"""Method `stateless`, for an app without data: it runs on both clusters while traffic is switched over, so there is no downtime.
+
+Its CronJobs are handed over last, in both directions, and are never active on both clusters.
+"""
+
+from __future__ import annotations
+
+from portkey_migrate.apps.fence import always_fenced, open_fence, release_fence
+from portkey_migrate.apps.objects.namespace import copy_secrets
+from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.workloads.scaling import scale
+from portkey_migrate.core.items import Check, Confirm, Recipe, undo
+from portkey_migrate.core.model import App, AppInventory
+from portkey_migrate.core.recipes import APP_NEXT, Guarantee, Method
+from portkey_migrate.moves.recipes import arrival
+from portkey_migrate.moves.recipes.stop_and_start import delete_namespaces, prepare_namespaces
+from portkey_migrate.traffic import apps_callers
+from portkey_migrate.traffic.addresses import apps_addresses
+from portkey_migrate.traffic.recipe import traffic_of
+
+
+def forward(app: App, inventory: AppInventory) -> Recipe:
+    source, target = platforms.clusters_of(inventory.platforms)
+    (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), traffic_of(inventory)
+    return {
+        "prepared": [
+            *prepare_namespaces(inventory),
+            *apps_callers.before_objects(inventory),
+            *copy_secrets(inventory),
+            *target.gitops.create_app(inventory),
+            *scale("target", inventory, up=False),
+            *apps_addresses.prepare(inventory),
+            Check("node-selectors-match"),
+            Check("target-admits-the-pods"),
+            *traffic.prepare(stops=False),
+            *apps_callers.after_relays(inventory),
+            *([Check("target-ingress-answers")] if inventory.is_public else []),
+        ],
+        "started": [
+            *open_fence("target", always_fenced(inventory)),
+            *traffic.make_room_on_target(),
+            *scale("target", serving, up=True),
+            *traffic.beside_target(),
+            *([Check("app-answers-on-target")] if inventory.hosts else []),
+        ],
+        "routed": [
+            *source.gitops.pause(inventory),
+            *platforms.check_paused(source, target),
+            Confirm(
+                f"The users of {app.name} are switched over to Talos. No downtime is expected, also not for a rollback. "
+                f"To go back later: `migrate rollback app {app.name}`.{traffic.note}{arrival.note_on_tags(inventory)} Continue?"
+            ),
+            Check("objects-are-as-prepared"),
+            *traffic.hand_over(),
+            *apps_addresses.to_target(inventory),
+            Check("app-answers-publicly" if inventory.is_public else "app-runs-on-target"),
+        ],
+        "protected": [
+            *traffic.around_stop("source", scale("source", inventory, up=False)),
+            # Until now, the Pods on K3s may have given the answers.
+            *([Check("app-answers-publicly")] if inventory.relays and inventory.is_public else []),
+            *arrival.carry_last_runs("target", inventory),
+            *scale("target", cron_jobs, up=True),
+            *apps_callers.after_move(inventory),
+            *arrival.give_to_helm(inventory),
+            *arrival.say_where_names_lead(inventory),
+        ],
+        "committed": [*release_fence(inventory), *target.gitops.resume(inventory), *apps_callers.commit(inventory)],
+    }
+
+
+def back(app: App, inventory: AppInventory) -> Recipe:
+    source, target = platforms.clusters_of(inventory.platforms)
+    (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), traffic_of(inventory)
+    return {
+        "prepared": [
+            *undo(target.gitops.resume(inventory)),
+            *target.gitops.pause(inventory),
+            *target.gitops.check_paused(),
+            *undo(release_fence(inventory)),
+            *apps_callers.before_rollback(inventory),
+            *traffic.make_room_on_source(),
+            *undo(scale("source", serving, up=False)),
+            *traffic.beside_source(),
+            *([Check("source-answers")] if inventory.hosts else []),
+            *traffic.hand_back(),
+            *apps_addresses.to_source(inventory),
+            Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
+            *undo(open_fence("target", always_fenced(inventory))),
+            *traffic.around_stop("target", undo(scale("target", inventory, up=True))),
+            *arrival.carry_last_runs("source", inventory),
+            *undo(scale("source", cron_jobs, up=False)),
+            *undo(source.gitops.pause(inventory)),
+            *arrival.say_where_names_lead(inventory),
+        ],
+        "planned": [
+            *undo(apps_callers.after_relays(inventory)),
+            *traffic.remove(stops=False),
+            *apps_addresses.remove(inventory),
+            # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
+            *undo(target.gitops.create_app(inventory)),
+            *undo(copy_secrets(inventory)),
+            *apps_callers.after_objects(inventory),
+            *delete_namespaces(inventory),
+        ],
+    }
+
+
+STATELESS = Method(
+    name="stateless",
+    forward=forward,
+    back=back,
+    rollback_seconds=0.0,
+    outage_states=(),
+    guarantee=Guarantee(data="none", writes="none"),
+    next=APP_NEXT,
+    words={
+        "moves": "The app has no data. It runs on both clusters while traffic is switched over.",
+        "back": "no data to keep, no downtime",
+    },
+)

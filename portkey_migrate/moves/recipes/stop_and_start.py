@@ -1,0 +1,281 @@
+"""Stops an app on K3s, then starts it on Talos: it never runs on both clusters. `handover`, `shared`, `database`, `singleton` and `copy` use it.
+
+Users are down from the stop on the source until traffic is routed to the target. The order of the items matters: each one relies on the ones
+above it. Items that an app does not need, such as those for backups or an Ingress, are left out.
+"""
+
+from __future__ import annotations
+
+from portkey_migrate.apps.fence import close_fence, open_fence, prepare_fence, release_fence
+from portkey_migrate.apps.objects.namespace import MakeNamespace, copy_secrets, delete_namespace
+from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.platform.installation import SnapshotFiles
+from portkey_migrate.apps.storage.steps_volsync import SafetyBackup
+from portkey_migrate.apps.workloads.scaling import Scale, Suspend, scale
+from portkey_migrate.core.cluster.workloads import is_stateful_set
+from portkey_migrate.core.items import Check, Confirm, Item, Question, Recipe, undo
+from portkey_migrate.core.model import App, AppInventory
+from portkey_migrate.core.text_durations import as_in_a_plan
+from portkey_migrate.data import apps_installed
+from portkey_migrate.data import recipe as data_recipe
+from portkey_migrate.data.cloudnative_pg import apps_replication
+from portkey_migrate.data.databases.dumps import DumpDatabase, TryDump
+from portkey_migrate.machines.proxmox.steps_usb import MapUsbDevice
+from portkey_migrate.moves.recipes import arrival
+from portkey_migrate.traffic import apps_callers
+from portkey_migrate.traffic.addresses import apps_addresses
+from portkey_migrate.traffic.recipe import traffic_of
+
+#: If an old Pod of the source is still running when its workload is started again, two Pods write to the data.
+SOURCE_HAS_ENDED = ("source-pods-have-ended",)
+OUTAGE_STATES = ("quiesced", "transferred", "started")
+
+
+def _start_target(inventory: AppInventory) -> list[Scale | Suspend]:
+    """Checks before every attempt that the source does not write. After a crash an earlier result may be out of date."""
+    # Users and callers on Talos reach the app as soon as it is ready, so each rollback after this start copies its files back (`CopyVolume`).
+    has_later_switchover = bool(inventory.relays) if inventory.has_relays else bool(inventory.hosts) and not inventory.called
+    is_switchover = bool(inventory.copied or inventory.replicated) and not has_later_switchover
+    return scale("target", inventory, up=True, required_checks=data_recipe.no_writer(inventory, "source"), switchover=is_switchover)
+
+
+def keeps_claims(inventory: AppInventory) -> tuple[str, ...]:
+    """The check before an app is scaled to 0. Only a StatefulSet can delete its claims."""
+    return ("statefulsets-keep-their-claims",) if inventory.volumes and any(is_stateful_set(member.kind) for member in inventory.members) else ()
+
+
+def start_source(inventory: AppInventory) -> list[Item]:
+    """Starts the app on K3s again. A StatefulSet would create an empty claim in place of a missing one."""
+    has_volumes = ("claims-have-their-volumes",) if inventory.volumes else ()
+    return undo(scale("source", inventory, up=False), required_checks=(*SOURCE_HAS_ENDED, *has_volumes))
+
+
+def count_and_dump(app: App, inventory: AppInventory) -> list[Item]:
+    """What has to be complete on the target, and dumps of the databases."""
+    return [
+        *([Check("rows-are-counted")] if inventory.databases or app.count else []),
+        *(DumpDatabase(database.namespace, database.member, database.container) for database in inventory.databases),
+        *(trial for trial in try_dumps(inventory) if app.database(trial.member, trial.container).test_restore),
+    ]
+
+
+def try_dumps(inventory: AppInventory) -> list[TryDump]:
+    return [TryDump(database.namespace, database.member, database.container) for database in inventory.databases if database.has_trial]
+
+
+def back_up(inventory: AppInventory) -> list[Item]:
+    """Safety copies by VolSync, while the app runs."""
+    return [*_backups(inventory), Check("backup-is-real", 1800.0)] if inventory.backups else []
+
+
+def _backups(inventory: AppInventory) -> list[Item]:
+    places = (name.split("/") for name in inventory.backups)
+    return [SafetyBackup(namespace, replication_source, ("volsync-is-idle",)) for namespace, replication_source in places]
+
+
+def _confirm_downtime(app: App, inventory: AppInventory, note: str) -> Confirm:
+    """Each sentence is a line on the screen. `moves/engine/engine_estimates.py` replaces the braces when the operator is asked."""
+    names = [f"{member.kind} {member.name}" for member in inventory.members]
+    members = names[0] if len(names) == 1 else f"{len(names)} workloads"
+    return Confirm(
+        f"{app.name} stops on K3s and starts on Talos ({members}). "
+        f"Expected downtime: {{down}}, limit {as_in_a_plan(app.outage)}. "
+        "On a failure before the switchover: automatic rollback, {automatic_rollback}. "
+        f"To go back later: `migrate rollback app {app.name}`, {{requested_rollback}}. "
+        f"A rollback {{rollback_keeps}}.{note} Continue?"
+    )
+
+
+def forward(app: App, inventory: AppInventory) -> Recipe:
+    (source, target), traffic = platforms.clusters_of(inventory.platforms), traffic_of(inventory)
+    is_counted = bool(inventory.databases or app.count)
+    # A copy waits for no Lease and no detachment, so each step counts. The relays of K3s are switched while the last Pods end.
+    switches_early = bool(inventory.copied) and inventory.has_relays
+    return {
+        "prepared": [
+            *prepare_namespaces(inventory),
+            *prepare_fence("source", inventory, closed=False),  # now, so that the downtime needs only a patch to close it
+            *apps_callers.before_objects(inventory),
+            *([*data_recipe.prepare_source(inventory), *apps_installed.create_claims(inventory)] if inventory.installed else _create(inventory)),
+            *scale("target", inventory, up=False),
+            *apps_addresses.prepare(inventory),
+            Check("node-selectors-match"),
+            Check("target-admits-the-pods"),
+            *(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
+            *apps_replication.links(inventory),
+            *traffic.prepare(stops=True),
+            *apps_callers.after_relays(inventory),
+            *([Check("target-ingress-answers")] if inventory.is_public else []),
+            *data_recipe.copy(inventory, "source", "first"),
+        ],
+        "quiesced": [
+            *source.gitops.pause(inventory),
+            *([] if inventory.installed else target.gitops.pause(inventory)),
+            *platforms.check_paused(source, target),
+            *back_up(inventory),
+            *count_and_dump(app, inventory),
+            *apps_replication.follow(inventory, "target"),
+            *data_recipe.copy(inventory, "source", "again"),
+            *arrival.pin_images_again(inventory),
+            *data_recipe.record_writer(inventory),
+            *data_recipe.check_downtime(inventory),
+            _confirm_downtime(app, inventory, traffic.note),
+            # Again, because the operator may answer much later.
+            *platforms.check_paused(source, target),
+            Check("objects-are-as-prepared"),
+            *arrival.compare_images(inventory),
+            *([Check("rows-are-counted")] if is_counted else []),
+            *data_recipe.check_downtime(inventory),
+            *apps_replication.check_replicas(inventory),
+            *close_fence("source", inventory),
+            *apps_replication.around_stop(inventory, "source", scale("source", inventory, up=False)),
+            *(traffic.after_stop() if switches_early else []),
+            Check("source-is-quiet"),
+            *([] if switches_early else traffic.after_stop()),
+            Check("node-is-responsive"),
+            *data_recipe.block_writer(inventory),
+        ],
+        "transferred": [*data_recipe.hand_over(inventory, "source"), *snapshot_of_files(app, inventory), *by_hand(app, "talos")],
+        "started": [
+            *(Check(check) for check in data_recipe.no_writer(inventory, "source")),
+            *traffic.before_start(),
+            *arrival.carry_last_runs("target", inventory),
+            *open_fence("target", inventory),
+            *apps_replication.promote(inventory, "target"),
+            *apps_replication.around_start(_start_target(inventory)),
+            *data_recipe.check_one_writer(inventory, "target"),
+            *([Check("database-is-complete")] if is_counted else []),
+            *([Check("app-answers-on-target")] if inventory.hosts else []),
+        ],
+        "routed": [
+            *traffic.switch_over(),
+            *apps_addresses.to_target(inventory),
+            Check("app-answers-publicly" if inventory.is_public else "app-runs-on-target"),
+        ],
+        "protected": [
+            *data_recipe.end_copies(inventory, "last"),
+            *apps_callers.after_move(inventory),
+            *arrival.give_to_helm(inventory),
+            *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
+            *arrival.say_where_names_lead(inventory),
+        ],
+        "committed": [
+            *release_fence(inventory),
+            *(
+                []
+                if inventory.installed
+                else data_recipe.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])
+            ),
+            *data_recipe.check_one_writer(inventory, "target"),
+            *apps_callers.commit(inventory),
+        ],
+    }
+
+
+def back(app: App, inventory: AppInventory) -> Recipe:
+    (source, target), traffic = platforms.clusters_of(inventory.platforms), traffic_of(inventory)
+    return {
+        "prepared": [
+            *([] if inventory.installed else _pause_target_again(inventory)),
+            *undo(release_fence(inventory)),
+            *apps_callers.before_rollback(inventory),
+            *apps_replication.follow(inventory, "source"),
+            *data_recipe.copy(inventory, "target", "again"),
+            *traffic.close(),
+            *undo(open_fence("target", inventory)),
+            *apps_replication.around_stop(inventory, "target", undo(_start_target(inventory), required_checks=keeps_claims(inventory))),
+            *(Check(check) for check in data_recipe.no_writer(inventory, "target")),
+            *data_recipe.hand_over(inventory, "target"),
+            *data_recipe.stop_copies(inventory, "again", "last"),
+            *undo(data_recipe.block_writer(inventory), required_checks=SOURCE_HAS_ENDED),
+            *undo(close_fence("source", inventory), required_checks=SOURCE_HAS_ENDED),
+            *by_hand(app, "k3s"),
+            *arrival.carry_last_runs("source", inventory),
+            *traffic.before_start_on_source(),
+            *apps_replication.promote(inventory, "source"),
+            *start_source(inventory),
+            *data_recipe.check_one_writer(inventory, "source"),
+            *traffic.switch_back(),
+            *apps_addresses.to_source(inventory),
+            Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
+            *(undo(target.gitops.create_backup(inventory)) if inventory.backups else []),
+            *undo(try_dumps(inventory)),
+            *undo(_backups(inventory)),
+            # Sync stays paused on the target, where the app remains prepared for the next move.
+            *undo(source.gitops.pause(inventory)),
+            *data_recipe.end_copies(inventory, "again", "last"),  # last, because it needs Talos
+            *data_recipe.end_copies(inventory, "last", sender="target"),
+            *arrival.say_where_names_lead(inventory),
+        ],
+        "planned": [
+            *data_recipe.stop_copies(inventory, "first"),  # also if Talos has ended
+            *data_recipe.end_copies(inventory, "first"),
+            *undo(apps_callers.after_relays(inventory)),
+            *traffic.remove(stops=True),
+            *apps_replication.remove(inventory),
+            *apps_addresses.remove(inventory),
+            *undo(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
+            # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
+            *([*data_recipe.delete_claims(inventory), *data_recipe.release_source(inventory)] if inventory.installed else _delete(inventory)),
+            *undo(prepare_fence("source", inventory, closed=False)),
+            *([] if inventory.installed else undo(target.gitops.pause(inventory))),
+            *apps_callers.after_objects(inventory),
+            *delete_namespaces(inventory),
+        ],
+    }
+
+
+def _create(inventory: AppInventory) -> list[Item]:
+    """Creates the objects of the app on the target."""
+    _, target = platforms.clusters_of(inventory.platforms)
+    return [
+        *copy_secrets(inventory),
+        *data_recipe.prepare_source(inventory),
+        *data_recipe.create_claims(inventory),
+        *target.gitops.create_app(inventory),
+        *data_recipe.mount_claims(inventory),
+        *arrival.pin_images(inventory),
+        *arrival.compare_images(inventory),
+    ]
+
+
+def _pause_target_again(inventory: AppInventory) -> list[Item]:
+    _, target = platforms.clusters_of(inventory.platforms)
+    return [*undo(target.gitops.resume(inventory)), *target.gitops.pause(inventory), *target.gitops.check_paused()]
+
+
+def _delete(inventory: AppInventory) -> list[Item]:
+    """Undoes `_create`."""
+    _, target = platforms.clusters_of(inventory.platforms)
+    return [
+        *undo(target.gitops.create_app(inventory)),
+        *data_recipe.delete_claims(inventory),
+        *data_recipe.release_source(inventory),
+        *undo(copy_secrets(inventory)),
+    ]
+
+
+def snapshot_of_files(app: App, inventory: AppInventory) -> list[Item]:
+    own = app.snapshot
+    return [SnapshotFiles(app.name, own.run, own.done, (), own.timeout)] if own.run and inventory.shares else []
+
+
+def by_hand(app: App, where: str) -> list[Item]:
+    """What a person has to do before the app starts there, such as carrying a USB device."""
+    return [Question(app.while_stopped[where])] if where in app.while_stopped else []
+
+
+def prepare_namespaces(inventory: AppInventory) -> list[Item]:
+    """Creates the namespaces of the app on the target, with a closed fence."""
+    return [
+        *(MakeNamespace(namespace) for namespace in (*inventory.namespaces, *inventory.route_namespaces) if not inventory.installed),
+        *prepare_fence("target", inventory, closed=True),
+    ]
+
+
+def delete_namespaces(inventory: AppInventory) -> list[Item]:
+    """Deletes the fence on the target, and each namespace that a move has created there, unless somebody else uses it."""
+    fence, namespaces = undo(prepare_fence("target", inventory, closed=True)), reversed(inventory.target_namespaces)
+    deletions = [item for namespace in namespaces for item in delete_namespace(namespace)]
+    # The fence of an earlier release is the quota that also closes the namespace.
+    return [*fence, *deletions] if inventory.own_name else [*deletions, *fence]

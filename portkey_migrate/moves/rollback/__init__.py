@@ -1,0 +1,1 @@
+"""What a rollback undoes, what it asks first, and what it can go without."""

@@ -1,0 +1,104 @@
+"""Builds the question before the rollback of an app that already runs on Talos. `preconditions.py` asks it.
+
+The question says what was written since the switchover (`written.py`) and how long users will be down. After an update of the app on Talos it
+warns that the rollback can lose data.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import datetime
+from typing import TYPE_CHECKING
+
+from portkey_migrate.apps.checks_images import containers
+from portkey_migrate.apps.images import digest
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.recipes import Method
+from portkey_migrate.journal import guard_file, outages
+from portkey_migrate.journal.rows import Row, Subject, Transition
+from portkey_migrate.moves.engine.engine_estimates import about, rounded
+from portkey_migrate.moves.rollback.rows import is_switchover
+
+if TYPE_CHECKING:
+    from portkey_migrate.moves.engine.subjects import Subjects
+
+_IMAGES_CHECK = "images-are-equal"
+#: What the rollback does with them, by the guarantee of the method.
+_WRITES = {
+    "kept": "The rollback keeps these writes{}.",
+    "lost": "K3s continues with its own files, so these writes are lost.",
+    "unknown": "It is not known whether the rollback keeps them.",
+}
+
+_PLACES = {"same-volume": " (same volume)", "same-files": " (same files)", "copied": " (by copying them back)"}
+
+
+def rollback_question(
+    subject: Subject, written: str, transitions: Sequence[Transition], started_rows: Sequence[tuple[Transition, Row]], method: Method, possible: str
+) -> str:
+    """The question. `written`: the result of the measurement. `possible`: what the check `rollback-is-possible` has found."""
+    if method.guarantee.writes == "none":
+        data = "It has no data to keep."
+    else:
+        switchover = next((row.sent_at for _, row in reversed(started_rows) if is_switchover(row)), None)
+        since = f" ({switchover:%a %Y-%m-%d %H:%M} UTC)" if switchover is not None else ""
+        writes = _WRITES[method.guarantee.writes].format(_PLACES.get(method.guarantee.data, ""))
+        data = f"Written since the switchover{since}: {written or 'not measured'}. {writes}"
+    measured = outages.last_rollback(transitions)
+    if measured is None and not method.outage_task and (of_move := outages.last_move(transitions)) is not None:
+        downtime = f"about {rounded(of_move)}, as in its move"  # a rollback has the same steps
+    else:
+        downtime = about(measured, method.rollback_seconds)
+    return (
+        f"{subject.name} stops on Talos and starts on K3s. "
+        f"Expected downtime: {downtime}. {data} "
+        f"{f'Checked now: {possible}. ' if possible else ''}{'' if method.outage_task else 'No other app goes back with it. '}Roll back to K3s?"
+    )
+
+
+def data_loss_warning(subject: Subject, context: Context, subjects: Subjects) -> str:
+    """Why the rollback can lose data. "": no reason is known. `migrate guard` may have seen an image that was replaced again since."""
+    at, why = guard_file.load(subjects.journal.state).why_ended(subject.id, subjects.journal.transitions(subject.id))
+    if at:
+        why = f"{why} (found {datetime.fromisoformat(at):%a %Y-%m-%d %H:%M} UTC)"
+    elif _runs_new_image(subject, context, subjects):
+        why = f"{subject.name} has a new image on Talos"
+    return f"Warning: {why}. The old version may not be able to read what the new one has written, so the rollback can lose data." if why else ""
+
+
+def _runs_new_image(subject: Subject, context: Context, subjects: Subjects) -> bool:
+    """False also if Talos does not answer: a rollback must be possible then."""
+    try:
+        return bool(new_images(subject, context, subjects))
+    except MigrateError:
+        return False
+
+
+def new_images(subject: Subject, context: Context, subjects: Subjects) -> list[str]:
+    """The digests of images on the target that K3s did not run when the app was prepared, and would not run now. For an app with data only."""
+    if subjects.method(subject).guarantee.data == "none":
+        return []
+    rows = (row for transition in subjects.journal.transitions(subject.id) for row in subjects.journal.rows(transition.id))
+    results = [row.result for row in rows if row.name == _IMAGES_CHECK and row.result is not None]
+    if not results:
+        return []
+    before = str(results[-1].values.get("value", "")).split(", ")
+    images, on_source = ({str(container.get("image", "")) for _, container in containers(context, side)} for side in ("target", "source"))
+    return sorted(digest(image) or image for image in images - on_source if digest(image) not in before)
+
+
+def lost_writes_warning(subjects: Subjects) -> str:
+    """What is lost when the machines leave Talos; "" if nothing. The rollback of each app comes too late to ask."""
+    begun = [subjects.find(subject.id) for subject in subjects.journal.subjects() if subjects.recorded_method(subject)]
+    names = [app.name for app in begun if subjects.method(app).guarantee.writes == "lost" and subjects.switchover_attempted(app)]
+    return f"Warning: what was written on Talos is lost for {', '.join(names)}: K3s continues with its own, older files." if names else ""
+
+
+def question_about_all(subjects: Sequence[str], transitions: Sequence[Transition], warning: str = "") -> str:
+    """The question before several subjects are rolled back, in this order. `transitions`: the transitions that are undone."""
+    took = sum((transition.ended - transition.begun).total_seconds() for transition in transitions if transition.ended is not None)
+    return (
+        f"{warning} These are rolled back to K3s, one after the other: {', '.join(subjects)}. Their moves took {rounded(took)}, so expect about "
+        "the same. Before each app with downtime, `migrate` asks again and says whether new data is kept. Continue?"
+    ).lstrip()

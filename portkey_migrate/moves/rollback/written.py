@@ -1,0 +1,112 @@
+"""Measures how much was written since the switchover: the data that a rollback has to keep, or loses.
+
+What cannot be measured is named, and never counted as 0. No failure here prevents a rollback or a move.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.model import AppInventory, Ref
+from portkey_migrate.core.model.results import CheckResult, ok, skip
+from portkey_migrate.data.databases.checks import COUNTED, as_counted, count_rows
+from portkey_migrate.journal.rows import CheckRecord, Subject
+from portkey_migrate.moves.rollback.rows import is_switchover
+
+if TYPE_CHECKING:
+    from portkey_migrate.moves.engine.subjects import Subjects
+
+NAME = "written-since-switchover"
+_QUERY_TIMEOUT = 15.0  # seconds; a rollback must not wait long for a database that hangs
+_UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
+_K = 1024
+
+
+class Part(NamedTuple):
+    """One kind of data."""
+
+    text: str  # the amount, or what was not measured and why
+    values: dict[str, Any] | None = None  # None: it was not measured
+
+
+def measure(subjects: Subjects, subject: Subject, context: Context) -> CheckRecord | None:
+    """A record for the journal. None: the subject was not switched over, or it keeps no data."""
+    started_rows = subjects.started_rows(subject, subjects.full_lifecycle(subject).rollback_state)
+    switchover = next((row for _, row in reversed(started_rows) if is_switchover(row)), None)
+    if switchover is None or context.inventory is None or subjects.method(subject).guarantee.data == "none":
+        return None
+    result = written(context, context.inventory)
+    return CheckRecord(subject.id, NAME, result, subjects.ports.clock.now(), switchover.transition, data={"effect": "written:target"})
+
+
+def written(context: Context, inventory: AppInventory) -> CheckResult:
+    """What was written while the app ran on the target."""
+    parts = [*_volumes(context, inventory), *_databases(context, inventory), *_shares(inventory)]
+    measured = [part for part in parts if part.values is not None]
+    values = {key: value for part in measured for key, value in (part.values or {}).items()}
+    rest = ", ".join(part.text for part in parts if part.values is None)
+    text = "; ".join(filter(None, (", ".join(part.text for part in measured), f"not measured: {rest}" if rest else "")))
+    return ok(text, cluster="target", **values) if measured else skip(text or "not measured", cluster="target")
+
+
+def _volumes(context: Context, inventory: AppInventory) -> Iterator[Part]:
+    """Bytes since the restore point from the outage. No app wrote between that restore point and the switchover."""
+    if not inventory.images:
+        return
+    restore_points = [change.ref for change in context.changes.values() if change.ref.kind == "Snapshot"]
+    try:
+        count = _written_to_images(context, inventory, restore_points)
+    except (MigrateError, KeyError) as error:
+        yield Part(f"volumes ({error})")
+        return
+    yield Part("volumes (no snapshot)") if count is None else Part(f"at most about {size(count)}", {"bytes": count})
+
+
+def _written_to_images(context: Context, inventory: AppInventory, restore_points: Sequence[Ref]) -> int | None:
+    """What `rbd diff` reports for the app's images since their snapshots. None: an image has none."""
+    snapshots = {image: snapshot for image, _, snapshot in (ref.name.partition("@") for ref in restore_points)}
+    if any(volume.image not in snapshots for volume in inventory.images):
+        return None
+    changes = (context.ask("ceph", "changed", pool=volume.pool, image=volume.image, since=snapshots[volume.image]) for volume in inventory.images)
+    return sum(int(change["bytes"]) for change in changes)
+
+
+def _databases(context: Context, inventory: AppInventory) -> Iterator[Part]:
+    """Compares each table with the count before the app was stopped on the source."""
+    if not inventory.databases:
+        return
+    counted = context.results.get(COUNTED)
+    if counted is None or not counted.values.get("rows"):
+        yield Part("database rows (not counted before the move)")
+        return
+    before: dict[str, int] = dict(counted.values["rows"])
+    try:
+        now = as_counted(count_rows(context, "target", timeout=_QUERY_TIMEOUT), before)
+    except (MigrateError, KeyError) as error:
+        yield Part(f"database rows ({error})")
+        return
+    changes = [now.get(table, 0) - before.get(table, 0) for table in {*before, *now}]
+    more, fewer = sum(n for n in changes if n > 0), -sum(n for n in changes if n < 0)
+    # Changed rows, and rows that were added and deleted again, do not change the count.
+    lost = f", and {fewer:,} fewer in other tables" if fewer else ""
+    yield Part(f"{more:,} more database rows{lost}", {"more_rows": more, "fewer_rows": fewer})
+
+
+def _shares(inventory: AppInventory) -> Iterator[Part]:
+    if inventory.shares:
+        yield Part("files on NFS")
+    if inventory.copied:
+        yield Part("files on copied volumes")
+    elif not inventory.shares and len(inventory.images) < len(inventory.volumes):
+        yield Part("volumes outside of Ceph")
+
+
+def size(count: int) -> str:
+    """For example `812 KiB`."""
+    amount, unit = float(count), 0
+    while amount >= _K and unit < len(_UNITS) - 1:
+        amount, unit = amount / _K, unit + 1
+    return f"{amount:.0f} {_UNITS[unit]}"

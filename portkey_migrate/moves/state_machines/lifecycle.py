@@ -1,0 +1,217 @@
+"""State machines: the types in which `kinds/lifecycles/` declares them, and the `transitions` machine that runs a declaration.
+
+A trigger runs the guards of its arrow. If none blocks, it records the transition with its rollback, acts, and commits the new state. The journal
+is the truth about the state: the engine builds a model from it for one trigger, and discards it afterwards (`engine/triggers/`).
+
+Only this module imports the library. A machine is not bound to its models, because 10,000 bound machines take 4.3 s to create.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import cache
+from itertools import pairwise
+from operator import methodcaller
+from typing import Any, Final, NamedTuple, Protocol
+
+from portkey_migrate.core.errors import Refused
+
+ADVANCE: Final = "advance"
+#: These continue a transition that the journal has recorded. A machine has one for each arrow, so a declaration does not name them.
+RESUME: Final = "resume"
+RESUME_ROLLBACK: Final = "resume-rollback"
+
+
+class Rule(NamedTuple):
+    """A guard that the engine decides, in the method of the model that has its name. Every other guard is the id of a check."""
+
+    name: str
+    meaning: str
+    only_if_clear: bool = False  # it connects to the clusters or asks the operator, so it is left out after another rule has refused
+    on_resume: bool = False  # it runs again when an interrupted transition continues
+    asks: bool = False  # it is about a question to the operator, and not about the subject
+
+
+class Arrow(NamedTuple):
+    """A legal transition, and its guards."""
+
+    trigger: str
+    sources: tuple[str, ...]
+    dest: str  # "": the subject stays in its state
+    rules: tuple[Rule, ...]  # they run first, in this order
+    checks: tuple[str, ...]  # sorted. They run if no rule has refused
+
+    @property
+    def guards(self) -> tuple[str, ...]:
+        """The names of all guards, in the order in which they run."""
+        return (*(rule.name for rule in self.rules), *self.checks)
+
+
+def advance(source: str, dest: str, *guards: Rule | str) -> Arrow:
+    """An arrow forward."""
+    rules = dict.fromkeys(guard for guard in guards if isinstance(guard, Rule))
+    return Arrow(ADVANCE, (source,), dest, tuple(rules), tuple(sorted({guard for guard in guards if isinstance(guard, str)})))
+
+
+def back(trigger: str, sources: Sequence[str], dest: str, *rules: Rule) -> Arrow:
+    """An arrow back. If `dest` is one of the sources, it undoes a transition that has not reached its state."""
+    return Arrow(trigger, tuple(sources), dest, rules, ())
+
+
+def jump(trigger: str, sources: Sequence[str], dest: str, *rules: Rule) -> Arrow:
+    """An arrow forward that has a command of its own, and can skip states."""
+    return Arrow(trigger, tuple(sources), dest, rules, ())
+
+
+def stay(trigger: str, states: Sequence[str], *rules: Rule) -> Arrow:
+    """An arrow that changes no state."""
+    return Arrow(trigger, tuple(states), "", rules, ())
+
+
+class Lifecycle(NamedTuple):
+    """The states of a subject in order, its arrows, and what `migrate` does at each state."""
+
+    states: tuple[str, ...]
+    gates: tuple[str, ...]  # `advance` stops here
+    arrows: tuple[Arrow, ...]
+    prepared: str = ""  # a rollback ends here, so that the next move starts sooner, unless `--to` names the first state. "": no such state
+    resting: tuple[str, ...] = ()  # further states in which a subject may stay for days, although `advance` does not stop there
+    soaks: tuple[str, ...] = ()  # gates that only time opens
+    one_way: tuple[str, ...] = ()  # no rollback from here
+
+    @property
+    def repeats(self) -> bool:
+        """Whether the last state can be reached again, because a result expires."""
+        return self.arrow(ADVANCE, self.states[-1], self.states[-1]) is not None
+
+    @property
+    def first(self) -> str:
+        return self.states[0]
+
+    @property
+    def rollback_state(self) -> str:
+        """The state that a rollback leads to if the operator names none."""
+        return self.prepared or self.first
+
+    @property
+    def done(self) -> tuple[str, ...]:
+        """The last gate, and the states after it."""
+        return self.states[self.states.index(self.gates[-1]) :]
+
+    def rests(self, state: str) -> bool:
+        """Whether a subject may stay in this state for days. In any other state its move is unfinished."""
+        return state in (self.first, *self.gates, *self.resting, *self.one_way)
+
+    def reached(self, state: str, wanted: str) -> bool:
+        """Whether `state` is `wanted` or a later state."""
+        return state in self.states and wanted in self.states[: self.states.index(state) + 1]
+
+    def is_past_prepared(self, state: str) -> bool:
+        """Whether `state` comes after the prepared state, so that a rollback ends there first."""
+        return bool(self.prepared) and not self.reached(self.prepared, state)
+
+    def next(self, state: str) -> str | None:
+        """The state that follows, or None."""
+        return dict(pairwise(self.states)).get(state)
+
+    def next_gate(self, state: str, limit: str | None = None) -> str | None:
+        """The next state at which `advance` stops: a gate, or `limit` if that comes first. None: there is none."""
+        later = self.states[self.states.index(state) + 1 :]
+        return next((stop for stop in later if stop == limit or stop in self.gates), None)
+
+    def arrow(self, trigger: str, source: str, dest: str) -> Arrow | None:
+        return next((arrow for arrow in self.arrows if (arrow.trigger, arrow.dest) == (trigger, dest) and source in arrow.sources), None)
+
+    def checks_before(self, state: str) -> tuple[str, ...]:
+        """The entry checks of a state: those on the arrow that leads forward to it."""
+        return next((arrow.checks for arrow in self.arrows if (arrow.trigger, arrow.dest) == (ADVANCE, state)), ())
+
+    def of(self, used: Collection[str], outage_states: Collection[str] = ()) -> Lifecycle:
+        """This lifecycle for one method: with the first state, the states in `used`, and the states without a rollback.
+
+        An arrow over skipped states has the guards of all arrows that it replaces. No check runs while users are down, because it would add
+        to the downtime. The checks that are needed then are in the recipe.
+        """
+        return _reduced(self, tuple(state for state in self.states if state in (self.first, *used, *self.one_way)), tuple(outage_states))
+
+
+@cache
+def _reduced(life: Lifecycle, states: tuple[str, ...], outage_states: tuple[str, ...]) -> Lifecycle:
+    forward = [arrow for arrow in life.arrows if arrow.trigger == ADVANCE and arrow.dest not in arrow.sources]
+    arrows = []
+    for source, dest in pairwise(states):
+        if replaced := [arrow for arrow in forward if life.reached(arrow.sources[0], source) and life.reached(dest, arrow.dest)]:
+            checks = [id_ for arrow in replaced for id_ in arrow.checks if source not in outage_states]
+            arrows.append(advance(source, dest, *(rule for arrow in replaced for rule in arrow.rules), *checks))
+    for arrow in life.arrows:
+        sources = tuple(state for state in arrow.sources if state in states)
+        if arrow not in forward and sources and arrow.dest in ("", *states):
+            arrows.append(arrow._replace(sources=sources))
+    return life._replace(states=states, arrows=tuple(arrows))
+
+
+class Model(Protocol):
+    """What a machine calls on the model of a trigger."""
+
+    state: str
+
+    def run_rule(self, rule: Rule) -> bool: ...
+    def run_check(self, id_: str) -> bool: ...
+    def no_guard_blocks(self) -> bool: ...
+    def record(self) -> None: ...
+    def act(self) -> None: ...
+    def commit(self) -> None: ...
+
+
+def _conditions(arrow: Arrow) -> list[Callable[[Model], bool]]:
+    """The library stops at the first false condition. So each guard keeps its result and passes, and the last condition decides."""
+    rules = [methodcaller("run_rule", rule) for rule in arrow.rules]
+    return [*rules, *(methodcaller("run_check", id_) for id_ in arrow.checks), methodcaller("no_guard_blocks")]
+
+
+def _with_resumptions(arrows: Sequence[Arrow]) -> Iterator[Arrow]:
+    """A rollback that was begun has to end, so it continues without guards."""
+    for arrow in arrows:
+        yield arrow
+        if arrow.trigger == ADVANCE:
+            yield arrow._replace(trigger=RESUME, rules=tuple(rule for rule in arrow.rules if rule.on_resume))
+        elif arrow.dest:
+            yield back(RESUME_ROLLBACK, arrow.sources, arrow.dest)
+
+
+@cache
+def _machine(life: Lifecycle) -> Any:
+    from transitions import Machine
+
+    # `auto_transitions` would add triggers that skip every guard.
+    machine: Any = Machine(model=None, states=list(life.states), initial=life.first, auto_transitions=False)
+    for arrow in _with_resumptions(life.arrows):
+        machine.add_transition(
+            f"{arrow.trigger}:{arrow.dest}",
+            source=list(arrow.sources),
+            dest=arrow.dest or None,
+            conditions=_conditions(arrow),
+            before=[methodcaller("record"), methodcaller("act")],
+            after=methodcaller("commit"),
+        )
+    return machine
+
+
+def fire(life: Lifecycle, model: Model, trigger: str, dest: str) -> bool:
+    """Fires a trigger. False: a guard blocks, and nothing was recorded. Raises `Refused` if the lifecycle has no such arrow."""
+    event = _machine(life).events.get(f"{trigger}:{dest}")
+    if event is None or model.state not in event.transitions:
+        raise _no_arrow(model, trigger, dest)
+    return bool(event.trigger(model, model))  # the second one is the argument of each callback
+
+
+def allows(life: Lifecycle, model: Model, trigger: str, dest: str) -> bool:
+    """Runs only the guards of a trigger."""
+    arrow = life.arrow(trigger, model.state, dest)
+    if arrow is None:
+        raise _no_arrow(model, trigger, dest)
+    return all(condition(model) for condition in _conditions(arrow))
+
+
+def _no_arrow(model: Model, trigger: str, dest: str) -> Refused:
+    return Refused(f"{trigger}{f' to {dest}' if dest else ''} is not possible from {model.state}", hint="migrate graph")

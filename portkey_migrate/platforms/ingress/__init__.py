@@ -1,1 +1,0 @@
-"""Ingress controllers."""

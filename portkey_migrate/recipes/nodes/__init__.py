@@ -1,1 +1,0 @@
-"""The methods that give a machine Talos."""

@@ -1,1 +1,0 @@
-"""The built-in tasks, and those that the operator defines."""

@@ -1,0 +1,183 @@
+"""Talos Linux: the machines of the new cluster, its secrets, its etcd and its kubeconfig.
+
+`Ref.namespace` is the IP address of the machine for all kinds but the files, because a machine that is not installed yet has no name.
+Commands go to that address and never to the virtual one, which is gone whenever etcd is (facts/talos#an-address-of-its-own).
+"""
+
+from __future__ import annotations
+
+import builtins
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from portkey_migrate.core.errors import Conflict, NoReply, SendRefused, UnknownName, Unreachable
+from portkey_migrate.core.model import Change, Observation, Plan, Ref
+from portkey_migrate.core.model.stored_values import decode
+from portkey_migrate.core.ports import TIMED_OUT, Clock, RunCommand
+from portkey_migrate.systems.talos import talos_output, talos_virtual_address
+from portkey_migrate.systems.talos.configuration import Setup
+from portkey_migrate.systems.talos.private_folder import PrivateFolder
+from portkey_migrate.systems.talos.talosctl import SECRETS, WRITE, Talosctl
+
+KUBECONFIG = "kubeconfig"
+#: The files of the private folder that are objects of their own.
+_FILES = {"Secrets": SECRETS, "Kubeconfig": KUBECONFIG}
+_EXISTS = {"exists": True}
+_SLOW = {"Etcd": 330.0, "EtcdSnapshot": 600.0}  # seconds; `etcd leave` itself tries for five minutes
+_POLL_INTERVAL = 2.0
+_KILLED = -9
+#: Errors after which the command may have had an effect.
+_IN_DOUBT = ("code = Unavailable", "code = DeadlineExceeded", "code = Canceled", "EOF")
+#: Errors that mean "not now" or "done before": the machine has to be read again.
+_AGAIN = ("not available yet", "not in sync yet", "code = AlreadyExists", "member not found")
+
+
+def state_of(machine: Mapping[str, Any]) -> str:
+    """What a machine does, to follow its name in a sentence. `machine`: the answer to the question `machine`."""
+    if machine.get("foreign"):
+        return "has a certificate from other secrets than those of `migrate`"
+    return "does not answer as a Talos machine" if machine["stage"] == "absent" else f"is {machine['stage']}"
+
+
+class Talos:
+    """All objects are created by one command of `talosctl`."""
+
+    def __init__(
+        self, run: RunCommand, clock: Clock, plan: Plan, *, talosctl: Sequence[str], credentials: Path, backup: Path | None, snapshots: Path
+    ) -> None:
+        """`backup`: a second folder, in which the operator keeps a copy of the secrets. `snapshots`: the folder for snapshots of etcd."""
+        self._files, self._backup, self._snapshots, self._clock = PrivateFolder(credentials), backup, snapshots, clock
+        self._talosctl = Talosctl(run, talosctl, plan, self._files)
+
+    # ---- reads ----
+
+    def read(self, ref: Ref) -> Observation:
+        if ref.kind == "Machine":
+            machine = self._talosctl.machine(ref.namespace)
+            if machine["stage"] == "absent":
+                raise Unreachable(f"{ref.name} ({ref.namespace}) {state_of(machine)}")
+            return Observation(machine, str(machine["stage"]), ref.namespace)
+        uid = ""  # of what exists
+        if ref.kind in _FILES:
+            uid = self._files.digest(_FILES[ref.kind])
+        elif ref.kind == "EtcdSnapshot":
+            uid = ref.name if (self._snapshots / ref.name).is_file() else ""
+        elif ref.kind == talos_virtual_address.VIRTUAL_ADDRESS:
+            uid = ref.namespace if talos_virtual_address.has_address(self._talosctl.running_configuration(ref.namespace), ref.name) else ""
+        elif ref.kind == "Etcd":
+            uid = ref.namespace if self._talosctl.has_etcd_data(ref.namespace) else ""
+        else:
+            raise UnknownName(f"Talos has no {ref.kind}")
+        return Observation(_EXISTS, uid, uid) if uid else Observation(None)
+
+    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
+        raise UnknownName(f"Talos has no list of {kind} {namespace}")
+
+    def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
+        """Only waits, because each command of `talosctl` is a process of its own."""
+        self._clock.sleep(min(timeout, _POLL_INTERVAL))
+
+    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
+        """The questions, their arguments and their answers.
+
+        `version` → {version} of talosctl; `secrets` → {file, exists, authority, copy, copied}; `validate` (setup) → {valid, reason};
+        `machine` (address) → {stage, ready, configured}, with the stage `absent` if Talos does not answer, and `foreign` if that is because of
+        its certificate; `command` (address, words) → {argv}, a command of talosctl for the operator.
+
+        Of a machine in maintenance: `macs` (address) → {macs}; `disks` (address) → {disks}; `network` (address) → {address}, as 192.168.0.12/24;
+        `platform` (address) → {platform} of the image that it was started from, such as metal, or ""; `time` (address) → {servers, synced}.
+        Of an installed one: `system-disk` (address) → {disk}, "" while it runs from the ISO; `members` (address) → {members: a list of {id, name,
+        learner, addresses}}; `try-virtual-address` (address, virtual) → {refusal} of a dry run, "" if there is none; `etcd-service` (address) →
+        {state, event}; `secrets-version` (address) → {version} of the certificates that its API server has to run with; `discovered` (address) →
+        {names} of the machines that its discovery has found, with its own.
+        """
+        talosctl = self._talosctl
+        answers: dict[str, Callable[[], Mapping[str, Any]]] = {
+            "version": lambda: {"version": talosctl.version()},
+            "secrets": self._secrets,
+            "validate": lambda: talosctl.validate(decode(Setup, values["setup"])),
+            "machine": lambda: talosctl.machine(values["address"]),
+            "command": lambda: {"argv": [*talosctl.words, *values["words"], *talosctl.access(values["address"])]},
+            "macs": lambda: talosctl.macs(values["address"]),
+            "network": lambda: talosctl.network(values["address"]),
+            "platform": lambda: talosctl.platform(values["address"]),
+            "time": lambda: talosctl.time(values["address"]),
+            "disks": lambda: talosctl.disks(values["address"]),
+            "system-disk": lambda: talosctl.system_disk(values["address"]),
+            "members": lambda: talosctl.members(values["address"]),
+            "discovered": lambda: talosctl.discovered(values["address"]),
+            "etcd-service": lambda: talosctl.etcd_service(values["address"]),
+            "secrets-version": lambda: talosctl.secrets_version(values["address"]),
+            "try-virtual-address": lambda: talosctl.try_virtual_address(values["address"], values["virtual"]),
+        }
+        if question not in answers:
+            raise UnknownName(f"unknown question for Talos: {question!r}")
+        return answers[question]()
+
+    def _secrets(self) -> Mapping[str, Any]:
+        digest = self._files.digest(SECRETS)
+        copied = self._backup is not None and digest == PrivateFolder(self._backup).digest(SECRETS)
+        copy = str(self._backup / SECRETS) if self._backup is not None else ""
+        file, authority = str(self._files.file(SECRETS)), self._talosctl.authority()
+        return {"file": file, "exists": bool(digest), "authority": authority, "copy": copy, "copied": bool(digest) and copied}
+
+    # ---- changes ----
+
+    def send(self, change: Change, seen: Observation, token: str) -> str:
+        ref, access = change.ref, self._talosctl.access
+        match ref.kind, change.call:
+            case "Secrets", "create":
+                return self._create_file(ref, ["gen", "secrets", "--talos-version", self._talosctl.talos, "--output-file", "-"])
+            case "Kubeconfig", "create":
+                return self._create_file(ref, ["kubeconfig", "-", "--merge=false", *access(change.sent_only["address"])])
+            case "Kubeconfig", "delete":
+                self._files.delete(KUBECONFIG)
+                return ""
+            case "Machine", "patch":
+                configuration = self._talosctl.configuration(decode(Setup, change.sent_only["setup"]))
+                self._change(ref, ["apply-config", "--insecure", "--nodes", ref.namespace, "--file", "/dev/stdin"], configuration)
+            case talos_virtual_address.VIRTUAL_ADDRESS, "create":
+                self._change(
+                    ref, [*talos_virtual_address.PATCH, *access(ref.namespace)], self._talosctl.virtual_address_patch(ref.namespace, ref.name)
+                )
+                self._clock.sleep(_POLL_INTERVAL)  # Talos replies a moment before its certificates have a new version
+            case "Etcd", "create":
+                self._change(ref, ["bootstrap", *access(ref.namespace)])
+            case "Etcd", "delete" if seen.object is not None and "through" in seen.object:
+                self._change(ref, ["etcd", "remove-member", seen.object["member"], *access(seen.object["through"])])
+            case "Etcd", "delete":
+                self._change(ref, ["etcd", "leave", *access(ref.namespace)])
+            case "EtcdSnapshot", "create":
+                self._snapshots.mkdir(mode=0o700, parents=True, exist_ok=True)
+                self._change(ref, ["etcd", "snapshot", str(self._snapshots / ref.name), *access(ref.namespace)])
+                return ref.name
+            case _:
+                raise UnknownName(f"Talos cannot {change.call} a {ref.kind}")
+        return ref.namespace
+
+    def manual_commands(self, change: Change) -> builtins.list[builtins.list[str]]:
+        """No rollback runbook contains changes of Talos."""
+        return []
+
+    def _create_file(self, ref: Ref, command: Sequence[str]) -> str:
+        """Writes what the command prints to the file of this object. Returns its uid."""
+        try:
+            return self._files.create(_FILES[ref.kind], self._change(ref, command))
+        except FileExistsError:
+            raise Conflict(f"{ref} exists") from None
+        except OSError as error:
+            raise SendRefused(error.errno or 0, type(error).__name__, f"{self._files.file(_FILES[ref.kind])}: {error.strerror}") from None
+
+    def _change(self, ref: Ref, command: Sequence[str], stdin: str = "") -> str:
+        """Runs a command that changes something. Its output can be a secret, so no error contains it."""
+        ran = self._talosctl.run(command, _SLOW.get(ref.kind, WRITE), stdin)
+        if ran.code == 0:
+            return ran.stdout
+        message = talos_output.error_line(ran)
+        if ran.code in (TIMED_OUT, _KILLED) or any(sign in ran.stderr for sign in _IN_DOUBT):
+            raise NoReply(f"{ref}: {message}")
+        if any(sign in ran.stderr for sign in _AGAIN):
+            self._clock.sleep(_POLL_INTERVAL)  # for example, a machine cannot be bootstrapped while it starts
+            raise Conflict(f"{ref}: {message}")
+        raise SendRefused(ran.code, "talosctl", message)

@@ -1,0 +1,141 @@
+"""The addresses and node ports of Services, the pools from which MetalLB and Cilium give addresses, and how a Service asks for one.
+
+See facts/platform-components#one-address-on-two-clusters.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from ipaddress import IPv4Address, IPv4Network
+from typing import Any, NamedTuple
+
+from portkey_migrate.apps.network.apps_ingress_address import published_addresses
+from portkey_migrate.apps.network.route_addresses import readable
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model import Fields, escape_key, value_at
+
+Manifest = Mapping[str, Any]
+Range = tuple[IPv4Address, IPv4Address]
+
+
+class LoadBalancer(NamedTuple):
+    """A product that gives Services addresses. Each tuple has the names of one annotation; the first one works in most versions."""
+
+    name: str
+    pool_kind: str
+    requests: tuple[str, ...]  # asks for an address, as `spec.loadBalancerIP` does
+    shares: tuple[str, ...]  # Services with the same value can have the same address
+    names_pool: tuple[str, ...] = ()  # asks for any address of a pool
+    advertisement_kinds: tuple[str, ...] = ()  # it announces only the pools that such an object selects
+
+
+def _of_metallb(name: str) -> tuple[str, ...]:
+    return f"metallb.universe.tf/{name}", f"metallb.io/{name}"
+
+
+METALLB = LoadBalancer(
+    "MetalLB",
+    "IPAddressPool",
+    _of_metallb("loadBalancerIPs"),
+    _of_metallb("allow-shared-ip"),
+    _of_metallb("address-pool"),
+    ("L2Advertisement.metallb.io", "BGPAdvertisement.metallb.io"),
+)
+CILIUM = LoadBalancer(
+    "Cilium",
+    "CiliumLoadBalancerIPPool",
+    ("lbipam.cilium.io/ips", "io.cilium/lb-ipam-ips"),
+    ("lbipam.cilium.io/sharing-key", "io.cilium/lb-ipam-sharing-key"),
+)
+LOAD_BALANCERS = (METALLB, CILIUM)
+REQUESTED_ADDRESS = "spec.loadBalancerIP"
+
+
+class Pool(NamedTuple):
+    product: LoadBalancer
+    manifest: Manifest
+
+    @property
+    def name(self) -> str:
+        return str(self.manifest["metadata"]["name"])
+
+    def contains(self, address: str) -> bool:
+        return any(first <= found <= last for found, _ in address_range([address]) for first, last in ranges_of(self.manifest))
+
+
+def pools_of(context: Context, side: str) -> list[Pool]:
+    """The pools of a cluster, as far as `migrate` may list them."""
+    products = LOAD_BALANCERS if side in context.systems else ()
+    return [Pool(product, pool) for product in products for pool in _objects(context, side, product.pool_kind) or ()]
+
+
+def unread_pool_kinds(context: Context, side: str) -> list[str]:
+    """The kinds of pools that a cluster serves, and that the role of `migrate` may not list."""
+    return [product.pool_kind for product in LOAD_BALANCERS if side in context.systems and _objects(context, side, product.pool_kind) is None]
+
+
+def advertisements_of(context: Context, product: LoadBalancer) -> list[tuple[str, Manifest]]:
+    """Those of Talos, each with its kind."""
+    return [(kind, found) for kind in product.advertisement_kinds for found in _objects(context, "target", kind) or ()]
+
+
+def _objects(context: Context, side: str, kind: str) -> Sequence[Manifest] | None:
+    """Each question for a kind that is not served makes the client list all kinds again."""
+    return context.remembered(f"readable {kind} of the {side}", lambda: readable(context, side, kind))
+
+
+def pool_name(address: str) -> str:
+    """The name of the pool that a move creates on Talos for one address, and of its advertisement."""
+    return f"pm-address-{address.replace('.', '-')}"
+
+
+def holders_of(context: Context, side: str, address: str) -> list[str]:
+    """`namespace/name` of the Services that have an address."""
+    services = (service for service in context.list(side, "Service") if address in published_addresses(service))
+    return [f"{service['metadata']['namespace']}/{service['metadata']['name']}" for service in services]
+
+
+def node_ports_in_use(context: Context) -> dict[int, str]:
+    """The node ports of Talos, each with `namespace/name` of its Service."""
+    return {
+        int(number): f"{service['metadata']['namespace']}/{service['metadata']['name']}"
+        for service in context.list("target", "Service")
+        for number in (*(port.get("nodePort") for port in value_at(service, "spec.ports") or []), value_at(service, "spec.healthCheckNodePort"))
+        if number
+    }
+
+
+def annotations_named(service: Manifest, names: Sequence[str]) -> dict[str, Any]:
+    """Those of these annotations that a Service has, as field paths."""
+    return {path: value for path in map(annotation_path, names) if (value := value_at(service, path))}
+
+
+def annotation_path(name: str) -> str:
+    return f"metadata.annotations.{escape_key(name)}"
+
+
+def request_for(address: str, service: Manifest, product: LoadBalancer) -> Fields:
+    """The fields that ask a product for the address of this Service. MetalLB refuses a Service that asks in two ways."""
+    return annotations_named(service, product.requests) or {REQUESTED_ADDRESS: address}
+
+
+def ranges_of(pool: Manifest) -> Iterator[Range]:
+    """The addresses of a pool of either product. Cilium named its blocks `cidrs` before 1.15."""
+    for text in value_at(pool, "spec.addresses") or []:
+        yield from address_range(str(text).split("-"))
+    for block in (*(value_at(pool, "spec.blocks") or []), *(value_at(pool, "spec.cidrs") or [])):
+        yield from address_range([str(block[key]) for key in ("cidr", "start", "stop") if block.get(key)])
+
+
+def address_range(texts: Sequence[str]) -> Iterator[Range]:
+    """From the first to the last address. A text is an address or a network. IPv6 does not count."""
+    networks = [network for text in texts if (network := ipv4_network(text))]
+    if networks:
+        yield networks[0].network_address, networks[-1].broadcast_address
+
+
+def ipv4_network(text: str) -> IPv4Network | None:
+    try:
+        return IPv4Network(text.strip(), strict=False)
+    except ValueError:
+        return None

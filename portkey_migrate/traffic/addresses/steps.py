@@ -1,0 +1,274 @@
+"""Keeps the node ports of an app's Services, and moves the addresses that their load balancer has given them.
+
+A Service has an address only while its type is LoadBalancer. On the side that must not have it, the Service is *parked*: its type is NodePort.
+See facts/platform-components#one-address-on-two-clusters.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from portkey_migrate.apps.network.apps_ingress_address import published_addresses
+from portkey_migrate.apps.platform.steps_gitops import TRACKED_BY
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.errors import Blocked, NotServed
+from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, OpenPort, Ref, Side, flatten, value_at
+from portkey_migrate.core.model.inventory import TCP
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
+from portkey_migrate.core.steps import Step
+from portkey_migrate.traffic.addresses import pools
+
+Manifest = Mapping[str, Any]
+_TYPE, _CLASS, _POLICY, _LOAD_BALANCER = "spec.type", "spec.loadBalancerClass", "spec.externalTrafficPolicy", "LoadBalancer"
+#: The API server accepts these fields only with the type LoadBalancer.
+_OF_LOAD_BALANCERS = (
+    _CLASS,
+    "spec.allocateLoadBalancerNodePorts",
+    "spec.loadBalancerSourceRanges",
+    pools.annotation_path("service.beta.kubernetes.io/load-balancer-source-ranges"),
+)
+IS_FREE = ("address-is-free",)
+
+
+def parked(service: Manifest) -> Fields:
+    """The fields of a Service that has no address. It keeps its node ports, and gets no new ones."""
+    has_node_ports = any(port.get("nodePort") for port in value_at(service, "spec.ports") or [])
+    policy = {} if has_node_ports or value_at(service, "spec.externalIPs") else {_POLICY: None}
+    return {_TYPE: "NodePort" if has_node_ports else "ClusterIP", **dict.fromkeys(_OF_LOAD_BALANCERS), **policy}
+
+
+@dataclass(frozen=True)
+class _OfService(Step):
+    side: ClassVar[Side] = "target"
+    namespace: str
+    service: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.side}/{self.namespace}/{self.service}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "Service", self.namespace, self.service)
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [*super().possible_calls(context), ("list", Ref(self.side, "Service", "", ""))]
+
+    def _existing(self, observed: Observation) -> Manifest:
+        if observed.object is None:
+            raise Blocked(f"Service {self.namespace}/{self.service} is not on {CLUSTERS[self.side]}", why="create it there, as the app has it")
+        return observed.object
+
+    def _open_ports(self, context: Context) -> list[OpenPort]:
+        ports = context.inventory.open_ports if context.inventory is not None else ()
+        return [port for port in ports if (port.namespace, port.service) == (self.namespace, self.service)]
+
+
+@dataclass(frozen=True)
+class KeepNodePorts(_OfService):
+    """Gives a Service on Talos the node ports that it has on K3s, as far as they are free. It parks a Service whose address moves later."""
+
+    kind: ClassVar[str] = "node-ports"
+    shared: ClassVar[bool] = True
+    stays_if_changed: ClassVar[bool] = True
+    parks: bool = False
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        service, own = self._existing(observed), f"{self.namespace}/{self.service}"
+        in_use = pools.node_ports_in_use(context)
+        free = {(port.protocol, port.port): port.node_port for port in self._open_ports(context) if in_use.get(port.node_port, own) == own}
+        ports = [
+            {**port, "nodePort": number} if port.get("nodePort") and (number := free.get((port.get("protocol") or TCP, port["port"]))) else port
+            for port in value_at(service, "spec.ports") or []
+        ]
+        return {"spec.ports": ports, **(parked(service) if self.parks else {})}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """A Service that a move has brought is deleted next, and must not ask for an address again before that."""
+        service = context.get(change.ref).object
+        before = {path: value for path, value in (change.before or {}).items() if value is not None}
+        return () if value_at(service, MADE_BY_FIELD) or value_at(service, TRACKED_BY) else (Change(change.ref, change.after, before),)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        result = super().verify(change, context)
+        kept = {port.get("nodePort") for port in (change.after or {}).get("spec.ports") or []}
+        lost = dict.fromkeys(str(port.node_port) for port in self._open_ports(context) if port.node_port and port.node_port not in kept)
+        if result.passes and lost and not context.rolling_back:
+            return warn(f"Service {self.namespace}/{self.service} has another node port on Talos, where {', '.join(lost)} is in use")
+        return result
+
+
+@dataclass(frozen=True)
+class _OfAddress(_OfService):
+    address: str
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        cluster, wanted = CLUSTERS[self.side], (change.after or {}).get(_TYPE) == _LOAD_BALANCER
+        if (self.address in published_addresses(context.get(change.ref).object)) == wanted:
+            return ok(f"{cluster} has {self.address}" if wanted else f"{cluster} has released {self.address}")
+        what = f"Service {self.namespace}/{self.service} on {cluster} {'has not got' if wanted else 'still has'} {self.address}"
+        return not_yet(what, Ref(self.side, "Service", self.namespace, ""), f"the load balancer of {cluster}")
+
+
+@dataclass(frozen=True)
+class ReleaseServiceAddress(_OfAddress):
+    """Parks a Service on K3s. It asks for its address from then on, so that a rollback gets the same one."""
+
+    kind: ClassVar[str] = "release-service-address"
+    side: ClassVar[Side] = "source"
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        service = self._existing(observed)
+        return {**parked(service), **pools.request_for(self.address, service, _product_on_source(self.address, context) or pools.METALLB)}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        before = {path: value for path, value in (change.before or {}).items() if path != pools.REQUESTED_ADDRESS and value is not None}
+        return (Change(change.ref, {_TYPE: (change.after or {})[_TYPE]}, before),)
+
+
+@dataclass(frozen=True)
+class TakeServiceAddress(_OfAddress):
+    """Lets a Service on Talos ask for the address. `k3s_has_ended`: nobody can have it there, and the app starts also without it."""
+
+    kind: ClassVar[str] = "take-service-address"
+    k3s_has_ended: bool = False
+
+    @property
+    def required_checks(self) -> tuple[str, ...]:
+        return () if self.k3s_has_ended else IS_FREE
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        self._existing(observed)
+        product, sharing = _product_on_target(context), _services_at(self.address, context)
+        if self.k3s_has_ended and (product is None or not set(pools.holders_of(context, "target", self.address)) <= set(sharing)):
+            return {}
+        if product is None:
+            raise Blocked(f"Talos has no pool for the address {self.address} any more", check="addresses-can-move")
+        original = context.get(Ref("source", "Service", self.namespace, self.service)).object or {}
+        release = context.changes.get(ReleaseServiceAddress(self.namespace, self.service, self.address).name)
+        earlier = {path: value_at(original, path) for path in (*_OF_LOAD_BALANCERS, _POLICY)} | dict(release.before or {} if release else {})
+        kept = {path: earlier[path] for path in (*_OF_LOAD_BALANCERS, _POLICY) if earlier[path] is not None}
+        if self.k3s_has_ended or product != _product_on_source(self.address, context):  # the class of a load balancer cannot be changed
+            kept.pop(_CLASS, None)
+        shared = {pools.annotation_path(product.shares[0]): self.address} if len(sharing) > 1 else {}
+        shared = pools.annotations_named(original, product.shares) or shared
+        return {_TYPE: _LOAD_BALANCER, **kept, **shared, **pools.request_for(self.address, original, product)}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """Only the type is expected, because GitOps can have taken over the Service since."""
+        return (Change(change.ref, {_TYPE: _LOAD_BALANCER}, {**dict.fromkeys(_OF_LOAD_BALANCERS), **(change.before or {})}),)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if not change.after:
+            fix = f"give the clients of {self.address} the address that the Service has on Talos"
+            return warn(f"Service {self.namespace}/{self.service} cannot have {self.address} on Talos", fix)
+        return super().verify(change, context)
+
+
+@dataclass(frozen=True)
+class _ForAddress(Step):
+    """Creates an object of the load balancer of Talos, if that needs one."""
+
+    verbs: ClassVar[tuple[str, ...]] = ("get", "list", "create", "delete")
+    address: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:target/{self.address}"
+
+    def _spec(self, context: Context) -> Manifest | None:
+        """The spec of the object, or None if the load balancer needs none. Each subclass gives its own."""
+        raise NotImplementedError
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        try:
+            return context.get(ref)
+        except NotServed:
+            if attempted or context.rolling_back:
+                raise
+            return Observation(None)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        if observed.object is not None:
+            return {}
+        spec = self._spec(context)
+        return None if spec is None else {**flatten(spec, "spec"), MADE_BY_FIELD: context.key}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return (Change(change.ref, {MADE_BY_FIELD: context.key}, None),)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return ok("Talos does not need it") if change.is_noop else super().verify(change, context)
+
+
+@dataclass(frozen=True)
+class ServiceAddressPool(_ForAddress):
+    """Allows the load balancer of Talos to give the address to the Services of the app, and to no other Service that does not ask for it."""
+
+    kind: ClassVar[str] = "service-address-pool"
+
+    def ref(self, context: Context) -> Ref:
+        model = next(iter(pools.pools_of(context, "target")), pools.Pool(pools.CILIUM, {}))
+        return Ref("target", model.product.pool_kind, value_at(model.manifest, "metadata.namespace") or "", pools.pool_name(self.address))
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        unread = [(verb, Ref("target", kind, "", "")) for kind in pools.unread_pool_kinds(context, "target") for verb in self.verbs]
+        return super().possible_calls(context) if _product_on_target(context) else unread
+
+    def _spec(self, context: Context) -> Manifest | None:
+        product = _product_on_target(context)
+        if product is None or any(pool.contains(self.address) for pool in pools.pools_of(context, "target")):  # pools must not overlap
+            return None
+        if product == pools.METALLB:
+            return {"addresses": [f"{self.address}/32"], "autoAssign": False}
+        namespaces, names = zip(*(service.split("/") for service in _services_at(self.address, context)), strict=True)
+        terms = [
+            {"key": f"io.kubernetes.service.{key}", "operator": "In", "values": sorted(set(values))}
+            for key, values in (("namespace", namespaces), ("name", names))
+        ]
+        return {"blocks": [{"start": self.address, "stop": self.address}], "serviceSelector": {"matchExpressions": terms}}
+
+
+@dataclass(frozen=True)
+class AdvertiseAddress(_ForAddress):
+    """Lets MetalLB announce that pool in the way in which it announces another one, unless it announces all of them."""
+
+    kind: ClassVar[str] = "advertise-address"
+    _CHOOSES: ClassVar[tuple[str, ...]] = ("ipAddressPools", "ipAddressPoolSelectors", "serviceSelectors")
+
+    def ref(self, context: Context) -> Ref:
+        pool = ServiceAddressPool(self.address).ref(context)
+        return next((Ref("target", kind, pool.namespace, pool.name) for kind, _ in _advertisements(context)), pool)
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        if _advertisements(context):
+            return super().possible_calls(context)
+        kinds = pools.METALLB.advertisement_kinds if _product_on_target(context) == pools.METALLB else ()
+        return [(verb, Ref("target", kind, "", "")) for kind in kinds for verb in self.verbs]
+
+    def _spec(self, context: Context) -> Manifest | None:
+        specs = [advertisement.get("spec") or {} for _, advertisement in _advertisements(context)]
+        if not specs or any(not any(map(spec.get, self._CHOOSES)) for spec in specs):
+            return None
+        return {**{key: value for key, value in specs[0].items() if key not in self._CHOOSES}, "ipAddressPools": [pools.pool_name(self.address)]}
+
+
+def _services_at(address: str, context: Context) -> list[str]:
+    """`namespace/name` of the Services of the app that share an address."""
+    ports = context.inventory.open_ports if context.inventory is not None else ()
+    return list(dict.fromkeys(f"{port.namespace}/{port.service}" for port in ports if address in port.addresses))
+
+
+def _product_on_source(address: str, context: Context) -> pools.LoadBalancer | None:
+    return next((pool.product for pool in pools.pools_of(context, "source") if pool.contains(address)), None)
+
+
+def _product_on_target(context: Context) -> pools.LoadBalancer | None:
+    return next((pool.product for pool in pools.pools_of(context, "target")), None)
+
+
+def _advertisements(context: Context) -> list[tuple[str, Manifest]]:
+    product = _product_on_target(context)
+    return pools.advertisements_of(context, product) if product is not None else []

@@ -1,0 +1,122 @@
+"""The items for each place of a recipe that `traffic/recipe.py` fills for an app with relays."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from portkey_migrate.apps.objects.namespace import MakeNamespace
+from portkey_migrate.core.items import Check, Item, Undo, undo
+from portkey_migrate.core.model import AppInventory, Side
+from portkey_migrate.core.steps import Step
+from portkey_migrate.traffic.earlier_releases.calls import (
+    end_leading_to_source,
+    lead_back_to_source,
+    lead_to_target,
+    prepare_called_services,
+    stop_leading_to_source,
+)
+from portkey_migrate.traffic.earlier_releases.ingress_nginx import ClosedService, CloseRoute, ProbeIngress, ProxyEndpoints, ProxyService, Route
+from portkey_migrate.traffic.earlier_releases.traefik import (
+    ProbeMiddleware,
+    ProxyTransport,
+    TraefikCloseRoute,
+    TraefikProbe,
+    TraefikProxyService,
+    TraefikRoute,
+)
+
+_TRAEFIK, _NONE, _HTTPS = "traefik", "none", 443
+
+
+@dataclass(frozen=True)
+class Rerouting:
+    """The traffic of an app without relays."""
+
+    inventory: AppInventory
+
+    @property
+    def note(self) -> str:
+        """An app that trusts the local network would trust everybody."""
+        note = " Until its names lead to Talos, the app and its allow lists there see K3s as the address of every client."
+        return note if self.inventory.hosts else ""
+
+    def prepare(self, *, stops: bool) -> list[Item]:
+        namespaces = self.inventory.host_namespaces if self._controller("source") != _NONE else ()
+        return [
+            *prepare_called_services(self.inventory),
+            *(step for namespace in namespaces for step in self._forwarding(namespace)),
+            *(ClosedService(namespace) for namespace in namespaces if stops),
+            *self.probes("target"),
+            *self.probes("source"),
+        ]
+
+    def remove(self, *, stops: bool) -> list[Item]:
+        """The namespaces are deleted last, with those of the app."""
+        calls = prepare_called_services(self.inventory)
+        routes = self.prepare(stops=stops)[len(calls) :]
+        return [*undo(routes), *end_leading_to_source(self.inventory), *undo(step for step in calls if not isinstance(step, MakeNamespace))]
+
+    def after_stop(self) -> list[Item]:
+        return []
+
+    def before_start(self) -> list[Item]:
+        return [*stop_leading_to_source(self.inventory)]
+
+    def switch_over(self) -> list[Item]:
+        return [*(switch for switch, _ in self._routes()), *lead_to_target(self.inventory)]
+
+    def close(self) -> list[Item]:
+        closed = [close for _, close in self._routes()]
+        return [*closed, *([Check("route-is-closed")] if closed else []), *undo(lead_to_target(self.inventory))]
+
+    def before_start_on_source(self) -> list[Item]:
+        return []
+
+    def switch_back(self) -> list[Item]:
+        answers = [Check("source-answers")] if self.inventory.hosts else []
+        return [*self._lead_callers_back(), *answers, *(Undo(switch, over=close) for switch, close in self._routes())]
+
+    def make_room_on_target(self) -> list[Item]:
+        return []
+
+    def make_room_on_source(self) -> list[Item]:
+        return []
+
+    def beside_target(self) -> list[Item]:
+        return []
+
+    def hand_over(self) -> list[Item]:
+        return [*(switch for switch, _ in self._routes()), *stop_leading_to_source(self.inventory), *lead_to_target(self.inventory)]
+
+    def beside_source(self) -> list[Item]:
+        return []
+
+    def hand_back(self) -> list[Item]:
+        return [*(Undo(switch) for switch, _ in self._routes()), *undo(lead_to_target(self.inventory)), *self._lead_callers_back()]
+
+    def around_stop(self, side: Side, stop: Sequence[Item]) -> list[Item]:
+        return [*stop]
+
+    def _lead_callers_back(self) -> list[Item]:
+        return [*undo(stop_leading_to_source(self.inventory)), *lead_back_to_source(self.inventory)]
+
+    def probes(self, side: Side) -> list[Step]:
+        """The objects of a path on which the route is tested before users need it."""
+        steps = {_TRAEFIK: (ProbeMiddleware, TraefikProbe), _NONE: ()}.get(self._controller(side), (ProbeIngress,))
+        return [step(side, namespace) for namespace in self.inventory.host_namespaces for step in steps]
+
+    def _controller(self, side: Side) -> str:
+        return self.inventory.platforms.get(side, {}).get("ingress", "ingress-nginx")
+
+    def _forwarding(self, namespace: str) -> list[Step]:
+        if self._controller("source") == _TRAEFIK and any(host.public_port == _HTTPS for host in self.inventory.hosts_in(namespace)):
+            return [ProxyTransport(namespace), TraefikProxyService(namespace), ProxyEndpoints(namespace)]
+        return [ProxyService(namespace), ProxyEndpoints(namespace)]
+
+    def _routes(self) -> list[tuple[Step, Step]]:
+        """For each route: the step that leads it to Talos, and the one that closes it."""
+        routes = self.inventory.routes if self._controller("source") != _NONE else ()
+        if self._controller("source") == _TRAEFIK:
+            return [(TraefikRoute(*place), TraefikCloseRoute(*place)) for place in ((route.kind, route.namespace, route.name) for route in routes)]
+        return [(Route(route.namespace, route.name), CloseRoute(route.namespace, route.name)) for route in routes]

@@ -1,0 +1,153 @@
+"""Keeps relays out of the way of their apps: out of disruption budgets, out of the scheduler's sight, and off nodes that need no relay."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from portkey_migrate.core.cluster.cluster_relay_names import NOT_A_RELAY
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.cluster.workloads import REPLICAS
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
+from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import shell_word
+from portkey_migrate.traffic.relays.relays_observed import relay_pods
+from portkey_migrate.traffic.relays.steps import ActivateRelay, OfRelay
+
+_EXPRESSIONS = "spec.selector.matchExpressions"
+_RESTART_SECONDS = 45.0  # for which a rollback waits for a relay
+
+
+@dataclass(frozen=True)
+class ExcludeRelays(Step):
+    """Takes relays out of a PodDisruptionBudget of their app. It would count them as the app, and keep a drain from evicting them."""
+
+    kind: ClassVar[str] = "exclude-relays"
+    stays_if_changed: ClassVar[bool] = True
+    excludes: ClassVar[bool] = True
+    side: Side
+    namespace: str
+    budget: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.side}/{self.namespace}/{self.budget}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "PodDisruptionBudget", self.namespace, self.budget)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        if observed.object is None:
+            return None
+        others = [term for term in value_at(observed.object, _EXPRESSIONS) or () if term != NOT_A_RELAY]
+        return {_EXPRESSIONS: [*others, NOT_A_RELAY] if self.excludes else others or None}
+
+
+@dataclass(frozen=True)
+class RestoreBudget(ExcludeRelays):
+    """Gives a budget its own selector again, when the relays are on standby."""
+
+    kind: ClassVar[str] = "restore-budget"
+    excludes: ClassVar[bool] = False
+
+
+@dataclass(frozen=True)
+class StopRelay(OfRelay):
+    """Ends the Pods of a relay on standby, because a node has room for only about a hundred Pods. Its undo starts them again."""
+
+    kind: ClassVar[str] = "stop-relay"
+    stays_if_changed: ClassVar[bool] = True
+
+    def ref(self, context: Context) -> Ref:
+        return self.object_ref("ReplicaSet")
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None if observed.object is None else {REPLICAS: 0}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        """A rollback goes on without the relay, because K3s can serve its users in any case."""
+        result = super().verify(change, context)
+        if not result.passes or not (change.after or {}).get(REPLICAS):
+            return result
+        if any(map(is_ready, relay_pods(context, self.side, self.relay))):
+            return ok("a Pod of the relay is ready")
+        if (left := self._seconds_left(_RESTART_SECONDS, change, context)) <= 0:
+            return warn(
+                "no Pod of the relay is ready, so callers on Talos will not reach the app", f"kubectl get pods -n {shell_word(self.relay.namespace)}"
+            )
+        return not_yet("no Pod of the relay is ready", Ref(self.side, "Pod", self.relay.namespace, ""), "Pods to be ready", **{RETRY_AFTER: left})
+
+
+@dataclass(frozen=True)
+class BridgeToRelay(OfRelay):
+    """Keeps a Service on the Pods of a relay while they are on standby, so that the scheduler can place an app that avoids Pods with its labels."""
+
+    kind: ClassVar[str] = "bridge-to-relay"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    service: str
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return ActivateRelay(self.side, self.relay).name in recorded_changes
+
+    @property
+    def name(self) -> str:
+        return f"{super().name}/{self.service}"
+
+    def ref(self, context: Context) -> Ref:
+        digest = hashlib.sha256(self.service.encode()).hexdigest()[:8]
+        return Ref(self.side, "EndpointSlice", self.relay.namespace, f"pm-bridge-{self.relay.name}-{digest}")
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        if observed.object is not None:
+            return {}
+        return {MADE_BY_FIELD: context.key} if self._pods(context) and self._service(context) is not None else None
+
+    def sent_only(self, context: Context) -> Fields:
+        """Kubernetes leaves a slice alone that another program manages (facts/kubernetes#more-endpoints-for-a-service)."""
+        name = {"hostname": self.relay.hostname} if self.relay.subdomain == self.service else {}
+        named = {port.name: port.number for port in self.relay.ports}
+        ports = [port for port in value_at(self._service(context), "spec.ports") or () if port.get("protocol", "TCP") == "TCP"]
+        targets = {port.get("name", ""): port.get("targetPort") or port["port"] for port in ports}
+        numbers = {port: named.get(target, target) for port, target in targets.items()}
+        return {
+            f"metadata.labels.{escape_key('kubernetes.io/service-name')}": self.service,
+            f"metadata.labels.{escape_key('endpointslice.kubernetes.io/managed-by')}": "portkey-migrate.io",
+            "addressType": "IPv4",
+            "endpoints": [
+                {"addresses": [pod["status"]["podIP"]], "conditions": {"ready": True}, "nodeName": pod["spec"]["nodeName"], **name}
+                for pod in self._pods(context)
+            ],
+            "ports": [{"name": port, "port": number, "protocol": "TCP"} for port, number in numbers.items() if isinstance(number, int)],
+        }
+
+    def _pods(self, context: Context) -> Sequence[Mapping[str, Any]]:
+        return [pod for pod in relay_pods(context, self.side, self.relay) if is_ready(pod)]
+
+    def _service(self, context: Context) -> Mapping[str, Any] | None:
+        return context.get(Ref(self.side, "Service", self.relay.namespace, self.service)).object
+
+
+@dataclass(frozen=True)
+class EndBridge(BridgeToRelay):
+    """Deletes that slice when the app is ready."""
+
+    kind: ClassVar[str] = "end-bridge"
+    settle: float = 0.0  # seconds that it waits afterwards, as a switch does
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None
+
+    def sent_only(self, context: Context) -> Fields:
+        return {}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        result = super().verify(change, context)
+        left = self._seconds_left(self.settle, change, context) if result.passes else 0.0
+        return result if left <= 0 else not_yet("the slice is deleted", None, "nodes and ingress controllers to follow", **{RETRY_AFTER: left})

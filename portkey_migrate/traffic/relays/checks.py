@@ -1,0 +1,104 @@
+"""Checks that the relays of an app can carry its users and callers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.cluster_relay_names import ENTRANCE, RELAY_STATE_LABEL, relay_name, to_name
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.pod_problems import explain
+from portkey_migrate.core.cluster.workloads import containers_of, pod_spec, pod_template_labels, workload_kind
+from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.model.relays import OF_ONE_POD, OTHER_SIDE, STANDBY, Relay
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import listed
+from portkey_migrate.traffic.relays.relays_observed import CLOSED_FIELD, entrance_pods, relay_pods
+
+_QUOTA = "exceeded quota: "
+
+
+@check(scenario="relay-deleted", when="between", timeout=300.0, sources="facts/haproxy#health-checks")
+def relays_are_ready(context: Context) -> CheckResult:
+    """Both entrances run, each relay of the app reaches the other cluster, and no connection leads from K3s to Talos yet."""
+    relays = inventory_of(context).relays
+    if not relays:
+        return skip("the app needs no relay")
+    if problems := [*_missing_entrances(context), *(problem for relay in relays for problem in _changes(context, relay))]:
+        again = f"prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
+        return block(f"somebody has {listed(problems)}", again, value=len(problems), threshold=0, cluster="both")
+    is_needed = inventory_of(context).is_public or context.app is None or context.app.called
+    if is_needed and (unreached := [problem for relay in relays if (problem := _why_unreached(context, relay))]):
+        fix = "give the workload the same labels and ports on both clusters. If nothing calls the app, give it `called: false` in phases/apps.yaml"
+        return block(
+            f"users and callers on K3s would not reach the app: {listed(unreached)}", fix, value=len(unreached), threshold=0, cluster="target"
+        )
+    workloads = {Ref(side, "Deployment", ENTRANCE, ENTRANCE): entrance_pods(context, side) for side in OTHER_SIDE}
+    workloads |= {_replica_set(side, relay): relay_pods(context, side, relay) for relay in relays for side in OTHER_SIDE}
+    # A Pod that a quota refuses now would take the room of the app as soon as that stops.
+    # A relay that began as a stand-in has only one.
+    wanted = {ref: value_at(context.get(ref).object, "spec.replicas") or 1 for ref in workloads if ref.kind == "ReplicaSet"}
+    for workload, pods in workloads.items():
+        is_complete = len(pods) >= wanted.get(workload, 1)
+        if not is_complete and (refusal := _refusal_by_quota(context, workload)):
+            return block(f"{workload} cannot create its Pods: {refusal}", "raise the quota of the namespace until K3s ends", cluster=workload.system)
+        if not is_complete or not any(map(is_ready, pods)):
+            why, commands = explain(context, workload, pods)
+            message = f"{workload} is not ready{f': {why}' if why else ''}{_what_it_needs(context, workload) if commands else ''}"
+            watch = Ref(workload.system, "Pod", workload.namespace, "")
+            return not_yet(message, watch, "relays to be ready", cluster=workload.system, **{RETRY_AFTER: 10.0}).changed(fix=commands)
+    return ok(f"{2 * len(relays)} relays reach the entrance of the other cluster", value=0, threshold=0, cluster="both")
+
+
+def _why_unreached(context: Context, relay: Relay) -> str:
+    """Why `pm-to` would not lead to the workload as Talos has it, which can come from Git. "": it would, or an operator decides about its Pods."""
+    members = [member for member in inventory_of(context).members if member.namespace == relay.namespace]
+    found = [(member.kind, context.get(member.ref("target")).object) for member in members]
+    workloads = [(kind, workload) for kind, workload in found if workload is not None and workload_kind(kind).template]
+    if len(workloads) < len(found):
+        return ""
+    selector = {key: value for key, value in relay.selector.items() if key not in OF_ONE_POD}
+    selected = [pod_spec(kind, workload) for kind, workload in workloads if selector.items() <= pod_template_labels(kind, workload).items()]
+    if not selected:
+        return f"no Pod in namespace {relay.namespace} of Talos would have the labels {','.join(map('='.join, selector.items()))}"
+    declared = [port for pods in selected for container in containers_of(pods) for port in container.get("ports") or ()]
+    for port in (port for port in relay.ports if port.name):
+        numbers = [other["containerPort"] for other in declared if other.get("name") == port.name]
+        if numbers and port.number not in numbers:
+            return f"port {port.name} in namespace {relay.namespace} is {port.number} on K3s and {numbers[0]} on Talos"
+    return ""
+
+
+def _replica_set(side: str, relay: Relay) -> Ref:
+    return Ref(side, "ReplicaSet", relay.namespace, relay_name(relay.name))
+
+
+def _refusal_by_quota(context: Context, workload: Ref) -> str:
+    messages = (str(condition.get("message")) for condition in value_at(context.get(workload).object, "status.conditions") or [])
+    return next((message[message.index(_QUOTA) :] for message in messages if _QUOTA in message), "")
+
+
+def _missing_entrances(context: Context) -> Iterator[str]:
+    parts = (Ref(side, kind, ENTRANCE, ENTRANCE) for side in OTHER_SIDE for kind in ("Deployment", "Service"))
+    return (f"deleted {ref}" for ref in parts if not context.exists(ref))
+
+
+def _changes(context: Context, relay: Relay) -> Iterator[str]:
+    for side in OTHER_SIDE:
+        replica_set, service = _replica_set(side, relay), Ref(side, "Service", relay.namespace, to_name(relay.name))
+        found = {ref: context.get(ref).object for ref in (replica_set, service)}
+        yield from (f"deleted {ref}" for ref, manifest in found.items() if manifest is None)
+        if found[service] is not None and bool(value_at(found[service], CLOSED_FIELD)) != (side == "target"):
+            yield f"{'opened' if side == 'target' else 'closed'} {service}"
+        labels = value_at(found[replica_set], "spec.template.metadata.labels")
+        if side == "source" and labels and labels.get(RELAY_STATE_LABEL) != STANDBY:
+            yield f"activated {replica_set}"
+
+
+def _what_it_needs(context: Context, workload: Ref) -> str:
+    if workload.kind == "Deployment":
+        return ". It needs its image (`relay-image` in phases/migration.yaml) and the DNS of its cluster"
+    far_side = OTHER_SIDE[workload.system]
+    ports = value_at(context.get(Ref(far_side, "Service", ENTRANCE, ENTRANCE)).object, "spec.ports") or [{}]
+    return f". It has to reach TCP port {ports[0].get('nodePort')} of the nodes of the {far_side}"

@@ -1,0 +1,139 @@
+"""The entrance of each cluster, through which the relays of the other one reach apps. The first move creates it (docs/traffic.md)."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import count
+from typing import ClassVar
+
+from portkey_migrate.apps.workloads.pod_security import ENFORCE
+from portkey_migrate.core.cluster.cluster_relay_names import AUTHORITY, ENTRANCE
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.model.relays import DEFAULT_IMAGE
+from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import shell_line
+from portkey_migrate.traffic.relays import objects
+
+SIDES: tuple[Side, ...] = ("source", "target")
+
+
+@dataclass(frozen=True)
+class MakeOnce(Step):
+    """Creates an object that several moves can need. If it exists, it stays as it is: another move may have switched it since."""
+
+    shared: ClassVar[bool] = True
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    side: Side
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        if observed.object is None:
+            return {MADE_BY_FIELD: context.key}
+        if not value_at(observed.object, MADE_BY_FIELD):
+            ref = self.ref(context)
+            look = shell_line(["kubectl", "get", ref.kind.lower(), ref.name, *(["-n", ref.namespace] if ref.namespace else [])])
+            raise Blocked(f"{ref} exists, and `migrate` has not created it", why="relays need its name: rename or delete it", hint=look)
+        return {}
+
+
+@dataclass(frozen=True)
+class _OfEntrance(MakeOnce):
+    object_kind: ClassVar[str]
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.side}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, self.object_kind, ENTRANCE, ENTRANCE)
+
+
+@dataclass(frozen=True)
+class MakeEntranceNamespace(_OfEntrance):
+    """Creates the namespace of an entrance."""
+
+    kind: ClassVar[str] = "entrance-namespace"
+    timeout: ClassVar[float] = 180.0  # it waits for an earlier one that is being deleted
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "Namespace", "", ENTRANCE)
+
+    def sent_only(self, context: Context) -> Fields:
+        return {f"metadata.labels.{escape_key(ENFORCE)}": "restricted"}
+
+
+@dataclass(frozen=True)
+class MakeAuthority(_OfEntrance):
+    """Creates the key that signs the certificates of all entrances and relays. No Pod mounts it, and it ends with K3s."""
+
+    kind: ClassVar[str] = "entrance-authority"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "Secret", ENTRANCE, AUTHORITY)
+
+    def sent_only(self, context: Context) -> Fields:
+        return objects.authority_secret()
+
+
+@dataclass(frozen=True)
+class MakeEntranceSecret(_OfEntrance):
+    """Creates the certificate and the configuration of an entrance."""
+
+    kind: ClassVar[str] = "entrance-secret"
+    object_kind: ClassVar[str] = "Secret"
+
+    def sent_only(self, context: Context) -> Fields:
+        return objects.entrance_secret(self.side)
+
+
+@dataclass(frozen=True)
+class MakeEntranceService(_OfEntrance):
+    """Opens a node port for an entrance."""
+
+    kind: ClassVar[str] = "entrance-service"
+    object_kind: ClassVar[str] = "Service"
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [*super().possible_calls(context), ("list", Ref(self.side, "Service", "", ""))]
+
+    def sent_only(self, context: Context) -> Fields:
+        """A port that an app has on K3s must stay free on Talos."""
+        if context.exists(self.ref(context)):
+            return {}
+        specs = [service["spec"] for side in context.sides for service in context.list(side, "Service")]
+        taken = {*(port.get("nodePort") for spec in specs for port in spec.get("ports") or []), *(spec.get("healthCheckNodePort") for spec in specs)}
+        return objects.entrance_service(next(port for port in count(objects.NODE_PORTS[self.side]) if port not in taken))
+
+
+@dataclass(frozen=True)
+class MakeEntrance(_OfEntrance):
+    """Starts the Pods of an entrance. The check `relays-are-ready` waits for them."""
+
+    kind: ClassVar[str] = "entrance-deployment"
+    object_kind: ClassVar[str] = "Deployment"
+
+    def sent_only(self, context: Context) -> Fields:
+        return objects.entrance_deployment(image_of(context), context.key)
+
+
+def image_of(context: Context) -> str:
+    return context.plan.relay_image if context.plan is not None else DEFAULT_IMAGE
+
+
+def node_port_of(context: Context, side: Side) -> int:
+    ports = value_at(context.get(MakeEntranceService(side).ref(context)).object, "spec.ports")
+    if not ports:
+        raise Blocked(f"Service {ENTRANCE}/{ENTRANCE} was deleted on the {side}")
+    return int(ports[0]["nodePort"])
+
+
+def prepare_entrances() -> list[Step]:
+    """The steps for both entrances. All apps have the same ones."""
+    return [
+        *map(MakeEntranceNamespace, SIDES),
+        MakeAuthority("source"),
+        *(step(side) for side in SIDES for step in (MakeEntranceSecret, MakeEntranceService, MakeEntrance)),
+    ]

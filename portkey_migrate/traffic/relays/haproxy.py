@@ -1,0 +1,143 @@
+"""The configurations of HAProxy, for version 2.6 or newer (facts/haproxy).
+
+Only numbers and addresses from a cluster are written into them. The names of Services travel in certificates.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from ipaddress import IPv4Address
+
+from portkey_migrate.core.cluster.cluster_relay_names import ENTRANCE
+
+FOLDER = "/etc/relay"
+CONFIGURATION, CERTIFICATE, AUTHORITY = "haproxy.cfg", "tls.pem", "ca.crt"
+ENTRANCE_PORT, STATUS_PORT = 8475, 8476
+READY = "/ready"
+#: Seconds for which a Pod that is told to stop still accepts connections, because ingress controllers and kube-proxy learn of it later.
+GRACE = 3
+
+RELAY_COMMAND = ("haproxy", "-db", "-f", f"{FOLDER}/{CONFIGURATION}")
+#: HAProxy ignores the search list of the resolver. Its first entry, NAMESPACE.svc.DOMAIN, has the domain of the cluster.
+_FIND_DOMAIN = (
+    "SERVICES=svc.cluster.local; "
+    'while read -r key first rest; do case "$key $first" in "search "*.svc.*) SERVICES=${first#*.};; esac; done </etc/resolv.conf; '
+    "export SERVICES; "
+)
+ENTRANCE_COMMAND = ("sh", "-c", f"{_FIND_DOMAIN}exec {' '.join(RELAY_COMMAND)}")
+
+_TLS = f"ssl crt {FOLDER}/{CERTIFICATE} ca-file {FOLDER}/{AUTHORITY} verify required ssl-min-ver TLSv1.3"
+_COMMON = f"""\
+global
+  maxconn 4000
+  no strict-limits
+  nbthread 1
+  tune.ssl.cachesize 1000
+  tune.bufsize 65536
+  # With the default, one fast transfer delays each new connection by seconds, until the entrance counts as down.
+  tune.runqueue-depth 32
+  grace {GRACE}s
+  hard-stop-after 5s
+defaults
+  mode tcp
+  # A pool of database connections can be idle for days. Keep-alive probes find a peer that is gone.
+  timeout client 24d
+  timeout server 24d
+  option tcpka
+  clitcpka-idle 60s
+  srvtcpka-idle 60s
+"""
+
+
+def _log_failures(where: str) -> str:
+    """Lines for a frontend. docs/troubleshooting.md explains the two letters of the state."""
+    return f"""\
+  log stdout format raw daemon notice
+  option dontlog-normal
+  log-format "%t connection to {where}: state %ts after %rc retries and %Tt ms"
+"""
+
+
+def server_name(side: str, first_label: str) -> str:
+    """A name of the entrance of a side. A relay puts the port that it wants in front."""
+    return f"{first_label}.{side}.entrance.invalid"
+
+
+def status_port(taken: Sequence[int]) -> int:
+    """The port of a relay's readiness probe, beside the ports of its workload."""
+    return next(port for port in range(STATUS_PORT, STATUS_PORT + len(taken) + 1) if port not in taken)
+
+
+def relay_configuration(ports: Sequence[int], far_side: str, addresses: Sequence[str], node_port: int) -> str:
+    """Carries each connection to an entrance of the other cluster. `addresses`: all machines that are nodes of it, or may become one."""
+    binds = "".join(f"  bind :{port:d}\n" for port in ports)
+    servers = "".join(f"  server entrance-{n} {IPv4Address(address)}:{node_port:d}\n" for n, address in enumerate(addresses, 1))
+    backend = f"""\
+  timeout connect 2s
+  retries 3
+  option redispatch 1
+  default-server {_TLS} sni var(sess.port),concat({server_name(far_side, "")})
+"""
+    return f"""{_COMMON}\
+global
+  max-spread-checks 10ms
+frontend workload
+{binds}\
+{_log_failures("port %[var(sess.port)] through %s")}\
+  tcp-request connection set-var(sess.port) dst_port
+  tcp-request content set-log-level notice
+  # Checks also fail while an entrance is only busy, so a connection is still tried.
+  use_backend unchecked if {{ nbsrv(entrances) eq 0 }}
+  default_backend entrances
+backend unchecked
+{backend}{servers}\
+backend entrances
+{backend}\
+  timeout check 2s
+  default-server check-sni {server_name(far_side, "0")}
+  default-server check inter 30s fastinter 1s downinter 2s rise 1 fall 3 observe layer4 error-limit 1
+{servers}\
+frontend status
+  mode http
+  bind :{status_port(ports)}
+  timeout client 10s
+  http-request return status 200 if {{ nbsrv(entrances) gt 0 }}
+  http-request return status 503
+"""
+
+
+def entrance_configuration(side: str) -> str:
+    """Connects a relay to the Service that its certificate names. It is the same for all apps, so no move restarts an entrance."""
+    return f"""{_COMMON}\
+resolvers cluster
+  parse-resolv-conf
+  # Each connection needs an answer. By default, it would be dropped if DNS is silent for 1.5 s (facts/haproxy#silent-dns).
+  timeout retry 500ms
+  resolve_retries 9
+  hold valid 2s
+listen entrance
+  bind :{ENTRANCE_PORT} {_TLS}
+{_log_failures("%[var(txn.namespace)]/%[var(txn.service)] at %[var(txn.address)]:%[dst_port]")}\
+  # The checks of relays ask for port 0, or end during the handshake. They keep a level that is not logged.
+  tcp-request content set-log-level notice unless {{ ssl_fc_sni,word(1,.) -m str 0 }}
+  tcp-request content set-var(txn.service) ssl_c_s_dn(cn)
+  # A closed Service refuses connections. These short retries also bridge the moment in which kube-proxy opens it.
+  timeout connect 200ms
+  retries 5
+  tcp-request inspect-delay 5s
+  tcp-request content reject unless {{ ssl_c_s_dn(o) -m str {side} }}
+  tcp-request content reject unless {{ ssl_fc_sni,word(1,.) -m int 1:65535 }}
+  tcp-request content set-var(txn.namespace) ssl_c_s_dn(ou)
+  tcp-request content do-resolve(txn.address,cluster,ipv4) "ssl_c_s_dn(cn),concat(.,txn.namespace,.$SERVICES)"
+  tcp-request content reject unless {{ var(txn.address) -m found }}
+  tcp-request content set-dst var(txn.address)
+  tcp-request content set-dst-port ssl_fc_sni,word(1,.)
+  server service 0.0.0.0
+frontend status
+  mode http
+  bind :{STATUS_PORT}
+  timeout client 10s
+  http-request do-resolve(txn.address,cluster,ipv4) "str({ENTRANCE}.{ENTRANCE}.$SERVICES)"
+  http-request return status 200 if {{ var(txn.address) -m found }}
+  http-request return status 503
+"""

@@ -1,0 +1,131 @@
+"""The fields with which the objects of entrances and relays are created. Their Pods pass the Pod Security profile `restricted`."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from portkey_migrate.core.cluster.cluster_pod_resources import Resources
+from portkey_migrate.core.cluster.cluster_relay_names import (
+    AUTHORITY,
+    CLOSED_LABEL,
+    ENTRANCE,
+    ENTRANCE_LABEL,
+    RELAY_LABEL,
+    RELAY_STATE_LABEL,
+    relay_name,
+    to_name,
+)
+from portkey_migrate.core.cluster.names import MADE_BY
+from portkey_migrate.core.model import Fields
+from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, Relay
+from portkey_migrate.traffic.relays import haproxy
+
+ENTRANCE_REPLICAS = 2
+#: The node ports of the entrances, or the next free ones. They differ, so that a relay is refused at once by a node of its own cluster.
+NODE_PORTS = {"source": 30475, "target": 30476}
+#: A limit for the CPU would slow downloads down.
+RESOURCES: Resources = {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"memory": "256Mi"}}
+_USER = 65532
+_FIRST_UNPRIVILEGED_PORT = 1024
+_TOLERATIONS = (
+    {"key": "node-role.kubernetes.io/control-plane", "operator": "Exists", "effect": "NoSchedule"},
+    # By default, the Pods of a lost node are replaced after five minutes.
+    {"key": "node.kubernetes.io/not-ready", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 10},
+    {"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 10},
+)
+
+
+def authority_secret() -> Fields:
+    """`systems/kube/certificates.py` replaces `new-authority` and `certificate` when it sends a Secret, so that no key is recorded."""
+    return {"new-authority": True}
+
+
+def entrance_secret(side: str) -> Fields:
+    return _secret(haproxy.entrance_configuration(side), {"server-name": haproxy.server_name(side, "*")})
+
+
+def entrance_service(node_port: int) -> Fields:
+    """With `Local`, only nodes with a ready entrance answer. So a relay finds out by itself which ones work, long before Kubernetes does."""
+    port = {"name": "tls", "port": haproxy.ENTRANCE_PORT, "targetPort": haproxy.ENTRANCE_PORT, "nodePort": node_port, "protocol": "TCP"}
+    return {"spec": {"type": "NodePort", "externalTrafficPolicy": "Local", "selector": {ENTRANCE_LABEL: "true"}, "ports": [port]}}
+
+
+def entrance_deployment(image: str, key: str) -> Fields:
+    labels, ports = {ENTRANCE_LABEL: "true"}, [{"name": "tls", "containerPort": haproxy.ENTRANCE_PORT, "protocol": "TCP"}]
+    container = _container("entrance", image, haproxy.ENTRANCE_COMMAND, ports, haproxy.STATUS_PORT)
+    template = {"metadata": {"labels": labels, "annotations": {MADE_BY: key}}, "spec": _pod(container, ENTRANCE, labels)}
+    return {"spec": {"replicas": ENTRANCE_REPLICAS, "selector": {"matchLabels": labels}, "template": template}}
+
+
+def to_service(relay: Relay, *, is_open: bool) -> Fields:
+    """The only Service to which an entrance connects this relay. A closed one asks for a label that no Pod has."""
+    ports = [{"name": f"port-{number}", "port": number, "targetPort": number, "protocol": "TCP"} for number in relay.port_numbers]
+    selector = {**relay.selector, **({} if is_open else {CLOSED_LABEL: "true"})}
+    spec = {"selector": selector, "ports": ports, **({"publishNotReadyAddresses": True} if relay.publishes_not_ready else {})}
+    return {"metadata.labels": {RELAY_LABEL: relay.name}, "spec": spec}
+
+
+def relay_secret(relay: Relay, side: str, addresses: Sequence[str], node_port: int) -> Fields:
+    far_side = OTHER_SIDE[side]
+    subject = {"service": to_name(relay.name), "namespace": relay.namespace, "side": far_side}
+    configuration = haproxy.relay_configuration(relay.port_numbers, far_side, addresses, node_port)
+    return {"metadata.labels": {RELAY_LABEL: relay.name}, **_secret(configuration, subject)}
+
+
+def relay_replica_set(
+    relay: Relay, state: str, image: str, key: str, *, priority_class: str = "", resources: Resources = RESOURCES, nodes: Sequence[str] = ()
+) -> Fields:
+    """A Deployment would replace its Pods when their labels change.
+
+    The ReplicaSet itself has no label of the app: the app's Deployment would adopt it, and Argo CD would prune it.
+    """
+    own = {RELAY_LABEL: relay.name}
+    ports = [{**({"name": port.name} if port.name else {}), "containerPort": port.number, "protocol": "TCP"} for port in relay.ports]
+    container = _container("relay", image, haproxy.RELAY_COMMAND, ports, haproxy.status_port(relay.port_numbers))
+    container["readinessProbe"]["initialDelaySeconds"] = 2  # HAProxy counts an entrance as working until its first check has failed
+    container["resources"] = resources
+    pod = _pod(container, relay_name(relay.name), own)
+    if relay.port_numbers[0] < _FIRST_UNPRIVILEGED_PORT:
+        pod["securityContext"]["sysctls"] = [{"name": "net.ipv4.ip_unprivileged_port_start", "value": "0"}]
+    if nodes:  # only preferred, so that these nodes can be drained
+        on_them = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": list(nodes)}]}
+        pod["affinity"]["nodeAffinity"] = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": on_them}]}
+    optional = {"hostname": relay.hostname, "subdomain": relay.subdomain, "priorityClassName": priority_class}
+    pod |= {field: value for field, value in optional.items() if value}
+    labels = {**(relay.labels if state == ACTIVE else {}), **own, RELAY_STATE_LABEL: state}
+    template = {"metadata": {"labels": labels, "annotations": {MADE_BY: key}}, "spec": pod}  # the annotation passes the policy of a fence
+    return {"metadata.labels": own, "spec": {"replicas": relay.replicas, "selector": {"matchLabels": own}, "template": template}}
+
+
+def _secret(configuration: str, subject: Mapping[str, str]) -> Fields:
+    certificate = {"authority": f"source/{ENTRANCE}/{AUTHORITY}", "subject": subject}
+    return {"certificate": certificate, "plain-data": {haproxy.CONFIGURATION: base64.b64encode(configuration.encode()).decode()}}
+
+
+def _container(name: str, image: str, command: Sequence[str], ports: Sequence[Mapping[str, Any]], status_port: int) -> dict[str, Any]:
+    return {
+        "name": name,
+        "image": image,
+        "command": list(command),
+        "ports": list(ports),
+        "readinessProbe": {"httpGet": {"path": haproxy.READY, "port": status_port}, "periodSeconds": 2, "timeoutSeconds": 5},
+        "resources": RESOURCES,
+        "securityContext": {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True, "capabilities": {"drop": ["ALL"]}},
+        "volumeMounts": [{"name": "relay", "mountPath": haproxy.FOLDER, "readOnly": True}],
+    }
+
+
+def _pod(container: Mapping[str, Any], secret: str, own_labels: Mapping[str, str]) -> dict[str, Any]:
+    apart = {"weight": 100, "podAffinityTerm": {"labelSelector": {"matchLabels": own_labels}, "topologyKey": "kubernetes.io/hostname"}}
+    return {
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+        "terminationGracePeriodSeconds": 10,
+        "securityContext": {"runAsNonRoot": True, "runAsUser": _USER, "runAsGroup": _USER, "seccompProfile": {"type": "RuntimeDefault"}},
+        "affinity": {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [apart]}},
+        "tolerations": list(_TOLERATIONS),
+        "containers": [container],
+        "volumes": [{"name": "relay", "secret": {"secretName": secret}}],
+    }

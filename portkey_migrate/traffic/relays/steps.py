@@ -1,0 +1,254 @@
+"""The relays of an app and their Services `pm-to-NAME`: creates them, and switches them (docs/traffic.md).
+
+An active relay has the labels that the `pm-to` of its own side selects. So a side is closed before its relay gets active, and opened only after the
+relay is on standby. Otherwise a connection could circle between the clusters.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from datetime import datetime
+from typing import Any, ClassVar
+
+from portkey_migrate.core import text_plurals
+from portkey_migrate.core.cluster.cluster_relay_names import RELAY_PRIORITY, relay_name, to_name
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side
+from portkey_migrate.core.model.inventory import BY_QUOTA
+from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, STANDBY, Relay
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
+from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import shell_word
+from portkey_migrate.systems.kube.relay import KIND, LABELS, NAME, STATE
+from portkey_migrate.traffic.relays import objects
+from portkey_migrate.traffic.relays.entrance import MakeOnce, image_of, node_port_of
+from portkey_migrate.traffic.relays.relays_observed import CLOSED_FIELD, entrance_addresses, relay_pods
+from portkey_migrate.traffic.relays.steps_relay_resources import resources_beside
+
+
+@dataclass(frozen=True)
+class OfRelay(Step):
+    """A step for one relay on one side."""
+
+    side: Side
+    relay: Relay
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.side}/{self.relay.namespace}/{self.relay.name}"
+
+    def data(self) -> dict[str, Any]:
+        return {"kind": self.kind, "args": asdict(self)}
+
+    def object_ref(self, kind: str) -> Ref:
+        return Ref(self.side, kind, self.relay.namespace, (to_name if kind == "Service" else relay_name)(self.relay.name))
+
+    def _seconds_left(self, seconds: float, change: Change, context: Context) -> float:
+        """Of a time that begins when the change is first verified."""
+        now = context.clock.monotonic()
+        return float(seconds - (now - context.observations.setdefault(f"{self.name} {change.after} {context.key}", now)))
+
+
+# ---- while the app is prepared ----
+
+
+@dataclass(frozen=True)
+class MakeToService(OfRelay, MakeOnce):
+    """Creates the Service through which the entrance reaches a workload. It is open on K3s, and closed on Talos."""
+
+    kind: ClassVar[str] = "to-service"
+
+    def ref(self, context: Context) -> Ref:
+        return self.object_ref("Service")
+
+    def sent_only(self, context: Context) -> Fields:
+        return objects.to_service(self.relay, is_open=self.side == "source")
+
+
+@dataclass(frozen=True)
+class MakeRelaySecret(OfRelay, MakeOnce):
+    """Creates the certificate and the configuration of a relay."""
+
+    kind: ClassVar[str] = "relay-secret"
+
+    def ref(self, context: Context) -> Ref:
+        return self.object_ref("Secret")
+
+    def sent_only(self, context: Context) -> Fields:
+        far_side = OTHER_SIDE[self.side]
+        return objects.relay_secret(self.relay, self.side, entrance_addresses(context, far_side), node_port_of(context, far_side))
+
+
+@dataclass(frozen=True)
+class MakeRelayPriority(MakeOnce):
+    """Creates the PriorityClass by which a quota that is a fence tells relays from the app. Its priority is that of any Pod."""
+
+    kind: ClassVar[str] = "relay-priority"
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.side}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "PriorityClass", "", RELAY_PRIORITY)
+
+    def sent_only(self, context: Context) -> Fields:
+        return {"value": 0}
+
+
+@dataclass(frozen=True)
+class MakeRelay(OfRelay, MakeOnce):
+    """Starts the Pods of a relay, active on Talos and on standby on K3s. The check `relays-are-ready` waits for them."""
+
+    kind: ClassVar[str] = "relay"
+
+    def ref(self, context: Context) -> Ref:
+        return self.object_ref("ReplicaSet")
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        kinds = ((self.side, "Pod"), ("source", "ResourceQuota"), ("source", "LimitRange"))
+        lists = [("list", Ref(side, kind, self.relay.namespace, "")) for side, kind in kinds]
+        return [*super().possible_calls(context), *lists]
+
+    def sent_only(self, context: Context) -> Fields:
+        """Talos has the quotas and LimitRanges of K3s, or gets them when the app of the relay is prepared."""
+        quotas, limit_ranges = (context.list("source", kind, self.relay.namespace) for kind in ("ResourceQuota", "LimitRange"))
+        return objects.relay_replica_set(
+            self.relay,
+            ACTIVE if self.side == "target" else STANDBY,
+            image_of(context),
+            context.key,
+            priority_class=RELAY_PRIORITY if context.inventory is not None and context.inventory.fence(self.side) == BY_QUOTA else "",
+            resources=resources_beside(quotas, limit_ranges),
+            nodes=self.relay.source_nodes if self.side == "source" else (),
+        )
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        """A namespace is deleted only if it is empty. A Pod on a lost node never ends, and a rollback has to."""
+        result = super().verify(change, context)
+        if not result.passes or change.after is not None or context.exists(change.ref):
+            return result
+        ends = [pod["metadata"].get("deletionTimestamp") for pod in relay_pods(context, self.side, self.relay)]
+        if waiting := [end for end in ends if not end or datetime.fromisoformat(end) > context.now()]:
+            watch = Ref(self.side, "Pod", self.relay.namespace, "")
+            return not_yet(f"{text_plurals.count(len(waiting), 'Pod has', 'Pods have')} not ended", watch, "Pods to end", **{RETRY_AFTER: 2.0})
+        return ok("its Pods have ended")
+
+
+# ---- switches ----
+
+
+@dataclass(frozen=True)
+class _Switch(OfRelay):
+    fills_wait_for_stop: ClassVar[bool] = True
+    stays_if_changed: ClassVar[bool] = True  # only a deleted object stays, see `undoes_any_value`
+    #: Seconds that it waits afterwards. No object shows when each kube-proxy and ingress controller has followed a change.
+    settle: float = 0.0
+    effect: str = ""
+    undo_effect: str = ""
+
+    @property
+    def undoes_any_value(self) -> bool:
+        return True
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        observed = context.get(ref)
+        if observed.object is None and not context.rolling_back:
+            raise Blocked(f"{ref} was deleted", hint=f"migrate rollback {context.subject.replace('/', ' ')} --to planned")
+        return observed
+
+    def _settled(self, change: Change, context: Context, result: CheckResult) -> CheckResult:
+        left = self._seconds_left(self.settle, change, context)
+        return result if left <= 0 else not_yet(result.message, None, "all nodes and ingress controllers to follow", **{RETRY_AFTER: left})
+
+
+@dataclass(frozen=True)
+class OpenTo(_Switch):
+    """Lets the relays of the other cluster reach a workload. On Talos this is the switchover."""
+
+    kind: ClassVar[str] = "open-to"
+    closed: ClassVar[str | None] = None
+
+    @property
+    def switchover(self) -> bool:
+        return self.side == "target"
+
+    def ref(self, context: Context) -> Ref:
+        return self.object_ref("Service")
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {CLOSED_FIELD: self.closed}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        result = super().verify(change, context)
+        if not result.passes:
+            return result
+        return ok("closed") if (change.after or {}).get(CLOSED_FIELD) else self._settled(change, context, ok("open"))
+
+
+@dataclass(frozen=True)
+class CloseTo(OpenTo):
+    """Refuses new connections of the other cluster's relays. Its undo waits for Talos, whose own `pm-to` has to be closed first."""
+
+    kind: ClassVar[str] = "close-to"
+    closed: ClassVar[str | None] = "true"
+    switchover: ClassVar[bool] = False
+    needs_target: ClassVar[bool] = True
+
+
+@dataclass(frozen=True)
+class ActivateRelay(_Switch):
+    """Gives the running Pods of a relay the labels of its workload. All Services of the workload lead to the other cluster from then on."""
+
+    kind: ClassVar[str] = "activate-relay"
+    repeats: ClassVar[bool] = True
+    states: ClassVar[tuple[str, str]] = (STANDBY, ACTIVE)
+
+    def ref(self, context: Context) -> Ref:
+        return self.object_ref(KIND)
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        pods, replica_set = Ref(self.side, "Pod", self.relay.namespace, ""), self.object_ref("ReplicaSet")
+        return [("get", replica_set), ("patch", replica_set), ("list", pods), ("patch", pods)]
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {STATE: self.states[1]}
+
+    def sent_only(self, context: Context) -> Fields:
+        return {NAME: self.relay.name, LABELS: dict(self.relay.labels)}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return (Change(change.ref, change.after, {STATE: self.states[0]}, change.sent_only),)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        state, watch = (change.after or {})[STATE], Ref(self.side, "Pod", self.relay.namespace, "")
+        if change.compare(context.get(change.ref)) != "after":
+            return not_yet(f"not all Pods of the relay are {state}", watch, "the relay")
+        if state == STANDBY:
+            return self._settled(change, context, ok("on standby"))
+        if ready := sum(map(is_ready, relay_pods(context, self.side, self.relay))):
+            return self._settled(change, context, ok(f"active, with {ready} of its Pods ready"))
+        problem = "active, but no Pod of the relay is ready"
+        if context.rolling_back:
+            return warn(f"{problem}: users and callers on Talos do not reach the app", f"kubectl get pods -n {shell_word(self.relay.namespace)}")
+        return not_yet(problem, watch, "Pods to be ready")
+
+
+@dataclass(frozen=True)
+class StandByRelay(ActivateRelay):
+    """Takes the labels of its workload from the Pods of a relay. Connections that it carries stay open."""
+
+    kind: ClassVar[str] = "stand-by-relay"
+    states: ClassVar[tuple[str, str]] = (ACTIVE, STANDBY)
+
+
+def lead_to_source(relay: Relay) -> list[Step]:
+    """Lets users and callers on Talos reach a workload that runs on K3s."""
+    return [MakeToService("source", relay), MakeRelaySecret("target", relay), MakeRelay("target", relay)]
+
+
+def prepare_way_to_target(relay: Relay) -> list[Step]:
+    """The same for the other direction. It carries nothing until it is switched."""
+    return [MakeToService("target", relay), MakeRelaySecret("source", relay), MakeRelay("source", relay)]

@@ -1,0 +1,133 @@
+"""Whether Pods on Talos can call the apps that are still on K3s."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from portkey_migrate.apps.network.network_policies import is_other_policy, policies_of
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.cluster_relay_names import ENTRANCE, RELAY_LABEL, relay_name, to_name
+from portkey_migrate.core.cluster.context import Context, is_finished, is_node_ready, is_ready
+from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.model.model_stand_ins import AppStandIn
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
+from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS
+
+_NOT_CALLED = "give the apps that no other app calls `called: false` in phases/apps.yaml"
+_WITHOUT_RELAYS = "the move has no relays"
+
+
+def _has_stand_ins(context: Context) -> bool:
+    return inventory_of(context).has_relays and inventory_of(context).strategy == ROLLING
+
+
+def _of_others(context: Context) -> Sequence[AppStandIn]:
+    return [stand_in for stand_in in context.stand_ins() if f"app/{stand_in.app}" != context.subject]
+
+
+@check(blocks=False, scenario="called-by-service-name", sources="facts/kubernetes#endpoints")
+def callers_still_reach_the_app(context: Context) -> CheckResult:
+    """Each app that stays on the source can get a stand-in on the target, and no policy of a network plugin keeps the entrance from this app."""
+    if not _has_stand_ins(context):
+        return skip(_WITHOUT_RELAYS, cluster="both")
+    others = _of_others(context)
+    problems = [f"{stand_in.app} ({stand_in.problem})" for stand_in in others if stand_in.problem]
+    policies, sentences, fixes = _policies_without_entrance(context), [], []
+    values = {"value": len(problems) + len(policies), "threshold": 0, "callers": [*inventory_of(context).network_needs.callers], "cluster": "both"}
+    if problems:
+        sentences.append(f"Pods on Talos cannot call {listed(problems)}")
+        fixes.append("if this app calls one of them, move that one first. Otherwise give it `called: false` in phases/apps.yaml")
+    if policies:
+        sentences.append(f"{listed(policies)} may refuse the entrance, through which users and callers of the other cluster reach the app")
+        fixes.append(f"if that policy limits who reaches the app, let it admit the Pods of namespace {ENTRANCE}")
+    if sentences:
+        return warn("; ".join(sentences), fixes, **values)
+    planned = listed([stand_in.app for stand_in in others])
+    return ok(f"Pods on Talos can also call the planned apps: {planned}" if others else "no other planned app needs a stand-in", **values)
+
+
+def _policies_without_entrance(context: Context) -> list[str]:
+    """The app's policies of a network plugin that do not name the entrance. `migrate` admits it only where a NetworkPolicy guards the app."""
+    inventory = inventory_of(context)
+    return [
+        f"{kind.partition('.')[0]} {name}"
+        for kind, namespace, name in policies_of(inventory)
+        if inventory.relays
+        and is_other_policy(kind)
+        and any(policy["metadata"]["name"] == name and ENTRANCE not in str(policy) for policy in context.list("source", kind, namespace))
+    ]
+
+
+@check(scenario="no-room-for-relays", sources="facts/kubernetes#room-on-other-nodes")
+def relays_fit(context: Context) -> CheckResult:
+    """The nodes of both clusters allow enough Pods for the relays, and those of the target also for the app."""
+    if not _has_stand_ins(context):
+        return skip(_WITHOUT_RELAYS, cluster="both")
+    inventory = inventory_of(context)
+    missing = sum(len(stand_in.relays) for stand_in in _of_others(context) if not stand_in.is_complete and not stand_in.problem)
+    own = sum(relay.replicas for relay in inventory.relays)
+    has_own = any(f"app/{stand_in.app}" == context.subject and stand_in.is_complete for stand_in in context.stand_ins())
+    needs = {"source": own, "target": missing + (0 if has_own else own) + sum(member.replicas for member in inventory.members)}
+    for side, pods in needs.items():
+        needed = pods + (0 if context.exists(Ref(side, "Namespace", "", ENTRANCE)) else ENTRANCE_REPLICAS)
+        free = context.remembered(f"free Pods of the {side}", lambda side=side: _free_pods(context, side))  # type: ignore[misc]  # a default
+        if free is not None and free < needed:
+            fix = f"add a node, or raise `maxPods` of the kubelets{f', or {_NOT_CALLED}' if side == 'target' and missing else ''}"
+            what = f"the nodes of {'Talos' if side == 'target' else 'K3s'} have room for {max(free, 0)} more Pods, and the move needs {needed}"
+            return block(what, fix, value=free, threshold=needed, cluster=side)
+    return ok(f"both clusters have room for the app's relays{f', and Talos for {missing} of planned apps' if missing else ''}", cluster="both")
+
+
+def _free_pods(context: Context, side: str) -> int | None:
+    """None: no node can take Pods, which other checks report."""
+    nodes = [node for node in context.list(side, "Node") if is_node_ready(node) and not value_at(node, "spec.unschedulable")]
+    limits = {node["metadata"]["name"]: int(limit) for node in nodes if (limit := value_at(node, "status.allocatable.pods"))}
+    used = sum(value_at(pod, "spec.nodeName") in limits and not is_finished(pod) for pod in context.list(side, "Pod"))
+    return sum(limits.values()) - used if limits else None
+
+
+@check(real_case="test_calls.py::test_calls_follow_each_move_and_rollback", sources="facts/kubernetes#endpoints")
+def stand_in_is_current(context: Context) -> CheckResult:
+    """The relays that the target has had for the app since another app moved still match its workloads, labels, ports and policies."""
+    own = [stand_in for stand_in in context.stand_ins() if f"app/{stand_in.app}" == context.subject] if _has_stand_ins(context) else []
+    if outdated := [ref for stand_in in own for ref in stand_in.outdated]:
+        fix = [command for ref in outdated for command in _deletion(ref, context)]
+        what = f"the app has changed on K3s since {listed([str(ref) for ref in outdated])} was created for it. Delete it before the move"
+        return block(what, fix, value=len(outdated), threshold=0, cluster="both")
+    return ok("no relay of the app is out of date", value=0, threshold=0, cluster="both")
+
+
+def _deletion(outdated: Ref, context: Context) -> list[str]:
+    name, place = outdated.name.removeprefix(relay_name("")), f"-n {shell_word(outdated.namespace)} delete --ignore-not-found"
+    parts = {"target": ("replicaset,secret,networkpolicy", relay_name(name)), "source": ("service,networkpolicy", to_name(name))}
+    if outdated.kind == "NetworkPolicy":
+        parts = {"target": ("networkpolicy", outdated.name)}
+    return [f"{context.ask(side, 'kubectl')['begins']} {place} {kinds} {shell_word(found)}" for side, (kinds, found) in parts.items()]
+
+
+@check(scenario="stand-in-stopped", when="between", timeout=120.0, sources="facts/kubernetes#endpoints")
+def stand_ins_are_ready(context: Context) -> CheckResult:
+    """The relays of the planned apps have a ready Pod on the target, before the app can call them from there."""
+    if not _has_stand_ins(context):
+        return skip(_WITHOUT_RELAYS, cluster="target")
+    others = [stand_in for stand_in in _of_others(context) if not stand_in.problem]
+    changed = [stand_in.app for stand_in in others if stand_in.outdated or not stand_in.is_complete]
+    others = [stand_in for stand_in in others if stand_in.app not in changed]
+    ready = context.remembered("ready relays", lambda: _ready_relays(context)) if others else set()
+    waiting = [stand_in.app for stand_in in others if any((relay.namespace, relay.name) not in ready for relay in stand_in.relays)]
+    values = {"value": len(others) - len(waiting), "threshold": len(others), "cluster": "target"}
+    if waiting:
+        result = not_yet(f"no Pod is ready on Talos for a relay of {listed(waiting)}", Ref("target", "Pod", "", ""), "Pods to be ready", **values)
+        return result.changed(fix=f"{context.ask('target', 'kubectl')['begins']} get replicasets,pods -A -l {RELAY_LABEL}")
+    if changed:
+        fix = [f"migrate advance app {shell_word(app)} --to prepared" for app in changed]
+        return warn(f"{listed(changed)} has changed on K3s, so calls from Talos may fail until it is prepared", fix, **values)
+    return ok(f"the relays of {len(others)} planned apps are ready", **values)
+
+
+def _ready_relays(context: Context) -> set[tuple[str, str | None]]:
+    pods = (pod["metadata"] for pod in context.list("target", "Pod") if is_ready(pod))
+    return {(pod["namespace"], (pod.get("labels") or {}).get(RELAY_LABEL)) for pod in pods}

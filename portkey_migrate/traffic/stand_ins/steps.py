@@ -1,0 +1,228 @@
+"""Stand-ins: what Talos needs of an app that is still `planned`, so that Pods there can call it.
+
+A stand-in is the app's namespace, its NetworkPolicies, its Services and its relays. The first app that is prepared creates those of all apps,
+every app that has begun needs them, and the last rollback to `planned` removes them (docs/decisions/0092).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, ClassVar
+
+from portkey_migrate.apps.network.network_policies import digest_of_rules, is_stale_copy, rules_of
+from portkey_migrate.apps.objects.namespace import MakeNamespace
+from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned
+from portkey_migrate.core.cluster.cluster_relay_names import COPIED_RULES_FIELD, STAND_IN_FIELD
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
+from portkey_migrate.core.steps import Step, decode_step
+from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeToPolicy
+from portkey_migrate.traffic.relays.steps import MakeRelay, MakeRelaySecret, MakeToService
+
+#: The kinds of an app's objects that its stand-in copies, in this order. A policy comes before the Pods that it guards.
+COPIED_KINDS = ("NetworkPolicy", "Service", "Endpoints", "EndpointSlice")
+#: What a caller inside the cluster notices of a Service.
+_FOR_CALLERS = ("spec.selector.", "spec.clusterIP", "spec.publishNotReadyAddresses", "spec.sessionAffinity", "spec.externalName")
+_PORT_KEYS = ("name", "port", "protocol", "targetPort", "appProtocol")
+_VERBS = ("get", "create", "delete")
+_STEPS_OF_RELAYS = {step.kind: step for step in (MakeToPolicy, MakeRelayPolicy, MakeToService, MakeRelaySecret, MakeRelay)}
+
+
+@dataclass(frozen=True)
+class AddStandIns(Step):
+    """Marks the place in a recipe at which the engine records the steps of the stand-ins that Talos lacks."""
+
+    kind: ClassVar[str] = "add-stand-ins"
+
+    @property
+    def name(self) -> str:
+        return self.kind
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", "Service", "", "")
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        """For all namespaces. Asking for each one would take a time that grows with the square of the number of apps."""
+        created = [("target", kind) for kind in (*COPIED_KINDS, "Secret", "ReplicaSet")] + [("source", "Service"), ("source", "NetworkPolicy")]
+        return [
+            *((verb, Ref(side, kind, "", "")) for side, kind in created for verb in _VERBS),
+            ("patch-stand-in", Ref("target", "NetworkPolicy", "", "")),
+            *(("get", Ref("source", kind, "", "")) for kind in COPIED_KINDS),
+            *(("list", Ref("target", kind, "", "")) for kind in (*COPIED_KINDS, "ReplicaSet", "Pod")),
+        ]
+
+
+@dataclass(frozen=True)
+class RemoveStandIns(Step):
+    """Marks the place in a rollback at which the engine records the undos of all stand-ins, if no other app needs them."""
+
+    kind: ClassVar[str] = "remove-stand-ins"
+
+    @property
+    def name(self) -> str:
+        return self.kind
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", "Service", "", "")
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [(verb, Ref("target", kind, "", "")) for kind in ("Namespace", "ResourceQuota") for verb in (*_VERBS, "patch")]
+
+
+@dataclass(frozen=True)
+class StandInNamespace(MakeNamespace):
+    """Creates the namespace of another app."""
+
+    kind: ClassVar[str] = "stand-in-namespace"
+
+
+@dataclass(frozen=True)
+class StandIn(Step):
+    """Runs a step that creates an object of a relay, unless the object exists: its app may have begun its own move since this row was recorded."""
+
+    kind: ClassVar[str] = "stand-in"
+    shared: ClassVar[bool] = True
+    stays_if_changed: ClassVar[bool] = True
+    verbs: ClassVar[tuple[str, ...]] = _VERBS
+    step: Mapping[str, Any]  # as the journal stores it
+
+    @cached_property
+    def _creating(self) -> Step:
+        return decode_step(self.step, _STEPS_OF_RELAYS)
+
+    @property
+    def name(self) -> str:
+        return f"stand-in-{self._creating.name}"
+
+    def ref(self, context: Context) -> Ref:
+        return self._creating.ref(context)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return self._creating.desired(observed, context) if observed.object is None else {}
+
+    def sent_only(self, context: Context) -> Fields:
+        return self._creating.sent_only(context)
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return _deletion(change, context)
+
+
+@dataclass(frozen=True)
+class StandInCopy(Step):
+    """Creates a Service or a NetworkPolicy of a planned app on Talos. The Service gets no port or address that the network could reach."""
+
+    kind: ClassVar[str] = "stand-in-copy"
+    shared: ClassVar[bool] = True
+    stays_if_changed: ClassVar[bool] = True
+    verbs: ClassVar[tuple[str, ...]] = _VERBS
+    object_kind: str
+    namespace: str
+    object: str
+
+    @property
+    def name(self) -> str:
+        return f"stand-in:target/{self.object_kind}/{self.namespace}/{self.object}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", self.object_kind, self.namespace, self.object)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        if observed.object is None:
+            return None if self._original(context) is None else {MADE_BY_FIELD: context.key, STAND_IN_FIELD: "true"}
+        if self.object_kind == "NetworkPolicy":
+            return _newer_rules(observed.object, self._original(context))
+        # An earlier release has created the Service without a selector, for a caller that it has moved.
+        lacks_selector = self.object_kind == "Service" and value_at(observed.object, MADE_BY_FIELD) and not value_at(observed.object, "spec.selector")
+        selector = {path: value for path, value in self.sent_only(context).items() if path.startswith("spec.selector.")} if lacks_selector else {}
+        return {**selector, STAND_IN_FIELD: "true"} if selector else {}
+
+    def sent_only(self, context: Context) -> Fields:
+        """Without annotations, which can ask other programs for a DNS record or a tunnel."""
+        original = self._original(context)
+        if original is None:
+            return {}
+        if self.object_kind == "Service":
+            return _service_for_callers(original)
+        content = {path: value for path, value in cleaned(self.object_kind, original).items() if not path.startswith("metadata.annotations.")}
+        return {**content, COPIED_RULES_FIELD: digest_of_rules(original)} if self.object_kind == "NetworkPolicy" else content
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return _deletion(change, context) if change.before is None else (change.inverse,)
+
+    def _original(self, context: Context) -> Mapping[str, Any] | None:
+        return context.get(Ref("source", self.object_kind, self.namespace, self.object)).object
+
+
+@dataclass(frozen=True)
+class ReturnToStandIn(Step):
+    """In a rollback to `planned`: a Service stays on Talos for the other apps, without the node ports, address and annotations of its app."""
+
+    kind: ClassVar[str] = "return-to-stand-in"
+    namespace: str
+    service: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:target/{self.namespace}/{self.service}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", "Service", self.namespace, self.service)
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [(verb, self.ref(context)) for verb in ("get", "patch")]
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return any(name.startswith(("object:target/Service/", "staged-sync:")) for name in recorded_changes)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        found = observed.object
+        if found is None or not value_at(found, MADE_BY_FIELD) or not context.other_users(self.ref(context)):
+            return None if found is None else {}
+        annotations = {path: None for path in carried_metadata(found) if path.startswith("metadata.annotations.")}
+        is_open = value_at(found, "spec.type") in ("NodePort", "LoadBalancer")
+        return {STAND_IN_FIELD: "true", **annotations, **({"spec.type": "ClusterIP"} if is_open else {}), "spec.externalIPs": None}
+
+    def sent_only(self, context: Context) -> Fields:
+        found = context.get(self.ref(context)).object
+        if value_at(found, "spec.type") not in ("NodePort", "LoadBalancer"):
+            return {}
+        of_its_type = (
+            "externalTrafficPolicy",
+            "healthCheckNodePort",
+            "allocateLoadBalancerNodePorts",
+            "loadBalancerClass",
+            "loadBalancerSourceRanges",
+        )
+        return {"spec.ports": _ports(found), **{f"spec.{key}": None for key in (*of_its_type, "loadBalancerIP")}}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()
+
+
+def is_stand_in(item: Mapping[str, Any]) -> bool:
+    """Whether an item, as a row of the journal stores it, is a step that creates a part of a stand-in."""
+    return item["do"] == "step" and item["step"]["kind"] in (StandIn.kind, StandInCopy.kind, StandInNamespace.kind)
+
+
+def _deletion(change: Change, context: Context) -> tuple[Change, ...]:
+    """The move of the object's own app changes it, so only our annotation is compared."""
+    return (Change(change.ref, before={MADE_BY_FIELD: (change.after or {}).get(MADE_BY_FIELD, context.key)}, after=None),)
+
+
+def _newer_rules(copy: Mapping[str, Any], original: Mapping[str, Any] | None) -> Fields:
+    if original is None or not is_stale_copy(copy, original):
+        return {}
+    return {**dict.fromkeys(rules_of(copy)), **rules_of(original), COPIED_RULES_FIELD: digest_of_rules(original)}
+
+
+def _service_for_callers(original: Mapping[str, Any]) -> Fields:
+    kept = {path: value for path, value in cleaned("Service", original).items() if path.startswith(_FOR_CALLERS)}
+    ports = _ports(original)
+    return {"spec.type": "ExternalName" if "spec.externalName" in kept else "ClusterIP", **kept, **({"spec.ports": ports} if ports else {})}
+
+
+def _ports(service: Mapping[str, Any] | None) -> list[dict[str, Any]]:
+    return [{key: port[key] for key in _PORT_KEYS if key in port} for port in value_at(service, "spec.ports") or []]

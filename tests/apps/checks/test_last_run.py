@@ -1,0 +1,43 @@
+"""Which time a CronJob gets as that of its last run."""
+
+from datetime import UTC, datetime
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate.apps.workloads.cron_jobs import CarryLastRun
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import Change, Observation
+
+EARLY, LATE, NOW = "2026-01-01T08:00:00Z", "2026-01-01T09:00:00Z", "2026-01-01T09:30:00Z"
+BACK = CarryLastRun("source", "shop", "send", "unsuspend:target/CronJob/send")
+
+
+def cron_job(last_run):
+    return Observation({"spec": {"suspend": True}, "status": {"lastScheduleTime": last_run}})
+
+
+def is_silent(_ref):
+    raise Unreachable("the target cluster does not answer")
+
+
+def rollback_context(read_target, *, allowed=True):
+    systems = {"source": SimpleNamespace(ask=lambda *_, **__: {"allowed": allowed}), "target": SimpleNamespace(read=read_target)}
+    clock = SimpleNamespace(now=lambda: datetime(2026, 1, 1, 9, 30, tzinfo=UTC))
+    return Context("app/shop", "pm", clock, systems, None, None, rolling_back=True)
+
+
+@pytest.mark.parametrize(("here", "there", "written"), [(EARLY, LATE, LATE), (None, LATE, LATE), (LATE, EARLY, None), (EARLY, None, None)])
+def test_time_only_moves_forward(here, there, written):
+    assert BACK.desired(cron_job(here), rollback_context(lambda _: cron_job(there))).get("status.lastScheduleTime") == written
+
+
+def test_silent_talos_may_have_made_every_run():
+    assert BACK.desired(cron_job(EARLY), rollback_context(is_silent)) == {"status.lastScheduleTime": NOW}
+
+
+def test_role_of_an_earlier_release_gets_a_warning():
+    context = rollback_context(lambda _: cron_job(LATE), allowed=False)
+    assert BACK.desired(cron_job(EARLY), context) == {}
+    assert BACK.verify(Change(BACK.ref(context), {}, {}), context).verdict == "warn"

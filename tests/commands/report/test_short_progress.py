@@ -1,0 +1,173 @@
+"""The progress on a terminal, from the events that the rows of the real recipes cause."""
+
+import html
+import re
+from dataclasses import replace
+from datetime import UTC, datetime
+
+import pytest
+
+from portkey_migrate.apps.platform import flux
+from portkey_migrate.apps.workloads.scaling import scale
+from portkey_migrate.commands.report.drawing import formats
+from portkey_migrate.commands.report.drawing.report_wrapping import fold
+from portkey_migrate.commands.report.drawing.terminal import Terminal
+from portkey_migrate.commands.report.progress import activities
+from portkey_migrate.commands.report.progress.outcome import OutcomePage
+from portkey_migrate.commands.report.progress.progress import Progress
+from portkey_migrate.commands.report.progress.report_questions import QuestionPage
+from portkey_migrate.commands.report.progress.short_progress import ShortProgress
+from portkey_migrate.commands.session.session import load_plan
+from portkey_migrate.core.items import Check, Confirm
+from portkey_migrate.core.model import Member, Volume
+from portkey_migrate.core.model.inventory import Database
+from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, ok
+from portkey_migrate.core.model.ways import COPY
+from portkey_migrate.data.copy.steps import CopyVolume
+from portkey_migrate.moves import methods, registry
+from portkey_migrate.moves.engine.engine_estimates import fill_in
+from portkey_migrate.moves.stored_items import effect_of
+from tests.commands.report.golden_files import check_golden
+from tests.inventories import make_image, make_inventory, with_relay
+from tests.lab_operator import REPO
+
+__all__ = ["flux"]  # it defines steps
+
+APP = "app/vaultwarden"
+NOW = datetime(2026, 11, 24, 14, 2, 7, tzinfo=UTC)
+CUTOVER = ("quiesced", "transferred", "started", "routed", "protected")
+DNS = "users pass the relay on K3s. Before K3s ends, change in DNS: vaultwarden.home.arpa from 192.168.1.10 to 192.168.1.20"
+#: The command that was typed, and the two lines of its result.
+AROUND = 3
+LINE = 18  # pixels, as in docs/generators/picture.py
+MEASURED = ok("", value=31.0, **{EXPECTED_DOWNTIME: "a pass took 1.2s, and the app started in 25s"})
+COPYING = CopyVolume("vaultwarden", "data", "source", "first")
+
+
+def large_app(method):
+    """It has several of all that an app can have, and a name of the usual length."""
+    copied = [Volume("vaultwarden", f"data-{n}", f"pvc-{n}", "1Gi", "local-path", way=COPY) for n in range(5)]
+    volumes = {"copy": copied, "handover": [make_image("vaultwarden", "csi-vol-1")], "stateless": []}[method]
+    inventory = with_relay(make_inventory("vaultwarden", *volumes, backup=bool(volumes)))
+    members = (*inventory.members, *(Member("Deployment", name, 1, "vaultwarden") for name in ("db", "cache", "worker")))
+    databases = (Database("vaultwarden", "db", "postgres", "postgres"),) if volumes else ()
+    return replace(inventory, members=members, databases=databases)
+
+
+def row(progress, item, subject=APP, **result):
+    kind = "check" if isinstance(item, (Check, Confirm)) else "step"
+    done = {"event": kind, "subject": subject, "name": item.name, "verdict": "ok", "why": "", "took": 1.0, **result}
+    return [*progress.lines({"event": "row", "subject": subject, "item": item}), *progress.lines(done)]
+
+
+def guard(name, subject=APP, verdict="ok", why=""):
+    return {"event": "check", "subject": subject, "name": name, "verdict": verdict, "why": why, "took": 0.0, "guard": True}
+
+
+def screen_of(name, direction, states):
+    """The lines that stay on a terminal of 80 columns."""
+    method, progress, lines, is_down = methods.METHODS[name], ShortProgress(UTC, 80), [], False
+    recipe = getattr(method, direction)(load_plan(REPO).apps["vaultwarden"], large_app(name))
+    outage = {"subject": APP, "since": NOW, "budget": 180.0}
+    for state in (state for state in states if state in recipe):
+        lines += [line for n in range(30 * (direction == "forward")) for line in progress.lines(guard(f"check-{n}"))]
+        lines += progress.lines({"event": "begin", "subject": APP, "direction": direction})
+        for item in recipe[state]:
+            if method.outage_states and state != "prepared" and direction == "forward" and effect_of(item) == "blocks-starts:source":
+                is_down, lines = True, lines + row(progress, item) + progress.lines({"event": "down", **outage})
+                continue
+            lines += row(progress, item, **({"verdict": "warn", "why": DNS} if item.name == "names-lead-to-the-app" else {}))
+            if isinstance(item, Confirm):
+                question = QuestionPage(f"{fill_in(item.question, [], method, [MEASURED] if name == 'copy' else [])} [y/N] ", 80)
+                lines += [*progress.before_question(), *formats.render(question, "table", Terminal(80)).splitlines()]
+            if is_down and effect_of(item).startswith("serves:"):
+                is_down, lines = False, lines + progress.lines({"event": "up", "subject": APP, "for": 31.0})
+        lines += progress.lines({"event": "state", "subject": APP, "state": state})
+    return [part for line in (*lines, *progress.at_end()) for part in fold(line, 80, 6)]
+
+
+@pytest.mark.parametrize("method", ["copy", "handover", "stateless"])
+@pytest.mark.parametrize(("direction", "states"), [("forward", ["prepared"]), ("forward", CUTOVER), ("back", ["prepared"]), ("back", ["planned"])])
+def test_command_takes_at_most_25_lines_without_ids(method, direction, states):
+    lines = screen_of(method, direction, states)
+    assert 2 < len(lines) <= 25 - AROUND, "\n".join(lines)
+    assert [line for line in lines if len(line) > 80 or ":source" in line or ":target" in line or line.startswith("✖")] == []
+
+
+def test_cutover_matches_its_golden_file():
+    check_golden("short-cutover-80.txt", "\n".join(screen_of("copy", "forward", CUTOVER)) + "\n")
+
+
+def test_picture_of_the_demo_fits_two_screens():
+    """`make picture` draws it from the demo, which tests/long/moves runs."""
+    lines = re.findall(r'y="(\d+)" fill="#\w+" xml:space="preserve">(.*)</text>', (REPO / "docs" / "demo.svg").read_text(encoding="utf-8"))
+    assert (int(lines[-1][0]) - int(lines[0][0])) // LINE + 1 <= 48
+    assert max(len(html.unescape(text)) for _, text in lines) <= 80
+
+
+def test_every_step_has_its_place_among_the_activities():
+    """A new step needs a title in commands/report/progress/activities.py, or the empty one if it is a part of another activity."""
+    own = {kind for kind, step in registry.STEPS.items() if step.__module__.startswith("portkey_migrate.")}
+    assert own == set(activities.TITLES)
+
+
+def test_copy_has_a_bar_and_its_figures():
+    progress = ShortProgress(UTC, 80)
+    progress.lines({"event": "row", "subject": APP, "item": COPYING})
+    why = "copying: 10 of 40 files, 25.0 MiB of 100.0 MiB, 5.0 MiB/s, 15s left"
+    assert progress.lines({"event": "wait", "subject": APP, "name": COPYING.name, "why": why, "for": 5.0, "progress": 0.25}) == []
+    assert progress.live() == [f"◐ vaultwarden  Copy the volumes                 5s  {'█' * 5}{'░' * 15} 25%", f"    {why}"]
+
+
+@pytest.mark.parametrize(
+    ("why", "text"),
+    [("confirm: the answer was no", "Undoing the steps before the question"), ("scale-up: no Pod", "Automatic rollback. Reason: scale-up: no Pod")],
+)
+def test_answer_no_is_not_shown_as_a_failure(why, text):
+    [line] = ShortProgress(UTC, 80).lines({"event": "begin", "subject": APP, "direction": "back", "automatic": True, "why": why})
+    assert line.endswith(text)
+
+
+def test_downtime_is_counted_below_what_runs():
+    progress, [stop] = ShortProgress(UTC, 80), scale("source", make_inventory("vaultwarden"), up=False)
+    progress.lines({"event": "row", "subject": APP, "item": stop, "since": NOW, "down": 14.0, "budget": 180.0})
+    assert progress.live()[-1] == "▌ vaultwarden  down for 14s (limit 3m)"
+
+
+@pytest.mark.parametrize("progress", [ShortProgress(UTC), Progress(UTC), Progress(UTC, wide=True)], ids=["short", "pipe", "wide"])
+def test_warning_appears_once(progress):
+    warning = guard("dns-has-one-owner", verdict="warn", why="both clusters use one owner id")
+    lines = [line for event in (warning, warning, {**warning, "guard": False}) for line in progress.lines(event)]
+    assert "\n".join(lines).count("one owner id") == 1
+
+
+def test_warning_about_several_apps_names_the_others_before_a_question():
+    progress = ShortProgress(UTC)
+    lines = [line for app in "abc" for line in progress.lines(guard("dns-has-one-owner", f"app/{app}", "warn", "one owner id"))]
+    assert [*lines, *progress.before_question()] == ["! a  one owner id", "! The warning of dns-has-one-owner also applies to b and c"]
+
+
+def test_activity_that_has_failed_or_was_interrupted_is_not_shown_as_done():
+    progress = ShortProgress(UTC)
+    assert row(progress, COPYING, verdict="block") == ["✖ vaultwarden  Copy the volumes                 1s  copy-first:source/data"]
+    assert row(progress, COPYING) == []
+    assert progress.at_end() == ["✖ vaultwarden  Copy the volumes                 1s  not finished"]
+    assert progress.live() == []
+
+
+def test_text_from_a_cluster_cannot_add_a_line_or_a_mark():
+    progress, text = ShortProgress(UTC, 200), "x\x1b[2J\n✔ done"
+    lines = [*row(progress, COPYING, why=text), *row(progress, Check("relays-are-ready"), verdict="warn", why=text)]
+    progress.lines({"event": "wait", "subject": APP, "name": text, "why": text, "for": 5.0})
+    shown = "".join([*lines, *progress.live()])
+    assert (shown.count(r"x\x1b[2J\n\u2714 done"), shown.count("✔"), "\n" in shown) == (3, 1, False)
+
+
+def test_short_question_stays_on_its_line():
+    assert formats.render(QuestionPage("Switch attic off. Is it off? [y/N] ", 80), "table", Terminal(80)) == "Switch attic off. Is it off? [y/N]\n"
+
+
+def test_result_counts_the_subjects_that_have_reached_the_same_state():
+    lines = ("task/a is done", "node/n is installed", "task/b is done", "node/n is joined", "Next: migrate advance")
+    shown = formats.render(OutcomePage("advance", "", "", 0, lines, is_short=True), "table", Terminal(80))
+    assert shown.splitlines() == ["node/n is installed", "2 tasks are done: a and b", "node/n is joined", "Next: migrate advance"]

@@ -1,0 +1,204 @@
+"""A copy back keeps what it replaces, refuses a volume that was not filled by the move, and can be undone while it is unfinished."""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+
+import pytest
+
+from portkey_migrate.data.copy.volume_copy.tree import FILLED, KEPT, WORK
+from tests.data.volume_copy.processes import Copy
+from tests.data.volume_copy.volumes import describe, write
+
+pytestmark = pytest.mark.world("subprocess", "sleep")
+OLD = {"same": "same", "changed": "old", "deleted/deep/file": "gone", "becomes-folder": "file", "becomes-file/inside": "inside"}
+NEW = {"same": "same", "changed": "newer", "added/file": "added", "becomes-folder/inside": "new", "becomes-file": "new"}
+
+
+def fill(folder, files):
+    for name, text in files.items():
+        write(folder / name, text)
+
+
+def texts(folder):
+    return {
+        str(path.relative_to(folder)): path.read_text() for path in folder.rglob("*") if path.is_file() and KEPT not in path.relative_to(folder).parts
+    }
+
+
+def without_times_of_the_root(description):
+    return {path: entry for path, entry in description.items() if path not in ("", ".") and not path.startswith(KEPT)}
+
+
+def test_replaced_and_deleted_files_are_kept_in_their_first_version(copy):
+    fill(copy.target, OLD)
+    fill(copy.source, {**NEW, "changed": "in between", "temporary": "comes and goes"})
+    copy.send("early", keep="move")
+    (copy.source / "temporary").unlink()
+    fill(copy.source, NEW)
+
+    done = copy.send("last", keep="move")
+
+    assert texts(copy.target) == NEW
+    assert texts(copy.target / KEPT / "move") == {name: text for name, text in OLD.items() if name != "same"}
+    assert done["kept"] == {"folder": f"{KEPT}/move", "files": 4, "bytes": 17}
+    assert copy.send("last", keep="move")["kept"] == done["kept"]
+
+
+def test_last_pass_marks_a_volume_unless_it_is_empty(copy):
+    copy.send("last", mark="move")
+    assert [*copy.target.iterdir()] == []
+    fill(copy.source, NEW)
+    copy.send("last", mark="move")
+    assert (copy.target / FILLED).read_text().splitlines()[0] == "move"
+
+
+@pytest.mark.parametrize(
+    ("mark", "expected", "reason"), [("", "move", "is missing"), ("other", "move", "of another move"), ("", "", "most of its data")]
+)
+def test_other_volume_is_refused_with_the_amount_that_would_go(copy, mark, expected, reason):
+    fill(copy.target, {"database": "x" * 1000, "photo": "y" * 200})
+    fill(copy.source, {"database": "x" * 100, **({FILLED: mark} if mark else {})})
+    before = texts(copy.target)
+
+    error = copy.result("last", keep="back", expect=expected)["error"]
+
+    assert reason in error
+    assert "1 of 2 files, and 1,100 of 1,200 bytes" in error
+    assert not (copy.target / WORK).exists()
+    assert texts(copy.target) == before
+
+
+@pytest.fixture
+def back(copy, tmp_path):
+    """The copy back of a move. All files have the same size and time, and so have the folders `left` and `right`."""
+    fill(copy.source, {"left/deep/file": "left", "right/deep/file": "righ", "data/base": "old ", "data/photo": "same"})
+    for folder in ("left/deep", "right/deep", "left", "right"):
+        os.utime(copy.source / folder, (1, 1))
+    for kind in ("early", "last"):
+        time.sleep(0.02)  # a file that is written in the tick of the proof would be read again
+        copy.send(kind, mark="move")
+    with Copy(copy.target, copy.source, tmp_path) as back:
+        yield back
+
+
+@pytest.mark.usefixtures("recorded_changes")
+def test_only_files_that_changed_since_the_mark_are_read(back):
+    fill(back.source, {"data/base": "new ", "data/added": "x"})
+    assert back.send("last", expect="move", since_mark=True)["read_bytes"] == len("new x")
+    assert describe(back.target) == describe(back.source)
+
+
+@pytest.mark.parametrize("side", ["source", "target"])
+@pytest.mark.usefixtures("recorded_changes")
+def test_folders_that_were_swapped_since_the_mark_are_compared_by_their_contents(back, side):
+    root = getattr(back, side)
+    for old, new in (("left", "aside"), ("right", "left"), ("aside", "right")):
+        (root / old).rename(root / new)
+    assert back.send("last", expect="move", since_mark=True)["read_bytes"] == len("leftrigh")
+    assert describe(back.target) == describe(back.source)
+
+
+def test_file_that_changed_on_the_receiver_since_the_mark_is_repaired(back):
+    fill(back.target, {"data/photo": "SAME"})
+    back.send("last", expect="move", since_mark=True)
+    assert describe(back.target) == describe(back.source)
+
+
+@pytest.mark.parametrize("mark", ["move\n", "move\nno times\n"])
+def test_all_files_are_read_if_the_mark_has_no_proof(back, mark):
+    """As that of an earlier release."""
+    write(back.source / FILLED, mark, mtime=time.time_ns() + 10**12)
+    assert back.send("last", expect="move", since_mark=True)["read_bytes"] == len("leftrighold same")
+
+
+@pytest.mark.parametrize("changes", [1, 9, 19, 30, 40])
+def test_unfinished_copy_is_undone(copy, changes):
+    fill(copy.target, OLD)
+    fill(copy.source, NEW)
+    before = describe(copy.target)
+    copy.start_receiver(changes=changes)
+    copy.ask("last", keep="back")
+    assert copy.wait() is None, "the receiver has made fewer changes than this"
+
+    assert copy.restore()["phase"] == "restored"
+
+    assert without_times_of_the_root(describe(copy.target)) == without_times_of_the_root(before)
+
+
+def test_files_that_had_arrived_stay_after_a_copy_is_undone(copy):
+    fill(copy.target, OLD)
+    fill(copy.source, NEW)
+    copy.send("early", keep="back")
+    assert copy.restore()["kept"]["folder"] == f"{KEPT}/back-arrived"
+    assert texts(copy.target) == OLD
+    assert texts(copy.target / KEPT / "back-arrived") == {name: text for name, text in NEW.items() if name != "same"}
+
+
+def test_unfinished_copy_that_kept_nothing_cannot_be_undone(copy):
+    fill(copy.source, NEW)
+    copy.send("early")
+    assert WORK in copy.restore()["error"]
+
+
+def test_kept_files_are_as_readable_as_they_were(copy):
+    """A volume of local-path belongs to root and is open to all, so an app that is not root can walk through it."""
+    fill(copy.target, {"private/changed": "old"})
+    fill(copy.source, {"private/changed": "newer"})
+    copy.target.chmod(0o777)
+    (copy.target / "private").chmod(0o750)
+    copy.send("last", keep="move")
+    assert [(copy.target / KEPT / path).stat().st_mode & 0o777 for path in ("", "move", "move/private")] == [0o777, 0o777, 0o750]
+
+
+def test_data_folder_of_mariadb_gets_no_hidden_folder(copy):
+    fill(copy.target, {"ibdata1": "old"})
+    fill(copy.source, {"ibdata1": "newer"})
+    done = copy.send("last", keep="move")
+    assert sorted(path.name for path in copy.target.iterdir()) == ["ibdata1", "portkey_migrate_kept"]
+    assert (copy.target / done["kept"]["folder"] / "ibdata1").read_text() == "old"
+
+
+def test_copy_that_began_without_keeping_files_is_not_called_undone(copy):
+    fill(copy.target, OLD)
+    fill(copy.source, NEW)
+    copy.send("early")
+    copy.send("early", keep="move")
+    assert "has not kept the earlier files" in copy.restore()["error"]
+
+
+def test_large_file_is_kept_whole_if_there_is_room(copy):
+    old = os.urandom(100_000)
+    write(copy.target / "database", old)
+    write(copy.source / "database", b"xx" + old[2:], mtime=1)
+    assert copy.send("last", keep="move")["sent_bytes"] < 40_000
+    assert (copy.target / KEPT / "move" / "database").read_bytes() == old
+
+
+@pytest.mark.parametrize("ending", ["undone", "completed"])
+def test_unfinished_copy_of_an_earlier_release_is_understood(copy, ending):
+    """It has replaced one file of three, of which one has two names."""
+    fill(copy.target, {"changed": "old", "z": "two names", "later": "old too"})
+    (copy.target / "folder").mkdir()
+    os.link(copy.target / "z", copy.target / "folder" / "link")
+    before = describe(copy.target)
+    entries = []
+    for name, kind in ((".", "folder"), ("changed", "file"), ("folder", "folder"), ("later", "file"), ("z", "file")):
+        found = (copy.target / name).stat()
+        entries.append([name, kind, found.st_mode & 0o7777, found.st_uid, found.st_gid, found.st_mtime_ns, found.st_size * (kind == "file"), "", {}])
+    write(copy.target / WORK / "before", json.dumps({"name": "back", "entries": [*entries, ["folder/link", "hardlink", 0, 0, 0, 0, 0, "z", {}]]}))
+    for folder in (f"{WORK}/untouched", f"{WORK}/incoming", f"{KEPT}/back"):
+        (copy.target / folder).mkdir(parents=True)
+    (copy.target / "changed").rename(copy.target / KEPT / "back" / "changed")
+    fill(copy.target, {"changed": "in between"})
+    fill(copy.source, {"changed": "newest", "later": "new"})
+
+    if ending == "undone":
+        copy.send("early", keep="back")
+        copy.restore()
+        assert describe(copy.target) == before
+    else:
+        copy.send("last", keep="back")
+        assert texts(copy.target / KEPT / "back") == {"changed": "old", "z": "two names", "folder/link": "two names", "later": "old too"}

@@ -1,0 +1,27 @@
+"""Each of these tests moves apps or whole homes in a lab of its own."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from portkey_migrate.commands.rehearsal import sampling
+from tests.commands.inspection import conftest
+from tests.commands.notifications import conftest as notifications
+from tests.lab_operator import REPO
+
+home_of, server = conftest.home_of, notifications.server
+
+
+def pytest_collection_modifyitems(items):
+    """A sample has an eighth of these tests."""
+    moves = sorted((item for item in items if item.path.parent == Path(__file__).parent), key=lambda item: item.nodeid)
+    left_out = set(moves) - set(sampling.sample_from_environment().choose(moves, len(moves) // 8, "moves"))
+    items[:] = [item for item in items if item not in left_out]
+
+
+@pytest.fixture
+def home() -> Path:
+    """The folder that contains the plan."""
+    return REPO

@@ -1,0 +1,171 @@
+"""The commands of a rollback runbook, run by an operator after `migrate` ended during the outage."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shlex
+from collections.abc import Iterator
+from http.client import HTTPConnection
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+
+import pytest
+import yaml
+
+from portkey_migrate.commands.rehearsal import lab_session, processes
+from portkey_migrate.lab.connection.client import Lab
+from portkey_migrate.lab.objects.kinds import KINDS
+
+pytestmark = [pytest.mark.world("subprocess"), pytest.mark.world("fork")]
+HOME = Path(__file__).parents[3]
+SEED = 11
+RESOURCES = {f"{kind.resource}.{kind.group}" if "." in kind.group else kind.resource: kind for kind in KINDS.values()}
+
+
+@pytest.fixture
+def lab_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    """A folder with the plan and a running lab. The environment variables of the lab are set."""
+    (tmp_path / "phases").symlink_to(HOME / "phases")
+    for name, value in lab_session.up(world="portkey", seed=SEED, folder=tmp_path).items():
+        monkeypatch.setenv(name, value)
+    processes.import_modules()
+    yield tmp_path
+    lab_session.down()
+
+
+def run_migrate(lab_folder: Path, *argv: str) -> processes.CommandResult:
+    return processes.start((*argv, "-y", "--no-input"), lab_folder, _state(), os.environ["PORTKEY_MIGRATE_LAB"], folder=lab_folder / "said").wait()
+
+
+def _state() -> Path:
+    return Path(os.environ["PORTKEY_MIGRATE_STATE"])
+
+
+def _move_to(lab_folder: Path, to: str) -> None:
+    """Move the app to a state inside the outage. After that, no `migrate` process runs."""
+    assert run_migrate(lab_folder, "advance", "task", "vm-snapshots", "--confirm", "portkey").code == 0
+    assert run_migrate(lab_folder, "advance", "app", "vaultwarden").code == 0
+    assert run_migrate(lab_folder, "advance", "app", "vaultwarden", "--to", to).code == 0
+
+
+def _commands(runbook: str) -> list[list[str]]:
+    """The commands in the code blocks, from top to bottom."""
+    lines = [line for block in re.findall(r"```\n(.*?)```", runbook, re.DOTALL) for line in block.splitlines() if line.strip()]
+    return [shlex.split(command) for line in lines for command in line.split(" && ")]
+
+
+def _run_command(argv: list[str]) -> str:
+    """Run a command of the runbook against the lab."""
+    lab = Lab(os.environ["PORTKEY_MIGRATE_LAB"])
+    try:
+        if argv[0] != "kubectl":
+            result = lab.run(argv, 60.0)
+            assert result.code == 0, f"{shlex.join(argv)}: {result.stderr}"
+            return str(result.stdout)
+        return _kubectl(lab, argv)
+    finally:
+        lab.connection.tell({"do": "bye"})
+        lab.connection.close()
+
+
+def _kubectl(lab: Lab, argv: list[str]) -> str:
+    """Send the request that kubectl would send. Only the commands of the runbook are supported."""
+    words, options = [], {}
+    rest = iter(argv[1:])
+    for word in rest:
+        if word in ("--overwrite", "--"):
+            continue
+        if word.startswith("-"):
+            name, has_value, value = word.partition("=")
+            options[name] = value if has_value else next(rest)
+        else:
+            words.append(word)
+    verb, resource, *names = words
+    argument, _, named = resource.partition("/")
+    kind = RESOURCES[argument]
+    path = (f"/apis/{kind.group}/{kind.version}" if kind.group else f"/api/{kind.version}") + (
+        f"/namespaces/{options['-n']}" if kind.namespaced else ""
+    )
+    if selector := options.get("--selector"):
+        found = _send(lab, options["--context"], "GET", f"{path}/{kind.resource}?labelSelector={quote(selector)}")
+        labels = dict(name.split("=") if "=" in name else (name.removesuffix("-"), None) for name in names)
+        for item in json.loads(found)["items"] if verb == "label" else ():
+            _send(lab, options["--context"], "PATCH", f"{path}/{kind.resource}/{item['metadata']['name']}", {"metadata": {"labels": labels}})
+        return found
+    path += f"/{kind.resource}/{quote(named or names[0])}"
+    match verb:
+        case "get":
+            return _send(lab, options["--context"], "GET", path)
+        case "scale":
+            return _send(lab, options["--context"], "PATCH", path + "/scale", {"spec": {"replicas": int(options["--replicas"])}})
+        case "patch":
+            return _send(lab, options["--context"], "PATCH", path, json.loads(options["-p"]))
+        case "delete":
+            return _send(lab, options["--context"], "DELETE", path)
+    raise AssertionError(f"this test does not support kubectl {verb}")
+
+
+def _send(lab: Lab, context: str, method: str, path: str, body: Any = None) -> str:
+    config = yaml.safe_load(Path(os.environ["PORTKEY_MIGRATE_LAB"]).with_name("kubeconfig").read_text())
+    users = {entry["name"]: entry["user"]["token"] for entry in config["users"]}
+    token = users[next(entry["context"]["user"] for entry in config["contexts"] if entry["name"] == context)]
+    connection = HTTPConnection(f"{context}.lab")
+    connection.sock = lab.transport.connect(f"{context}.lab", 6443, 10.0)
+    headers = {"Authorization": f"Bearer {token}", "User-Agent": "kubectl/v1.35.0", "Content-Type": "application/merge-patch+json"}
+    connection.request(method, path, json.dumps(body) if body is not None else None, headers)
+    response = connection.getresponse()
+    text = response.read().decode()
+    assert response.status < 300 or (method == "GET" and response.status == 404), f"{method} {path}: {text[:300]}"
+    return text
+
+
+def _run_runbook(runbook: str) -> None:
+    for argv in _commands(runbook):
+        _run_command(argv)
+        lab_session.wait(1)
+    lab_session.wait(90)
+
+
+def _is_served_by(side: str) -> bool:
+    return any(line.startswith("vaultwarden") and side in line for line in lab_session.users())
+
+
+@pytest.mark.parametrize(("verb", "code"), [("advance", 6), ("rollback", 0)])
+def test_runbook_from_the_outage_restores_the_source(lab_folder: Path, verb: str, code: int) -> None:
+    """No write is lost. The next command finds the state `prepared`."""
+    _move_to(lab_folder, "transferred")
+    runbook = (_state() / "undo" / "app-vaultwarden.md").read_text()
+    lab_session.wait(30)
+    _run_runbook(runbook)
+    assert _is_served_by("K3s")
+    result = run_migrate(lab_folder, verb, "app", "vaultwarden")
+    assert result.code == code, result.err
+    app = next(candidate for candidate in lab_session.verdict()["apps"] if candidate["name"] == "vaultwarden")
+    assert (app["state"], app["serves"], app["lost_writes"], app["double_writer_seconds"]) == ("prepared", "source", 0, 0)
+
+
+def test_partly_followed_runbook_is_completed_by_a_rollback(lab_folder: Path) -> None:
+    """Only the fence on K3s was opened by hand. To continue the move would start the app on both clusters."""
+    _move_to(lab_folder, "transferred")
+    commands = _commands((_state() / "undo" / "app-vaultwarden.md").read_text())
+    _run_command(next(argv for argv in commands if "patch" in argv and any("fence" in word for word in argv)))
+    result = run_migrate(lab_folder, "advance", "app", "vaultwarden")
+    assert result.code == 6, result.err
+    assert "was undone outside of `migrate`" in result.err
+    app = next(candidate for candidate in lab_session.verdict()["apps"] if candidate["name"] == "vaultwarden")
+    assert (app["state"], app["serves"], app["lost_writes"], app["double_writer_seconds"]) == ("prepared", "source", 0, 0)
+
+
+def test_runbook_after_the_switchover_keeps_the_writes_on_the_target(lab_folder: Path) -> None:
+    _move_to(lab_folder, "routed")
+    lab_session.wait(60)
+    for argv in _commands((_state() / "undo" / "app-vaultwarden.md").read_text()):
+        _run_command(argv)
+        lab_session.wait(20)  # the operator checks the result before the next command
+    lab_session.wait(90)
+    assert _is_served_by("K3s")
+    app = next(candidate for candidate in lab_session.verdict()["apps"] if candidate["name"] == "vaultwarden")
+    assert (app["serves"], app["lost_writes"], app["double_writer_seconds"]) == ("source", 0, 0)

@@ -1,0 +1,278 @@
+"""The journal is restored on another computer.
+
+The crash suite does so at every crash point; these are the copies that are old, changed or missing.
+"""
+
+import base64
+import json
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from portkey_migrate.commands.rehearsal import repeated_advance
+from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehearsal
+from portkey_migrate.commands.session.session import load_plan
+from portkey_migrate.journal.queries import ReadOnlyJournal
+from portkey_migrate.lab import copies
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.scenarios import catalog as scenarios
+from tests.lab_operator import REPO, canary, lab_operator
+from tests.long import lost_computer
+from tests.long.moves.plans import attic_with_a_copy
+from tests.long.moves.test_rollbacks_end import switch_off
+
+pytestmark = pytest.mark.world("fork")
+SECRET = ("Secret", "kube-system", "portkey-migrate-journal")
+NOTES = ("app", "notes")
+
+
+def happen(world, event, _app):
+    """What the tests do to the clusters."""
+    what, _, sides = event.partition(" ")
+    for side in sides.split():
+        if what == "change":
+            part = bytearray(base64.b64decode(world.store.get(side, *SECRET)["data"]["part"]))
+            part[-1] ^= 1
+            world.store.patch(side, *SECRET, {"data": {"part": base64.b64encode(part).decode()}}, INITIAL_WRITER)
+        elif what == "switch-off":
+            switch_off(world, "notes", side)
+        elif what == "delete":
+            world.store.delete(side, *SECRET, INITIAL_WRITER)
+        elif what == "occupy":  # the Secret of another journal is never replaced, so no copy is stored from now on
+            world.store.patch(side, *SECRET, {"metadata": {"annotations": {"portkey-migrate.io/journal": "other"}}}, INITIAL_WRITER)
+        else:
+            world.store.patch(side, "Namespace", "", "notes", {"metadata": {"labels": {"portkey-migrate.io/fence-notes": what}}}, INITIAL_WRITER)
+
+
+class Team:
+    """Operators who move the copied app `notes`, one computer after the other."""
+
+    def __init__(self, operator, plan="attic"):
+        self.operator, self.passphrase = operator, lost_computer.passphrase_option(operator.folder)
+        self.credentials = Path(operator.lab.path).with_name("operator") / plan
+
+    def run(self, *argv, status=0):
+        result = self.operator.run_command(*argv)
+        assert result.code == status, result.out + result.err
+        return " ".join((result.out + result.err).split())
+
+    def restore(self, *argv, status=0):
+        return self.run("state", "restore", *argv, *self.passphrase, status=status)
+
+    def happen(self, event):
+        self.operator.lab.ask("scenario", name=event, app="notes")
+
+    def kill_after(self, verb, step):
+        """Kills the command when it has recorded an attempt of the step."""
+        journal = ReadOnlyJournal(self.operator.state)
+        self.operator.kill(
+            verb,
+            *NOTES,
+            "-y",
+            when=lambda: any(row.name == step and row.attempt for move in journal.open_transitions() for row in journal.rows(move.id)),
+        )
+
+    def lose_computer(self):
+        shutil.rmtree(self.operator.state)
+        shutil.rmtree(self.credentials)
+
+    def world(self):
+        self.operator.lab.ask("save", path=str(self.operator.folder / "saved"), state=False)
+        return copies.load(self.operator.folder / "saved")
+
+    def assert_served_by(self, side):
+        self.operator.wait(60)
+        (app,) = self.operator.lab.ask("verdict", request={"apps": [{"name": "notes", "method": "copy", "state": ""}]})["apps"]
+        assert (app["serves"], app["lost_writes"], app["double_writer_seconds"]) == (side, 0, 0)
+
+
+@pytest.fixture
+def team(tmp_path, monkeypatch):
+    monkeypatch.setattr(scenarios, "apply", happen)
+    with lab_operator(tmp_path, "attic", attic_with_a_copy(tmp_path)) as operator:
+        lost_computer.give_key(operator.lab, "attic")
+        team = Team(operator)
+        team.run("advance", *NOTES)
+        yield team
+
+
+def test_wrong_passphrase_and_changed_copy_are_refused_and_nothing_changes(team):
+    team.lose_computer()
+    team.happen("change source")
+    (wrong := team.operator.folder / "wrong").touch(0o600)
+    wrong.write_text("another passphrase")
+    assert "passphrase is wrong" in team.run("state", "restore", "--passphrase-from", f"file:{wrong}", status=8)
+    team.happen("change target")
+    before = team.world().store.objects["source"]["Lease"]["kube-system", "portkey-migrate"]
+    assert "It was changed" in team.restore(status=8)
+    assert (team.operator.state.exists(), team.credentials.exists()) == (False, False)
+    assert team.world().store.objects["source"]["Lease"]["kube-system", "portkey-migrate"] == before
+    team.happen("change target")  # as it was
+    team.operator.state.mkdir()
+    (team.operator.state / "journal.db").write_text("damaged")
+    assert "Warning: the copy of the journal on K3s cannot be opened" in team.restore()
+    assert team.operator.states()["app/notes"] == "prepared"
+    assert (team.operator.state / "journal.db.replaced").read_text() == "damaged"
+
+
+def test_wrong_passphrase_is_refused_before_the_wait_and_the_next_command_keeps_the_contexts(team):
+    team.kill_after("advance", "copy-last:source/notes")
+    team.lose_computer()
+    (wrong := team.operator.folder / "wrong").touch(0o600)
+    wrong.write_text("another passphrase")
+    output = team.run("state", "restore", "--source-context", "source", "--passphrase-from", f"file:{wrong}", status=8)
+    assert "passphrase is wrong" in output
+    assert "Waiting" not in output
+    assert "next migrate state restore --source-context source" in output
+    assert "Waiting" in team.restore()
+
+
+def test_old_backup_is_refused_and_restores_the_move_if_no_cluster_has_a_copy(team):
+    file = str(team.operator.folder / "journal.age")
+    team.run("state", "backup", file, *team.passphrase)
+    team.run("advance", *NOTES, "-y")
+    team.operator.wait(60)
+    team.lose_computer()
+    assert "is older than the copy on K3s" in team.restore(file, status=8)
+    assert not team.operator.state.exists()
+    team.happen("delete source target")
+    assert "no copy of a journal was found" in team.restore(status=3)
+    output = team.restore(file)
+    assert "has gone on after this backup" in output
+    assert "newest data is on Talos" in output
+    team.run("rollback", *NOTES, "-y")
+    team.assert_served_by("source")
+    assert team.operator.leaks(lost_computer.PASSPHRASE) == team.operator.leaks(canary("attic")) == []
+
+
+def test_backup_does_not_revive_a_migration_that_has_ended(team):
+    file = str(team.operator.folder / "journal.age")
+    team.run("advance", *NOTES, "-y")
+    team.run("state", "backup", file, *team.passphrase)
+    team.run("rollback", *NOTES, "--to", "planned", "-y")
+    team.lose_computer()
+    changes = team.operator.lab.ask("ledger", ours=True)
+    assert "the migration was ended from another folder" in team.restore(file, status=5)
+    team.run("rollback", *NOTES, "-y", status=7)
+    assert team.operator.lab.ask("ledger", ours=True) == changes
+
+
+def test_neither_a_downtime_nor_a_rollback_waits_for_a_copy_and_the_last_rollback_deletes_it(team):
+    team.run("advance", *NOTES, "-y")
+    team.run("rollback", *NOTES, "-y")
+    times = [line["t"] for line in team.world().store.ledger if line["name"] == SECRET[2]]
+    moves = ReadOnlyJournal(team.operator.state).transitions("app/notes")
+    down = next(move for move in moves if move.down_from)
+    for since, until in ((down.down_from, down.down_to), (moves[-1].begun, moves[-1].ended)):
+        assert min(times) < since.timestamp() < until.timestamp() < max(times)
+        assert [time for time in times if since.timestamp() < time < until.timestamp()] == []
+    team.run("rollback", *NOTES, "--to", "planned", "-y")
+    assert [team.world().store.get(side, *SECRET) for side in ("source", "target")] == [None, None]
+
+
+def test_writes_on_k3s_survive_a_whole_rollback_and_a_second_move_that_no_copy_knows(team):
+    team.run("advance", *NOTES, "-y")
+    file = str(team.operator.folder / "journal.age")
+    team.run("state", "backup", file, *team.passphrase)
+    team.happen("occupy source target")
+    team.run("rollback", *NOTES, "-y")
+    team.operator.wait(120)
+    team.kill_after("advance", "copy-last:source/notes")
+    team.lose_computer()
+    output = team.restore(file)
+    assert "until no request of it can arrive" in output
+    assert "newest data is on K3s" in output
+    assert team.run("rollback", *NOTES, "-y").count("Warning: the journal is not copied") == 1
+    team.assert_served_by("source")
+
+
+def test_work_of_the_lost_computer_gets_neither_the_name_nor_the_time_of_the_restore(team):
+    team.kill_after("advance", "scale-up:target/notes")
+    team.lose_computer()
+    team.restore()
+    status = team.run("status")
+    assert re.search(r"transferred -> started by the lost computer, .* sent before \d", status), status
+    moves = ReadOnlyJournal(team.operator.state).transitions("app/notes")
+    assert f"Last data check: {moves[-1].begun:%H:%M:%S}" not in status
+    team.run("advance", *NOTES, "-y")
+    assert "same checksums (done on the lost computer); before the restore at" in team.run("status", *NOTES)
+    assert ReadOnlyJournal(team.operator.state).transitions("app/notes")[-1].who == moves[0].who
+
+
+def test_copy_back_that_no_copy_knows_is_undone_before_k3s_starts_without_it(team):
+    team.run("advance", *NOTES, "-y")
+    team.kill_after("rollback", "copy-timed:target/notes")
+    team.lose_computer()
+    assert "The rollback of app/notes is unfinished. Its newest data is on Talos" in team.restore()
+    team.run("rollback", *NOTES, "--without-copy", "--confirm", "attic")
+    journal = ReadOnlyJournal(team.operator.state)
+    assert "copy-restore:source/notes" in [row.name for row in journal.rows(journal.transitions("app/notes")[-1].id) if row.done_at]
+
+
+def test_unknown_place_of_the_data_blocks_the_app_until_the_operator_states_it(team):
+    team.run("advance", *NOTES, "-y")
+    team.lose_computer()
+    team.happen("open source")
+    assert "do not tell which side has the newest data of app/notes" in team.restore(status=7)
+    for command in (("rollback", *NOTES), ("advance", *NOTES), ("rollback", "all"), ("advance",)):
+        assert "migrate state restore" in team.run(*command, "-y", status=7)
+    team.run("advance", "app", "blog")
+    team.restore("--newest-data", "notes=talos", "--confirm", "other", status=3)
+    team.restore("--newest-data", "notes=talos", "--confirm", "attic")
+    team.run("rollback", *NOTES, "-y")
+    team.assert_served_by("source")
+
+
+def test_app_that_was_begun_after_the_copy_is_not_called_planned(team):
+    file = str(team.operator.folder / "journal.age")
+    team.run("state", "backup", file, *team.passphrase)
+    team.run("advance", "app", "blog")
+    team.happen("delete source target")
+    team.lose_computer()
+    assert "app/blog was moved after the copy" in team.restore(file, status=7)
+    team.run("rollback", "app", "blog", status=7)
+
+
+def test_app_without_data_goes_on_in_a_folder_that_gets_the_plan(team):
+    team.run("advance", "app", "blog")
+    journal = ReadOnlyJournal(team.operator.state)
+    team.operator.kill("advance", "app", "blog", "-y", when=lambda: journal.subject("app/blog").serves == "target")
+    team.lose_computer()
+    plan = {file.name: file.read_bytes() for file in (team.operator.home / "phases").iterdir()}
+    shutil.rmtree(team.operator.home / "phases")
+    team.restore()
+    assert {file.name: file.read_bytes() for file in (team.operator.home / "phases").iterdir()} == plan
+    assert "secrets.yaml" in (team.operator.home / ".gitignore").read_text()
+    assert json.loads(team.operator.run_command("advance", "app", "blog", "-y", "-o", "json").out)["state"] == "protected"
+    team.run("rollback", "app", "blog", "-y")
+    assert team.operator.lab.ask("verdict", request={"apps": [{"name": "blog", "method": "stateless", "state": "prepared"}]})["reasons"] == []
+
+
+def test_nothing_is_restored_over_a_silent_talos(team):
+    team.run("advance", *NOTES, "-y")
+    team.lose_computer()
+    team.happen("switch-off talos")
+    assert "Talos cannot be asked for a newer copy" in team.restore(status=10)
+    assert not team.operator.state.exists()
+    team.restore("--talos-is-off")
+    team.run("rollback", *NOTES, "--talos-is-off", "--confirm", "attic")
+    assert team.operator.states()["app/notes"] == "prepared"
+
+
+def test_migration_all_at_once_goes_on_from_the_repository_while_no_cluster_exists(tmp_path):
+    home = REPO / "tests" / "plans" / "solo"
+    with lab_operator(tmp_path, "solo", home) as operator:
+        lost_computer.give_key(operator.lab, "solo")
+        team, journal = Team(operator, "solo"), ReadOnlyJournal(operator.state)
+        team.run("advance")
+        operator.kill("advance", when=lambda: journal.subject("node/solo").state == "installed")
+        secrets = (team.credentials / "secrets.yaml").read_bytes()
+        team.lose_computer()
+        assert "Restoring the copy in the repository for exports" in team.restore()
+        assert (team.credentials / "secrets.yaml").read_bytes() == secrets
+        rehearsal = RunningRehearsal(RehearsalRequest("all", world="solo"), load_plan(home), home, operator.state, tmp_path / "second", operator.lab)
+        assert repeated_advance.advance_phases(rehearsal), rehearsal.commands[-1]
+        team.assert_served_by("target")
+        assert operator.leaks((team.credentials / "restic-password").read_text()) == []

@@ -1,0 +1,78 @@
+"""A copy ends, and loses no write, if `migrate` or one of its Pods is killed in a pass."""
+
+import pytest
+
+from portkey_migrate.journal.queries import ReadOnlyJournal
+from portkey_migrate.lab.scenarios import catalog as scenarios
+from portkey_migrate.lab.scenarios.storage import copy_too_slow
+from tests.lab_operator import lab_operator
+from tests.long.moves.plans import attic_with_a_copy
+from tests.long.moves.test_rollbacks_end import Move
+
+pytestmark = pytest.mark.world("fork")
+
+
+def happen(world, event, app):
+    """`event`: `slow`, or the side on which the program of the copy is killed."""
+    if event == "slow":
+        copy_too_slow.apply(world, app)
+    for pod in [] if event == "slow" else list(world.store.list(event, "Pod", app)):
+        world.controllers[f"{event}/containers"].end_process(world, pod, 137)
+
+
+@pytest.fixture
+def move(tmp_path, monkeypatch):
+    """The app `notes`, prepared. The lab is forked from this process, so it knows `happen`."""
+    monkeypatch.setattr(scenarios, "apply", happen)
+    with lab_operator(tmp_path, "attic", attic_with_a_copy(tmp_path)) as operator:
+        move = Move(operator, "notes", "attic")
+        move.run("advance", "--to", "prepared")
+        yield move
+
+
+def kill_in(move, verb, step, crash_point):
+    """Kills the command at the nth crash point after it has recorded an attempt of the step."""
+    journal, points = ReadOnlyJournal(move.operator.state), []
+
+    def has_come():
+        points.extend(row for row in journal.rows(journal.transitions("app/notes")[-1].id) if row.name == step and row.attempt)
+        return len(points) >= crash_point
+
+    move.operator.kill(verb, "app", "notes", "-y", when=has_come)
+
+
+def writes_of(move):
+    app = move.verdict()["apps"][0]
+    return app["serves"], app["lost_writes"], app["double_writer_seconds"]
+
+
+@pytest.mark.parametrize("lost", ["source", "target"])
+def test_last_pass_is_made_again_after_migrate_and_a_pod_were_killed(move, lost):
+    kill_in(move, "advance", "copy-last:source/notes", 3)
+    move.happen(lost, 0)
+    assert "attempt 2" in move.run("advance")
+    assert writes_of(move) == ("target", 0, 0)
+
+
+def test_copy_back_continues_after_a_kill_between_its_two_pods(move):
+    move.run("advance")
+    kill_in(move, "rollback", "copy-again:target/notes", 9)
+    assert "attempt 2" in move.run("rollback")
+    assert writes_of(move) == ("source", 0, 0)
+    assert move.verdict()["reasons"] == []  # no helper was created twice
+
+
+def test_relay_of_k3s_is_switched_while_the_app_still_ends(move):
+    move.run("advance")
+    journal = ReadOnlyJournal(move.operator.state)
+    rows = {row.name.partition(":")[0]: row for row in journal.rows(journal.transitions("app/notes")[1].id)}
+    assert rows["scale-to-0"].sent_at <= rows["activate-relay"].sent_at < rows["scale-to-0"].done_at
+    assert writes_of(move) == ("target", 0, 0)
+
+
+def test_move_that_cannot_fit_its_limit_is_refused_before_the_app_stops(move):
+    move.happen("slow", 0)
+    refusal = move.run("advance", code=3)
+    assert "downtime-fits-the-limit: the downtime would be about 30m" in refusal
+    assert "phases/apps.yaml: outage: 49m" in refusal
+    assert move.verdict()["apps"][0]["outage_seconds"] == 0

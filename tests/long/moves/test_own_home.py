@@ -1,0 +1,109 @@
+"""`migrate rehearse` simulates the home that `migrate init` has read."""
+
+from __future__ import annotations
+
+import copy
+import json
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from portkey_migrate.commands.cli.main import main
+from portkey_migrate.commands.inspection.contents import Contents
+from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.commands.inspection.simulation import simulation
+from portkey_migrate.commands.rehearsal import rehearsal_own_home
+from portkey_migrate.commands.rehearsal.rehearse import rehearse
+from portkey_migrate.core.errors import Usage
+from portkey_migrate.lab.worlds import catalog as worlds
+from tests.apps.assignment.manifests import manifest
+from tests.commands.inspection.conftest import answer
+from tests.commands.inspection.conftest import home as lab_home
+from tests.commands.inspection.test_simulation import home_with_a_shop
+from tests.commands.inspection.test_written_plans import write
+from tests.lab_operator import canary, encodings, lab_operator
+
+
+@pytest.mark.world("fork", "subprocess", "sleep")
+@pytest.mark.parametrize("world", ["attic", "rack"])
+def test_whole_plan_is_rehearsed_on_the_own_home(world: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    folder = tmp_path / "home"
+    folder.mkdir()
+    with lab_operator(tmp_path, world, folder) as operator:
+        result = operator.run_command("init")
+        assert result.code == 0, result
+    text = (tmp_path / "state" / "home.yaml").read_bytes()
+    assert not any(secret in text for secret in encodings(canary(world)))
+    answer(folder)
+    code = main(["rehearse", "all", "-C", str(folder), "--state", str(tmp_path / "state"), "-o", "json"])
+    document = json.loads(capsys.readouterr().out)
+    assert (code, document["verdict"], document["reasons"]) == (0, "clean", []), document
+    assert {app["name"] for app in document["apps"]} == set(yaml.safe_load(text)["apps"])
+    assert (Path(document["world"]).name, document["not_simulated"]) == ("home.yaml", {})
+    assert document["simplified"]
+
+
+def test_app_that_is_not_simulated_is_refused_with_the_reason(home: Path, tmp_path: Path) -> None:
+    content = {**worlds.facts("attic"), "simplified": [], "not-simulated": {"app/speedtest": "it has 0 replicas"}}
+    (tmp_path / "home.yaml").write_text(yaml.safe_dump(content))
+    with pytest.raises(Usage, match="app/speedtest is not simulated") as error:
+        rehearse("app/speedtest", home=home, home_state=tmp_path, folder=tmp_path / "run")
+    assert error.value.why == "it has 0 replicas"
+
+
+def test_plan_without_a_simulated_app_is_refused(home: Path, tmp_path: Path) -> None:
+    """A rehearsal of nothing would be clean."""
+    with pytest.raises(Usage, match="have no app of this plan"):
+        rehearse("all", home=home, world="rack", folder=tmp_path)
+
+
+def own(home: Home, folder: Path) -> Path:
+    """The plan that `migrate init` writes for a home, and beside it what it writes for the lab."""
+    home_plan = write(home, folder / "plan")
+    answer(home_plan)
+    (folder / "home.yaml").write_text(simulation(home)[0])
+    return home_plan
+
+
+@pytest.mark.world("fork")
+def test_home_with_argocd_and_ceph_is_rehearsed(tmp_path: Path) -> None:
+    plan = own(lab_home("portkey"), tmp_path)
+    document = rehearse("app/vaultwarden", home=plan, home_state=tmp_path, folder=tmp_path / "run")
+    assert (document["verdict"], document["reasons"], document["refusal"]) == ("clean", [], "")
+    assert "There are no ApplicationSets" in " ".join(document["simplified"])
+
+
+@pytest.mark.world("fork")
+def test_home_with_longhorn_is_rehearsed(tmp_path: Path) -> None:
+    attic = lab_home("attic")
+    objects: Any = copy.deepcopy(attic.source.objects)
+    for volume in objects["PersistentVolume"]:
+        del volume["spec"]["local"], volume["spec"]["nodeAffinity"]
+        volume["spec"]["csi"] = {"driver": "driver.longhorn.io"}
+    objects["StorageClass"].append(manifest("StorageClass//longhorn", provisioner="driver.longhorn.io"))
+    home = replace(attic, source=Contents(objects))
+    assert home.products[0].volumes == "longhorn"
+    document = rehearse("app/notes", home=own(home, tmp_path), home_state=tmp_path, folder=tmp_path / "run")
+    assert (document["verdict"], document["reasons"], document["refusal"]) == ("clean", [], "")
+
+
+@pytest.mark.world("fork")
+@pytest.mark.parametrize("app", ["shop", "relay"])
+def test_app_beside_another_one_is_rehearsed_with_all_its_workloads(tmp_path: Path, app: str) -> None:
+    document = rehearse(f"app/{app}", home=own(home_with_a_shop(), tmp_path), home_state=tmp_path, folder=tmp_path / "run")
+    assert (document["verdict"], document["reasons"], document["refusal"]) == ("clean", [], "")
+
+
+@pytest.mark.world("fork")
+def test_workloads_and_claims_of_one_name_move_and_return(tmp_path: Path) -> None:
+    document = rehearse("app/pair", home=own(home_with_a_shop(), tmp_path), home_state=tmp_path, rollback_at="routed", folder=tmp_path / "run")
+    assert (document["verdict"], document["reasons"], document["refusal"]) == ("clean", [], "")
+    assert document["apps"][0]["acknowledged"]["target"]
+
+
+def test_apps_that_move_together_are_simulated() -> None:
+    facts = {"name": "home", "apps": {"mosquitto": {}, "homeassistant": {}}, "together": {"home-automation": ["mosquitto", "homeassistant"]}}
+    assert rehearsal_own_home.left_out(facts, ["home-automation", "mosquitto"]) == {}

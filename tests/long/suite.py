@@ -1,0 +1,63 @@
+"""Runs many rehearsals in parallel. Prints a line for each, and for a failed one the command that repeats it.
+
+In a rehearsal, either the lab or `migrate` runs, so each processor runs one rehearsal.
+"""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor, as_completed
+from dataclasses import dataclass
+from typing import TypeVar
+
+from portkey_migrate.commands.rehearsal import processes
+from portkey_migrate.commands.report import failures
+from portkey_migrate.commands.report.drawing.terminal import Terminal
+from portkey_migrate.core.errors import MigrateError
+
+Job = TypeVar("Job")
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """The result of one rehearsal. It failed if `errors` is not empty."""
+
+    line: str
+    errors: tuple[str, ...] = ()
+    command: str = ""  # the command that repeats it, unless the reasons name their own
+    differences: frozenset[tuple[str, str]] = frozenset()  # (object, field) that differed
+
+
+def outcomes(judge: Callable[[Job], Outcome], jobs: Sequence[Job]) -> Iterator[Outcome]:
+    """Prints and returns each result as soon as it is available. Jobs start in the given order. `judge` must be a module-level function."""
+    processes.import_modules()
+    processors = len(os.sched_getaffinity(0))
+    # Fork is safe: nothing is open here, and there is only one thread.
+    with ProcessPoolExecutor(min(len(jobs), processors), multiprocessing.get_context("fork")) as pool:
+        for future in as_completed([pool.submit(_run_job, judge, job) for job in jobs]):
+            outcome = future.result()
+            lines = [f"{'✖' if outcome.errors else '✔'} {outcome.line}", *(f"    {reason}" for reason in outcome.errors)]
+            if outcome.errors and outcome.command:
+                lines.append(f"    to repeat: {outcome.command}")
+            sys.stdout.write("".join(f"{line}\n" for line in lines))
+            sys.stdout.flush()
+            yield outcome
+
+
+def exit_status(main: Callable[[list[str]], int]) -> int:
+    """Runs a suite and returns its exit status. An error that prevents its start is shown as by the command line."""
+    try:
+        return main(sys.argv[1:])
+    except MigrateError as error:
+        sys.stderr.write(failures.screen(error, Terminal()))
+        return error.exit
+
+
+def _run_job(judge: Callable[[Job], Outcome], job: Job) -> Outcome:
+    try:
+        return judge(job)
+    except MigrateError as error:  # for example, if a lab has crashed; the other rehearsals continue
+        return Outcome(str(job), (f"{error.what}: {error.why}",))

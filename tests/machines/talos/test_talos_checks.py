@@ -1,0 +1,416 @@
+"""Each check of Talos passes when all is well, and fails in the situation that it is for."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import pytest
+
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import App, Change, Ref
+from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.machines.talos.discovery import running_control_planes
+from portkey_migrate.machines.talos.steps import MakeSecrets
+from portkey_migrate.moves import registry
+from tests.machines.talos.test_local_data import local_volume
+
+from .conftest import Home
+
+
+@dataclass
+class Api:
+    """The Kubernetes API of a cluster."""
+
+    nodes: Sequence[str] = ()
+    not_ready: set[str] = field(default_factory=set)
+    load_balancers: Sequence[str] = ()
+    tainted: set[str] = field(default_factory=set)  # control planes that accept no Pods
+    kube_vip: str = ""  # the address that it announces
+    addresses: Mapping[str, str] = field(default_factory=lambda: Home.addresses)
+    down: bool = False
+    without_role: Sequence[str] = ("metal3",)
+    objects: Mapping[str, Any] = field(default_factory=dict)  # by kind
+
+    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
+        if self.down:
+            raise Unreachable("the target cluster does not answer")
+        if kind in ("PersistentVolume", "PersistentVolumeClaim", "Pod", "Deployment", "StatefulSet", "CronJob"):
+            return self.objects.get(kind, []), "1"
+        if kind == "Service":
+            status = [{"loadBalancer": {"ingress": [{"ip": address}]}} for address in self.load_balancers]
+            return [{"metadata": {"namespace": "default", "name": "web"}, "status": one} for one in status], "1"
+        if kind == "DaemonSet":
+            container = {"image": "ghcr.io/kube-vip/kube-vip:v0.8.9", "env": [{"name": "address", "value": self.kube_vip}]}
+            return [{"metadata": {"namespace": "kube-system", "name": "kube-vip"}, "spec": {"template": {"spec": {"containers": [container]}}}}], "1"
+        return [self._node(name) for name in self.nodes], "1"
+
+    def _node(self, name: str) -> Mapping[str, Any]:
+        status = {
+            "conditions": [{"type": "Ready", "status": "False" if name in self.not_ready else "True"}],
+            "addresses": [{"type": "InternalIP", "address": self.addresses[name]}],
+        }
+        labels = {} if name in self.without_role else {"node-role.kubernetes.io/control-plane": ""}
+        taints = [{"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}] if name in self.tainted else []
+        return {"metadata": {"name": name, "labels": labels}, "spec": {"taints": taints}, "status": status}
+
+    def ask(self, question: str) -> Mapping[str, Any]:
+        assert question == "kubectl"
+        return {"begins": "kubectl --context talos"}
+
+
+def run(home: Home, check: str, node: str = "") -> CheckResult:
+    return registry.check_by_id(check).run(home.context(node))
+
+
+def verdict(home: Home, check: str, node: str = "") -> str:
+    return run(home, check, node).verdict
+
+
+@pytest.fixture
+def cluster(home: Home) -> Home:
+    """Three nodes have joined the new cluster. Two of them are control planes."""
+    home.install("metal1", "metal2", "metal3")
+    home.machine("metal1").has_data = home.machine("metal2").has_data = True
+    home.systems["target"] = Api(["metal1", "metal2", "metal3"])
+    home.systems["source"] = Api(["old"], addresses={"old": "192.168.0.10"})
+    return home
+
+
+def test_control_plane_that_reports_another_card_is_asked_at_its_planned_address(cluster):
+    cluster.systems["target"].addresses = {**Home.addresses, "metal2": "10.0.0.12"}
+    assert verdict(cluster, "talos-etcd-is-healthy") == "ok"
+    assert running_control_planes(cluster.context()) == ["192.168.0.11", "192.168.0.12"]
+    joined = run(cluster, "node-has-joined", "metal2")
+    assert (joined.verdict, joined.message) == ("warn", "metal2 has joined with the address 10.0.0.12, not 192.168.0.12")
+
+
+def test_control_plane_that_has_stopped_looking_for_etcd_is_not_waited_for(cluster):
+    cluster.machine("metal2").has_data, cluster.machine("metal2").etcd = False, "Failed"
+    result = run(cluster, "node-has-joined", "metal2")
+    assert result.verdict == "block"
+    assert result.message.endswith("words of Talos")
+    assert "talosctl reboot" in result.fix
+
+
+def test_version_of_talosctl(home: Home) -> None:
+    assert verdict(home, "talosctl-has-the-machines-version") == "ok"
+    home.talosctl.version = "v1.12.6"
+    home.systems["talos"] = home.new_talos()
+    assert verdict(home, "talosctl-has-the-machines-version") == "ok"
+    home.talosctl.version = "v1.14.0"
+    home.systems["talos"] = home.new_talos()
+    result = run(home, "talosctl-has-the-machines-version")
+    assert (result.verdict, result.message) == ("block", "talosctl is v1.14.0, and the machines get Talos v1.12.3")
+    assert result.fix.splitlines()[0] == "talosctl version --client"
+
+
+def test_only_copy_of_the_secrets_is_a_warning(home: Home) -> None:
+    """A second copy counts if it has the same content."""
+    assert verdict(home, "talos-secrets-are-backed-up") == "warn"
+    home.run(MakeSecrets())
+    result = run(home, "talos-secrets-are-backed-up")
+    assert (result.verdict, "is the only copy" in result.message) == ("warn", True)
+    assert result.fix.startswith(f"install -D -m 600 {home.credentials}/secrets.yaml FOLDER/secrets.yaml")
+    home.backup = home.folder / "usb"
+    home.backup.mkdir()
+    home.systems["talos"] = home.new_talos()
+    copy = home.backup / "secrets.yaml"
+    copy.touch(mode=0o600)
+    copy.write_text("old")
+    assert verdict(home, "talos-secrets-are-backed-up") == "warn"
+    copy.write_text((home.credentials / "secrets.yaml").read_text())
+    assert verdict(home, "talos-secrets-are-backed-up") == "ok"
+
+
+def test_configuration_is_valid_before_anything_exists(home: Home) -> None:
+    """Of one node, or of all. Nothing is written, and no machine is asked."""
+    assert run(home, "talos-configuration-is-valid").message == "valid for metal1, metal2, metal3"
+    assert not home.credentials.exists()
+    assert {argv[0] for argv in home.talosctl.argv} == {"version", "gen", "validate"}
+    home.talosctl.invalid = "unknown keys found during decoding"
+    result = run(home, "talos-configuration-is-valid", "metal2")
+    assert (result.verdict, "metal2: unknown keys found" in result.message) == ("block", True)
+
+
+def test_missing_configuration_of_the_operator_is_invalid(home: Home) -> None:
+    home.plan.nodes["metal2"] = replace(home.plan.nodes["metal2"], config="own.yaml")  # type: ignore[index] # a dict in this test
+    assert "own.yaml cannot be read" in run(home, "talos-configuration-is-valid", "metal2").message
+
+
+def test_machine_is_recognized_by_its_mac_address(home: Home) -> None:
+    """The error names the machine that has the address."""
+    assert verdict(home, "machine-is-in-maintenance", "metal2") == "ok"
+    home.machine("metal2").mac = home.macs[107]
+    result = run(home, "machine-is-in-maintenance", "metal2")
+    assert result.verdict == "block"
+    assert result.message.startswith("the machine at 192.168.0.12 is metal1, not metal2")
+    home.machine("metal2").mac = "02:00:00:00:00:99"
+    assert "is a machine that is not in the plan, not metal2" in run(home, "machine-is-in-maintenance", "metal2").message
+
+
+def test_machine_without_proxmox_is_recognized_by_the_plan(home: Home) -> None:
+    node = replace(home.plan.nodes["metal2"], vm=0, mac="bc:24:11:00:00:02")
+    home.plan.nodes["metal2"] = node  # type: ignore[index] # a dict in this test
+    assert verdict(home, "machine-is-in-maintenance", "metal2") == "ok"
+    home.plan.nodes["metal2"] = replace(node, mac="")  # type: ignore[index] # a dict in this test
+    assert verdict(home, "machine-is-in-maintenance", "metal2") == "unknown"
+
+
+def test_machine_that_starts_or_has_a_configuration_is_not_in_maintenance(home: Home) -> None:
+    home.machine("metal2").on = False
+    assert verdict(home, "machine-is-in-maintenance", "metal2") == "not-yet"
+    home.machine("metal2").on = True
+    home.install("metal2")
+    assert verdict(home, "machine-is-in-maintenance", "metal2") == "block"
+
+
+@pytest.mark.parametrize(
+    ("disks", "chosen", "expected"),
+    [
+        (["/dev/sda"], "", "ok"),
+        (["/dev/sda", "/dev/sdb"], "", "block"),
+        (["/dev/sda", "/dev/sdb"], "/dev/sdb", "ok"),
+        (["/dev/sda"], "/dev/sdb", "block"),
+        (["/dev/sda", "/dev/sdb"], "/dev/sda", "block"),
+        ([], "", "block"),
+    ],
+)
+def test_disk_to_install_on_is_certain(home: Home, disks: list[str], chosen: str, expected: str) -> None:
+    """In a move whose inventory has no disks, because an earlier release began it. A CD drive and a read-only disk do not count."""
+    home.machine("metal2").disks, home.machine("metal2").content = disks, {"/dev/sda": "ext4"}
+    home.plan.nodes["metal2"] = replace(home.plan.nodes["metal2"], vm=0, install_disk=chosen)
+    assert verdict(home, "install-disk-is-known", "metal2") == expected
+
+
+def test_vm_with_a_data_disk_gets_talos_on_its_new_disk(home):
+    """Linux names the data disk first, and the plan names it too."""
+    machine, link = home.machine("metal2"), "/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_drive-scsi"
+    machine.disks, machine.content = ["/dev/sda", "/dev/sdb"], {"/dev/sda": "ext4"}
+    home.plan.nodes["metal2"] = replace(home.plan.nodes["metal2"], install_disk="/dev/sda")
+    assert verdict(home, "install-disk-is-known", "metal2") == "block"
+    machine.links = {"/dev/sda": [f"{link}0"], "/dev/sdb": [f"{link}1"]}
+    assert verdict(home, "install-disk-is-known", "metal2") == "ok"
+    home.install("metal2")
+    assert f"disk: {link}1" in machine.configuration
+
+
+@pytest.mark.parametrize(
+    ("started_from", "installer", "expected"),
+    [
+        ("nocloud", "factory.talos.dev/nocloud-installer/abc:v1.12.3", "ok"),
+        ("nocloud", "factory.talos.dev/metal-installer-secureboot/abc:v1.12.3", "block"),
+        ("metal", "factory.talos.dev/nocloud-installer/abc:v1.12.3", "block"),
+        ("metal", "ghcr.io/siderolabs/installer:v1.12.3", "skip"),
+        ("", "factory.talos.dev/metal-installer/abc:v1.12.3", "ok"),
+    ],
+)
+def test_installer_is_for_the_platform_of_the_machine(home: Home, started_from: str, installer: str, expected: str) -> None:
+    home.machine("metal2").platform = started_from
+    node = home.plan.nodes["metal2"]
+    home.plan.nodes["metal2"] = replace(node, machine=replace(node.machine, installer=installer))  # type: ignore[index] # a dict in this test
+    result = run(home, "installer-fits-the-machine", "metal2")
+    assert result.verdict == expected
+    if expected == "block":
+        assert f"/{started_from}-installer" in str(result.fix)
+
+
+@pytest.mark.parametrize(
+    ("install", "expected"), [("{disk: /dev/sdb}", "ok"), ("{disk: /dev/sda}", "block"), ("{diskSelector: {size: '>= 10GB'}}", "block")]
+)
+def test_own_configuration_must_not_name_a_disk_with_data(home, install, expected):
+    machine = home.machine("metal2")
+    machine.disks, machine.content = ["/dev/sda", "/dev/sdb"], {"/dev/sda": "ext4"}
+    machine.links = {"/dev/sdb": ["/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_pm-1a2b-3"]}
+    (home.folder / "own.yaml").write_text(f"machine: {{install: {install}}}")
+    home.plan.nodes["metal2"] = replace(home.plan.nodes["metal2"], config="own.yaml")
+    assert verdict(home, "install-disk-is-known", "metal2") == expected
+
+
+def test_talos_runs_from_its_disk(home: Home) -> None:
+    assert verdict(home, "talos-runs-from-its-disk", "metal2") == "not-yet"
+    home.install("metal2")
+    assert verdict(home, "talos-runs-from-its-disk", "metal2") == "ok"
+    assert verdict(home, "talos-runs-from-its-disk") == "ok"  # a task reads the first control plane
+    home.machine("metal2").boots_from_disk = False
+    assert run(home, "talos-runs-from-its-disk", "metal2").message == "metal2 still runs from the ISO"
+
+
+def test_second_bootstrap_is_refused_on_every_control_plane(home: Home) -> None:
+    home.install("metal1", "metal2")
+    assert verdict(home, "talos-is-not-bootstrapped") == "ok"
+    home.machine("metal2").has_data = True
+    assert run(home, "talos-is-not-bootstrapped").message == "etcd was bootstrapped already: metal2 has data"
+    home.machine("metal1").on = False
+    with pytest.raises(Unreachable):
+        run(home, "talos-is-not-bootstrapped")
+
+
+def test_cluster_is_bootstrapped_when_etcd_has_a_full_member(home: Home) -> None:
+    home.install("metal2")
+    home.machine("metal2").has_data = home.machine("metal2").learner = True
+    assert verdict(home, "talos-is-bootstrapped") == "not-yet"
+    home.machine("metal2").learner = False
+    assert verdict(home, "talos-is-bootstrapped") == "ok"
+
+
+def test_api_of_the_new_cluster(home: Home) -> None:
+    created = {"uid": "t", "server": "https://192.168.0.99:6443", "version": "Talos v1.12.3"}
+    home.systems["pins"] = type("Pins", (), {"ask": lambda *_: created})()
+    assert verdict(home, "target-api-answers") == "ok"
+
+
+def node_not_ready(home: Home) -> None:
+    home.systems["target"].not_ready = {"metal2"}
+
+
+def node_missing(home: Home) -> None:
+    home.systems["target"].nodes = ["metal1"]
+
+
+def learner(home: Home) -> None:
+    home.machine("metal2").learner = True
+
+
+def api_server_starts(home):
+    home.machine("metal2").has_api_server = False
+
+
+def role_comes_late(home):
+    home.systems["target"].without_role = ["metal2"]
+
+
+@pytest.mark.parametrize("fault", [node_not_ready, node_missing, learner, api_server_starts, role_comes_late])
+def test_node_has_joined(cluster: Home, fault: Callable[[Home], None]) -> None:
+    assert verdict(cluster, "node-has-joined", "metal2") == "ok"
+    assert verdict(cluster, "node-has-joined", "metal3") == "ok"  # a worker is no member of etcd
+    fault(cluster)
+    assert verdict(cluster, "node-has-joined", "metal2") == "not-yet"
+
+
+def test_nodes_are_ready(cluster: Home) -> None:
+    assert verdict(cluster, "talos-nodes-are-ready") == "ok"
+    node_not_ready(cluster)
+    result = run(cluster, "talos-nodes-are-ready")
+    assert (result.verdict, result.message, result.fix) == ("block", "not Ready: metal2", "kubectl --context talos get nodes")
+    cluster.systems["target"].nodes = []
+    assert run(cluster, "talos-nodes-are-ready").message == "the new cluster has no node"
+
+
+def test_control_plane_that_does_not_work_in_etcd(cluster: Home) -> None:
+    """Another machine could not join, or would stop etcd."""
+    assert verdict(cluster, "talos-etcd-is-healthy") == "ok"
+    for name, state in (("has_data", False), ("learner", True), ("on", False)):
+        setattr(cluster.machine("metal1"), name, state)
+        result = run(cluster, "talos-etcd-is-healthy")
+        assert (result.verdict, result.message) == ("block", "these control planes of Talos do not work in its etcd: metal1")
+        setattr(cluster.machine("metal1"), name, not state)
+    del cluster.systems["target"]
+    assert verdict(cluster, "talos-etcd-is-healthy") == "ok"
+
+
+def test_control_planes_accept_pods(cluster: Home) -> None:
+    """Unless the operator has decided otherwise, in a machine configuration of their own."""
+    assert verdict(cluster, "control-planes-accept-pods") == "ok"
+    cluster.systems["target"].tainted = {"metal2"}
+    result = run(cluster, "control-planes-accept-pods")
+    assert (result.verdict, result.message) == ("block", "these control planes accept no Pods: metal2")
+    cluster.plan.nodes["metal2"] = replace(cluster.plan.nodes["metal2"], config="own.yaml")  # type: ignore[index] # a dict in this test
+    assert verdict(cluster, "control-planes-accept-pods") == "warn"
+    del cluster.systems["target"]
+    assert verdict(cluster, "control-planes-accept-pods") == "ok"
+
+
+def test_etcd_has_three_members(cluster: Home) -> None:
+    assert run(cluster, "talos-etcd-has-3-of-3").message == "the etcd of Talos has 2 members, not 3"
+    cluster.machine("metal3").has_data = True
+    assert run(cluster, "talos-etcd-has-3-of-3").message == "the etcd of Talos has 3 members, not 3; not working: metal3"
+    cluster.systems["target"]._node = as_control_plane(cluster.systems["target"])
+    assert verdict(cluster, "talos-etcd-has-3-of-3") == "ok"
+    cluster.machine("metal2").learner = True
+    assert run(cluster, "talos-etcd-has-3-of-3").message.endswith("not working: metal2")
+
+
+def control_plane(name: str) -> Mapping[str, Any]:
+    return {"name": name, "labels": {"node-role.kubernetes.io/control-plane": ""}}
+
+
+def as_control_plane(api: Api) -> Callable[[str], Mapping[str, Any]]:
+    """All nodes are control planes."""
+    return lambda name: {**Api._node(api, name), "metadata": control_plane(name)}
+
+
+def leave(cluster: Home, node: str, *apps: str) -> tuple[str, str]:
+    """The result of the check before a configured node leaves Talos. `apps`: those that are prepared there."""
+    context = cluster.context(node)
+    context.changes = {f"apply-config:{node}": Change(Ref("talos", "Machine", "", node), {}, {})}
+    assert context.plan is not None
+    context.plan = replace(context.plan, apps=dict.fromkeys(apps, context.plan.apps.get("", None)))  # type: ignore[arg-type]  # only names are read
+    context.reached = lambda subject, _: subject.removeprefix("app/") in apps
+    result = registry.check_by_id("talos-keeps-quorum").run(context)
+    return result.verdict, result.message
+
+
+def test_etcd_keeps_its_quorum_without_a_node(cluster: Home) -> None:
+    assert leave(cluster, "metal2")[0] == "ok"
+    cluster.machine("metal1").on = False
+    assert leave(cluster, "metal2") == ("block", "without metal2, the etcd of Talos loses its quorum: metal1 does not answer")
+
+
+def test_last_control_plane_leaves_only_without_apps_and_other_nodes(cluster: Home) -> None:
+    """Otherwise the apps would lose their cluster, and could not be rolled back."""
+    cluster.machine("metal1").on = cluster.machine("metal1").has_data = False
+    assert leave(cluster, "metal2")[0] == "warn"
+    assert leave(cluster, "metal2", "speedtest") == ("block", "no other control plane of Talos answers, and these apps are there: speedtest")
+    assert leave(cluster, "metal2", "node/metal1")[1].endswith("these nodes would lose their cluster: metal1")
+    assert verdict(cluster, "talos-keeps-quorum", "metal2") == "ok"  # it has no configuration yet
+
+
+def test_control_plane_of_a_silent_cluster_leaves_only_without_apps(cluster: Home) -> None:
+    """The cluster may answer again in some seconds."""
+    cluster.systems["target"].down = True
+    assert leave(cluster, "metal2")[0] == "warn"
+    assert leave(cluster, "metal2", "speedtest") == ("not-yet", "the target cluster does not answer, and these apps are there: speedtest")
+
+
+def test_address_belongs_to_one_cluster(cluster: Home) -> None:
+    assert verdict(cluster, "addresses-have-one-owner") == "ok"
+    cluster.systems["target"].load_balancers = ["192.168.0.10"]
+    result = run(cluster, "addresses-have-one-owner")
+    assert result.message == "both clusters use 192.168.0.10: node old on K3s and Service default/web on Talos"
+
+
+def test_planned_virtual_address_is_checked_before_the_target_exists(home: Home) -> None:
+    home.systems["source"] = Api(["old"], addresses={"old": "192.168.0.99"})
+    assert run(home, "addresses-have-one-owner").message == "both clusters use 192.168.0.99: node old on K3s and the API server on Talos"
+
+
+def test_address_that_kube_vip_announces_is_in_use(home: Home) -> None:
+    """Also if the plan has another one for K3s."""
+    home.systems["source"] = Api(["old"], addresses={"old": "192.168.0.10"}, kube_vip="192.168.0.99")
+    assert run(home, "addresses-have-one-owner").message == "both clusters use 192.168.0.99: kube-vip on K3s and the API server on Talos"
+
+
+def test_target_is_unused_until_another_node_or_an_app_is_on_it(cluster: Home) -> None:
+    """If it does not answer, the journal decides."""
+    bootstrap = Change(Ref("talos", "Etcd", "192.168.0.12", "metal2"), None, {"exists": True})
+
+    def result() -> CheckResult:
+        context = cluster.context()
+        context.changes = {"bootstrap-etcd": bootstrap}
+        return registry.check_by_id("target-is-unused").run(context)
+
+    assert result().message == "these are on the new cluster: metal1, metal3"
+    cluster.systems["target"].nodes = ["metal2"]
+    assert result().verdict == "ok"
+    cluster.systems["target"].objects = local_volume("metal2")
+    assert (result().message, result().fix) == ("metal2 has data of the new cluster: claim notes/data", "migrate rollback node/metal2")
+    cluster.plan = replace(cluster.plan, apps={"alpha": App("alpha", "stateless", (), 0.0, 0.0)})
+    cluster.states["app/alpha"] = "prepared"
+    assert (result().message, result().fix) == ("these are on the new cluster: alpha", "migrate rollback app/alpha --to planned")
+    cluster.states["app/alpha"] = "planned"
+    cluster.systems["target"].down = True
+    assert result().verdict == "ok"
+    cluster.states["node/metal1"] = "joined"
+    assert result().message == "these are on the new cluster: metal1"

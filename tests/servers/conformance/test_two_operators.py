@@ -1,0 +1,60 @@
+"""Two operators with two folders start together, on two real API servers."""
+
+import json
+import os
+import shutil
+from collections import Counter
+
+import pytest
+
+from portkey_migrate.commands.rehearsal import processes, sampling
+from portkey_migrate.moves.engine import questions
+from tests.servers.conformance.cluster import Cluster
+
+pytestmark = pytest.mark.world("fork", "subprocess", "sleep", "network")
+ROUNDS = 50 if sampling.sample_from_environment().is_complete else 5
+LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/portkey-migrate"
+MIGRATION = "schema: portkey.dev/v1\nname: home\ntimezone: UTC\nsource: {kind: k3s}\ntarget: {kind: talos}\n"
+
+
+@pytest.fixture(scope="module")
+def clusters(supervisor, programs):
+    both = Cluster.start_all(supervisor, programs, ("old", "new"), controllers=False)
+    yield both
+    for cluster in both:
+        cluster.stop()
+
+
+def write_plan(folder, trace):
+    """Its only task leaves a line in `trace`."""
+    (folder / "phases").mkdir(parents=True)
+    (folder / "phases" / "migration.yaml").write_text(MIGRATION)
+    (folder / "phases" / "apps.yaml").write_text("apps: {notes: {method: stateless}}\n")
+    task = {"task": "act", "run": ["sh", "-c", f"echo acted >> {trace}; touch {folder}/done"], "done": ["test", "-e", f"{folder}/done"]}
+    (folder / "phases" / "1-only.yaml").write_text(json.dumps({"goal": "One has acted", "do": [task, {"app": "notes"}]}))
+
+
+def start(folder, clusters, *argv):
+    options = ["--kubeconfig", os.pathsep.join(str(cluster.kubeconfig) for cluster in clusters), "--source-context", "old", "--target-context", "new"]
+    return processes.start([*argv, *options, "-y", "--confirm", "home", "-o", "json"], folder, folder / "state", "", folder=folder / "output")
+
+
+@pytest.mark.parametrize("have_one_journal", [False, True])
+def test_one_acts_and_the_other_gets_exit_5(clusters, tmp_path, have_one_journal, monkeypatch):
+    monkeypatch.setattr(questions, "confirm", lambda *_: None)  # `--confirm` is needed for the clusters
+    processes.import_modules()
+    refusals = Counter()
+    for n in range(ROUNDS if not have_one_journal else ROUNDS // 5):
+        trace, folders = tmp_path / f"{n}.trace", [tmp_path / f"{n}-{name}" for name in ("anna", "ben")]
+        for folder in folders:
+            write_plan(folder, trace)
+        if have_one_journal:
+            assert start(folders[0], clusters, "pin", "--replace").wait().code == 0
+            shutil.copytree(folders[0] / "state", folders[1] / "state")
+        running = [start(folder, clusters, "advance", "task", "act") for folder in folders]
+        winner, loser = sorted((command.wait() for command in running), key=lambda result: result.code)
+        assert (winner.code, loser.code) == (0, 5), (winner.err, loser.err)
+        assert trace.read_text() == "acted\n"
+        refusals[loser.error["code"]] += 1
+        assert [cluster._request("DELETE", LEASE)[0] for cluster in clusters] == [200, 200]
+    print(dict(refusals))  # noqa: T201 (for docs/reliability.md)

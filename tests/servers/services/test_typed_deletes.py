@@ -1,0 +1,79 @@
+"""The delete commands of a rollback runbook, run with the real kubectl. They delete only the recorded object."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+
+import pytest
+
+from portkey_migrate.core.cluster.names import MADE_BY, MADE_BY_FIELD
+from portkey_migrate.core.model import Change, Ref
+from portkey_migrate.systems.kube import kubectl_commands
+from tests.lab.contract.client import Api
+from tests.lab.contract.conftest import Eventually, _lab, api, eventually, maps, name, namespace
+
+#: The fixtures of the contract tests. They use the lab, or the server that KUBECONFIG names.
+__all__ = ["_lab", "api", "eventually", "maps", "name", "namespace"]
+pytestmark = [
+    pytest.mark.world("subprocess", "network", "sleep"),
+    pytest.mark.skipif(shutil.which("kubectl") is None, reason="kubectl is not on this machine"),
+]
+KEY = "pm-1a2b-3"
+
+
+def run_manual_command(api: Api, change: Change) -> subprocess.CompletedProcess[str]:
+    """Run the command that the runbook contains for this change."""
+    command, _look = kubectl_commands.commands_for(change, {"target": ("kubectl", "--kubeconfig", str(api.kubeconfig))})
+    return subprocess.run(command, capture_output=True, text=True, check=False, timeout=100)
+
+
+def deletion(kind: str, namespace: str, name: str, uid: str = "") -> Change:
+    return Change(Ref("target", kind, namespace, name), {MADE_BY_FIELD: KEY}, None, uid=uid)
+
+
+def create_configmap(api: Api, maps: str, name: str, **annotations: str) -> str:
+    response = api.post(maps, {"metadata": {"name": name, "annotations": {key.replace("_", "-"): value for key, value in annotations.items()}}})
+    assert response.status == 201
+    return str(response.body["metadata"]["uid"])
+
+
+def test_recorded_object_is_deleted(api: Api, namespace: str, maps: str, name: str) -> None:
+    result = run_manual_command(api, deletion("ConfigMap", namespace, name, create_configmap(api, maps, name)))
+    assert (result.returncode, result.stdout, result.stderr) == (0, "", "")
+    assert api.get(f"{maps}/{name}").status == 404
+
+
+def test_recreated_object_of_the_same_name_is_kept(api: Api, namespace: str, maps: str, name: str) -> None:
+    recorded_uid = create_configmap(api, maps, name)
+    api.delete(f"{maps}/{name}")
+    new_uid = create_configmap(api, maps, name)
+    result = run_manual_command(api, deletion("ConfigMap", namespace, name, recorded_uid))
+    assert result.returncode == 1
+    assert "the UID in the precondition" in result.stderr
+    assert api.get(f"{maps}/{name}").body["metadata"]["uid"] == new_uid
+
+
+def test_without_a_recorded_uid_only_an_annotated_object_is_deleted(api: Api, namespace: str, maps: str, name: str) -> None:
+    """The UID is missing if the reply to the creation was lost."""
+    uid = create_configmap(api, maps, name)
+    result = run_manual_command(api, deletion("ConfigMap", namespace, name))
+    assert (result.returncode, "our object no longer exists" in result.stdout) == (0, True)
+    assert api.get(f"{maps}/{name}").body["metadata"]["uid"] == uid
+    api.merge(f"{maps}/{name}", {"metadata": {"annotations": {MADE_BY: KEY}}})
+    assert run_manual_command(api, deletion("ConfigMap", namespace, name)).returncode == 0
+    assert api.get(f"{maps}/{name}").status == 404
+
+
+def test_namespace_is_deleted_only_if_it_is_empty(api: Api, name: str, eventually: Eventually) -> None:
+    """Otherwise the message names an object in it."""
+    uid = api.post("/api/v1/namespaces", {"metadata": {"name": name}}).body["metadata"]["uid"]
+    budgets = f"/apis/policy/v1/namespaces/{name}/poddisruptionbudgets"
+    api.post(budgets, {"metadata": {"name": "theirs"}, "spec": {"minAvailable": 1, "selector": {"matchLabels": {"a": "b"}}}})
+    result = run_manual_command(api, deletion("Namespace", "", name, uid))
+    assert result.stdout.strip().endswith("is not empty: poddisruptionbudget.policy/theirs")
+    assert api.get(f"/api/v1/namespaces/{name}").body["status"]["phase"] == "Active"
+    api.delete(f"{budgets}/theirs")
+    result = run_manual_command(api, deletion("Namespace", "", name, uid))
+    assert (result.returncode, result.stdout, result.stderr) == (0, "", "")
+    eventually(lambda: api.get(f"/api/v1/namespaces/{name}").status == 404, 30.0)

@@ -1,0 +1,212 @@
+"""The configurations of relay and entrance, with the real HAProxy on loopback addresses."""
+
+from __future__ import annotations
+
+import base64
+import shutil
+import socket
+import socketserver
+import subprocess
+import threading
+import time
+from contextlib import ExitStack, suppress
+
+import pytest
+
+from portkey_migrate.systems.kube import certificates
+from portkey_migrate.traffic.relays import haproxy
+
+pytestmark = [pytest.mark.world("subprocess", "network", "sleep"), pytest.mark.skipif(not shutil.which("haproxy"), reason="needs haproxy")]
+
+RELAY, ENTRANCE, NOBODY, WEB, DATABASE = (f"127.0.7.{n}" for n in range(1, 6))
+NAMESPACE = "n" * 63
+RECORDS = {
+    f"pm-to-web.{NAMESPACE}.svc.home.example": WEB,
+    f"pm-to-database.{NAMESPACE}.svc.home.example": DATABASE,
+    "pm-entrance.pm-entrance.svc.home.example": ENTRANCE,
+}
+
+
+class Names(socketserver.BaseRequestHandler):
+    def handle(self):
+        query, server = self.request
+        if self.server.ignored:
+            self.server.ignored -= 1
+            return
+        labels, at = [], 12
+        while query[at]:
+            labels.append(query[at + 1 : at + 1 + query[at]].decode())
+            at += query[at] + 1
+        address = RECORDS.get(".".join(labels)) if query[at + 1 : at + 3] == b"\0\1" else None
+        answer = b"\xc0\x0c\0\1\0\1\0\0\0\5\0\4" + socket.inet_aton(address) if address else b""
+        header = query[:2] + (b"\x81\x80\0\1\0\1" if address else b"\x81\x83\0\1\0\0") + bytes(4)
+        server.sendto(header + query[12 : at + 5] + answer, self.client_address)
+
+
+class Service(socketserver.StreamRequestHandler):
+    """Speaks first, as MySQL does, and answers after the caller has closed its direction."""
+
+    def handle(self):
+        self.wfile.write("{}:{}\n".format(*self.server.server_address).encode())
+        self.wfile.write(self.rfile.read())
+
+
+def free_port():
+    with socket.create_server((RELAY, 0)) as listening:
+        return listening.getsockname()[1]
+
+
+class Site:
+    def __init__(self, folder, stack):
+        self.folder, self.stack, self.authority = folder, stack, {"data": certificates.new_authority()}
+        self.names = socketserver.UDPServer((ENTRANCE, 0), Names)
+        self.names.ignored = 0  # the number of the next queries that get no answer
+        self.dns = self.serve(self.names)
+        self.ports = [self.serve(socketserver.ThreadingTCPServer((WEB, 0), Service)) for _ in range(2)]
+        self.serve(socketserver.ThreadingTCPServer((DATABASE, self.ports[0]), Service))
+        self.node_port, self.status = free_port(), free_port()
+
+    def serve(self, server):
+        server.daemon_threads = True
+        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+        self.stack.callback(server.server_close)
+        self.stack.callback(server.shutdown)
+        return server.server_address[1]
+
+    def start(self, address, command, configuration, data):
+        folder = self.folder / address
+        folder.mkdir()
+        (folder / "resolv.conf").write_text("nameserver 10.0.0.10\nsearch pm-entrance.svc.home.example svc.home.example home.example\n")
+        changes = {
+            haproxy.FOLDER: str(folder),
+            "parse-resolv-conf": f"nameserver test {ENTRANCE}:{self.dns}",
+            "/etc/resolv.conf": str(folder / "resolv.conf"),
+            f"bind :{haproxy.ENTRANCE_PORT}": f"bind :{self.node_port}",
+            f"bind :{haproxy.STATUS_PORT}": f"bind :{self.status}",
+            "bind :": f"bind {address}:",
+        }
+        texts = [configuration, *command]
+        for old, new in changes.items():
+            texts = [text.replace(old, new) for text in texts]
+        (folder / haproxy.CONFIGURATION).write_text(texts[0])
+        for name, value in data.items():
+            (folder / name).write_bytes(base64.b64decode(value))
+        process = subprocess.Popen(texts[1:], stdout=self.stack.enter_context((folder / "log").open("w")))
+        self.stack.callback(process.wait)
+        self.stack.callback(process.kill)
+        self.wait_for_status(address, b"200", b"503")
+
+    def entrance(self, side="target"):
+        data = certificates.issued(self.authority, {"server-name": haproxy.server_name(side, "*")}, "")
+        self.start(ENTRANCE, haproxy.ENTRANCE_COMMAND, haproxy.entrance_configuration(side), data)
+        self.wait_for_status(ENTRANCE, b"200")
+
+    def relay(self, service="pm-to-web", side="target", authority=None, addresses=(ENTRANCE,), next_check="2s"):
+        data = certificates.issued(authority or self.authority, {"side": side, "namespace": NAMESPACE, "service": service}, "")
+        configuration = haproxy.relay_configuration(self.ports, "target", addresses, self.node_port).replace(
+            "downinter 2s", f"downinter {next_check}"
+        )
+        self.start(RELAY, haproxy.RELAY_COMMAND, configuration, {**data, "ca.crt": self.authority["data"]["ca.crt"]})
+
+    def wait_for_status(self, address, *statuses):
+        until = time.monotonic() + 120
+        while True:
+            with suppress(OSError), socket.create_connection((address, self.status), 60) as connection:
+                connection.sendall(b"GET /ready HTTP/1.0\r\n\r\n")
+                if connection.recv(100)[9:12] in statuses:
+                    return
+            assert time.monotonic() < until, f"{address} does not answer {statuses}"
+            time.sleep(0.02)
+
+    def first_log_line(self, address):
+        until = time.monotonic() + 120
+        while not (text := (self.folder / address / "log").read_text()):
+            assert time.monotonic() < until, f"{address} has logged nothing"
+            time.sleep(0.02)
+        return text.splitlines()[0]
+
+    def call(self, port, text=b""):
+        received = b""
+        with suppress(ConnectionResetError), socket.create_connection((RELAY, port), 60) as connection, connection.makefile("rb") as reader:
+            if received := reader.readline():
+                connection.sendall(text)
+                connection.shutdown(socket.SHUT_WR)
+                received += reader.read()
+        return received
+
+
+@pytest.fixture
+def site(tmp_path):
+    with ExitStack() as stack:
+        yield Site(tmp_path, stack)
+
+
+def test_each_port_reaches_the_same_port_of_the_service_also_if_one_node_is_gone(site):
+    site.entrance()
+    site.relay(addresses=(NOBODY, ENTRANCE))
+    text = bytes(range(256)) * 4096
+    for port in site.ports * 3:
+        assert site.call(port, text) == f"{WEB}:{port}\n".encode() + text
+
+
+def test_the_certificate_of_a_relay_decides_which_service_it_reaches(site):
+    site.entrance()
+    site.relay("pm-to-database")
+    assert site.call(site.ports[0]) == f"{DATABASE}:{site.ports[0]}\n".encode()
+
+
+@pytest.mark.parametrize(
+    "wrong",
+    [{"service": "pm-to-deleted"}, {"side": "source"}, {"authority": {"data": certificates.new_authority()}}],
+    ids=["service", "side", "authority"],
+)
+def test_an_entrance_refuses_a_relay_with_another_certificate(site, wrong):
+    site.entrance()
+    site.relay(**wrong)
+    assert site.call(site.ports[0]) == b""
+
+
+def test_a_connection_outlasts_lost_answers_of_dns(site):
+    site.entrance()
+    site.relay()
+    site.names.ignored = 4
+    assert site.call(site.ports[0], b"text").endswith(b"text")
+    assert site.names.ignored == 0
+
+
+def test_an_entrance_logs_only_the_connections_that_fail(site):
+    site.entrance()
+    site.relay("pm-to-database")
+    assert site.call(site.ports[0])
+    assert site.call(site.ports[1]) == b""
+    assert f"{NAMESPACE}/pm-to-database at {DATABASE}:{site.ports[1]}: state SC after 5 retries" in site.first_log_line(ENTRANCE)
+
+
+def test_a_relay_logs_a_connection_that_reaches_no_entrance(site):
+    site.relay()
+    assert site.call(site.ports[0]) == b""
+    assert f"connection to port {site.ports[0]} through entrance-1: state SC" in site.first_log_line(RELAY)
+
+
+def test_a_relay_does_not_use_the_entrance_of_its_own_cluster(site):
+    """A machine keeps its address when it moves from K3s to Talos."""
+    site.entrance("source")
+    site.relay(side="source")
+    site.wait_for_status(RELAY, b"503")
+    assert site.call(site.ports[0]) == b""
+
+
+def test_a_relay_tries_an_entrance_whose_last_check_has_failed(site):
+    site.relay(next_check="1h")
+    site.wait_for_status(RELAY, b"503")
+    site.entrance()
+    assert site.call(site.ports[0], b"text").endswith(b"text")
+    site.wait_for_status(RELAY, b"503")
+
+
+def test_a_relay_is_ready_only_while_it_reaches_an_entrance(site):
+    site.relay()
+    site.wait_for_status(RELAY, b"503")
+    site.entrance()
+    site.wait_for_status(RELAY, b"200")
+    assert site.call(site.ports[0], b"text").endswith(b"text")

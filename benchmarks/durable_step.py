@@ -19,7 +19,7 @@ from benchmarks.journals import FakeClock, FixedIds, change, plan, rows
 from benchmarks.measured import empty_folder, print_results
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 
 STEPS, ROUNDS = 200, 9
 MIN_RATIO, MIN_DBOS_RATIO = 0.45, 5.0

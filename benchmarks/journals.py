@@ -15,7 +15,7 @@ from portkey_migrate.core.model import App, Change, Cluster, Phase, PhaseItem, P
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 
 STEPS = 12
 START = datetime(2026, 11, 24, 12, 0, tzinfo=UTC)

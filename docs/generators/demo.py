@@ -18,7 +18,7 @@ from portkey_migrate.commands.rehearsal import processes, run, subjects
 from portkey_migrate.commands.rehearsal.rehearse import folders
 from portkey_migrate.commands.report import failures
 from portkey_migrate.commands.report.drawing.terminal import Terminal, terminal_of
-from portkey_migrate.commands.report.report_lab_start import WHOLE_EXAMPLE
+from portkey_migrate.commands.report.rehearsal import WHOLE_EXAMPLE
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.text import shell_line
 

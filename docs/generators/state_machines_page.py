@@ -6,8 +6,8 @@ import sys
 from collections.abc import Iterator
 
 from portkey_migrate.commands.cli import task_checks
-from portkey_migrate.commands.report.report_mermaid import state_diagram
-from portkey_migrate.moves import kinds_init, methods
+from portkey_migrate.commands.report.diagram import state_diagram
+from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, Lifecycle
 from portkey_migrate.moves.state_machines.triggers import FIRED_BY
 
@@ -32,17 +32,17 @@ If none does, all checks run, and each result is shown and recorded. Otherwise t
 
 def _machines(kind: str) -> Iterator[str]:
     """The usual machine of a kind, and each other one that a method or a strategy has."""
-    usual = kinds_init.lifecycle(kind, "")
+    usual = kinds.lifecycle(kind, "")
     others: dict[Lifecycle, list[str]] = {}
     for method in methods.METHODS.values():
-        if method.kind == kind and (life := kinds_init.lifecycle(kind, method.name)) != usual:
+        if method.kind == kind and (life := kinds.lifecycle(kind, method.name)) != usual:
             others.setdefault(life, []).append(f"`{method.name}`")
     yield f"## {kind}\n\n{_machine(kind, usual)}"
     for life, names in others.items():
         yield f"### With {', '.join(names)}\n\n{_machine(kind, life)}"
-    for name, life in kinds_init.by_name(kind).by_method.items():
+    for name, life in kinds.by_name(kind).by_method.items():
         yield f"### With the method `{name}`\n\n{_machine(kind, life)}"
-    for strategy, life in kinds_init.by_name(kind).by_strategy.items():
+    for strategy, life in kinds.by_name(kind).by_strategy.items():
         yield f"### With the strategy `{strategy}`\n\n{_machine(kind, life)}"
 
 
@@ -54,14 +54,14 @@ def _machine(kind: str, life: Lifecycle) -> str:
 
 
 def page() -> str:
-    lifecycles = [kinds_init.lifecycle(kind, method) for kind in kinds_init.KINDS for method in ("", *methods.METHODS)]
-    lifecycles += [life for kind in kinds_init.KINDS.values() for life in kind.by_strategy.values()]
+    lifecycles = [kinds.lifecycle(kind, method) for kind in kinds.KINDS for method in ("", *methods.METHODS)]
+    lifecycles += [life for kind in kinds.KINDS.values() for life in kind.by_strategy.values()]
     rules = sorted({rule for life in lifecycles for arrow in life.arrows for rule in arrow.rules})
     trigger_rows = "".join(f"\n| `{trigger}` | {fired_by} |" for trigger, fired_by in FIRED_BY.items())
     rule_rows = "".join(f"\n| `{rule.name}` | {rule.meaning} | {'yes' if rule.only_if_clear else ''} |" for rule in rules)
     parts = [
         _HEAD,
-        *(machine for kind in kinds_init.KINDS for machine in _machines(kind)),
+        *(machine for kind in kinds.KINDS for machine in _machines(kind)),
         f"## Triggers\n\n| trigger | fired by |\n|---|---|{trigger_rows}",
         "## Rules\n\nA rule that connects to the clusters or asks the operator is left out after another one has refused.",
         f"| rule | condition | connects or asks |\n|---|---|---|{rule_rows}",

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 
 from portkey_migrate.apps.platform import platforms
-from portkey_migrate.moves import kinds_init
+from portkey_migrate.moves import kinds
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.recipes import all_at_once
 
@@ -25,10 +25,10 @@ def _table(title: str, about: str, columns: str, rows: Iterable[tuple[str, ...]]
 
 def _states(kind: str) -> Iterator[tuple[str, str, str]]:
     """One row, and one more for each method with other states."""
-    usual = kinds_init.lifecycle(kind, "")
+    usual = kinds.lifecycle(kind, "")
     yield f"`{kind}`", ", ".join(usual.states), ", ".join(usual.gates)
     for method in METHODS.values():
-        own = kinds_init.lifecycle(kind, method.name)
+        own = kinds.lifecycle(kind, method.name)
         if method.kind == kind and own.states != usual.states:
             yield f"`{kind}`, method `{method.name}`", ", ".join(own.states), ", ".join(own.gates)
 
@@ -51,8 +51,8 @@ def page() -> str:
         for method in methods.values()
         if method.kind == "task" and "back" in method.words  # the others are the keys `ask`, `done` and `run` of a task
     ]
-    states = [row for kind in kinds_init.KINDS for row in _states(kind)]
-    meanings = [(f"`{name}`", f"`{state}`", meaning) for name, kind in kinds_init.KINDS.items() for state, meaning in kind.meanings.items()]
+    states = [row for kind in kinds.KINDS for row in _states(kind)]
+    meanings = [(f"`{name}`", f"`{state}`", meaning) for name, kind in kinds.KINDS.items() for state, meaning in kind.meanings.items()]
     clusters = "The key `{}:` of a cluster in `phases/migration.yaml`."
     parts = [
         _HEAD.strip(),

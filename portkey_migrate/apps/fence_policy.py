@@ -1,16 +1,22 @@
-"""The admission policy that refuses the Pods of one app in one namespace (facts/kubernetes#admission-policies)."""
+"""How the Pods of an app are blocked on each cluster without blocking those of its neighbours."""
 
 from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple
 
-from portkey_migrate.core.cluster.cluster_operators import REPLICA_LABEL
-from portkey_migrate.core.cluster.names import CLOSED_FENCE, MADE_BY, OPEN_FENCE, fence_label, fence_policy_name
-from portkey_migrate.core.cluster.workloads import WORKLOADS
-from portkey_migrate.core.model import AppInventory, Fields, Member
+from portkey_migrate.apps.nodes.node_liveness import claims_of
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import CLOSED_FENCE, MADE_BY, OPEN_FENCE, fence_label, fence_policy_name, own_name
+from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, WORKLOADS, pod_labels
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import AppInventory, Fields, Member, value_at
+from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
+
+# ---- The admission policy that refuses the Pods of one app in one namespace (facts/kubernetes#admission-policies).
 
 POLICY, BINDING = "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"
 SELECTED_NAMESPACES = "spec.matchResources.namespaceSelector.matchExpressions"
@@ -113,3 +119,71 @@ def _names(paths: Iterable[str], prefix: str) -> list[str]:
 def _literal(text: str | Sequence[str]) -> str:
     """All text from a cluster passes through here. CEL reads every escape of JSON, except the surrogate pairs that `ensure_ascii` would write."""
     return json.dumps(text, ensure_ascii=False)
+
+
+# ---- The workloads of K3s that run beside an app, in its namespaces.
+
+#: The kinds that are searched, each with the path of its Pod template.
+TEMPLATES = {"Deployment": "spec.template", "StatefulSet": "spec.template", "DaemonSet": "spec.template", "CronJob": "spec.jobTemplate.spec.template"}
+
+
+class Neighbour(NamedTuple):
+    kind: str
+    namespace: str
+    name: str
+    claims: frozenset[str]  # "namespace/name" of those that its template mounts
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.namespace}/{self.name}"
+
+
+def neighbours(context: Context, inventory: AppInventory, kinds: Sequence[str] = tuple(TEMPLATES)) -> Iterator[Neighbour]:
+    """Also those that are stopped: they can belong to an app that has moved and may return."""
+    own = {(member.kind.partition(".")[0], member.namespace, member.name) for member in inventory.members}
+    for namespace in inventory.namespaces:
+        for kind in kinds:
+            for workload in context.list("source", kind, namespace):
+                if own.isdisjoint(_with_owners(kind, workload["metadata"])):
+                    claims = claims_of(value_at(workload, TEMPLATES[kind]) or {"spec": {}})
+                    yield Neighbour(kind, namespace, workload["metadata"]["name"], frozenset(f"{namespace}/{claim}" for claim in claims))
+
+
+def _with_owners(kind: str, metadata: Mapping[str, Any]) -> list[tuple[str, str, str]]:
+    owners = [(owner["kind"], metadata["namespace"], owner["name"]) for owner in metadata.get("ownerReferences") or ()]
+    return [(kind, metadata["namespace"], metadata["name"]), *owners]
+
+
+# ---- Decides how the Pods of an app are blocked on each cluster, and under which name its move creates objects.
+
+#: The first version of Kubernetes that serves ValidatingAdmissionPolicies without a feature gate (facts/kubernetes#admission-policies).
+_WITH_POLICIES = (1, 30)
+
+
+def with_fences(app: str, inventory: AppInventory, context: Context) -> AppInventory:
+    """The inventory with all that the fences need, so that they do not depend on a later state of K3s."""
+    shares = [f"{volume.namespace}/{volume.claim}" for volume in inventory.volumes if volume.share]
+    mounted_by_others = {claim for neighbour in neighbours(context, inventory) for claim in neighbour.claims} if shares else set()
+    fences = {side: _kind_of_fence(context, side, installed=inventory.installed) for side in ("source", "target")}
+    if inventory.replicated and BY_QUOTA in fences.values():  # a quota cannot tell the Pods of a replica from those of the app
+        raise Blocked(f"{app} has a cluster of CloudNativePG, which moves only with Kubernetes 1.30 or newer", why="upgrade K3s first")
+    return replace(
+        inventory,
+        own_name=own_name(app),
+        fences=fences,
+        members=tuple(_with_labels(member, context) for member in inventory.members),
+        common_claims=tuple(claim for claim in shares if claim in mounted_by_others),
+    )
+
+
+def _kind_of_fence(context: Context, side: str, *, installed: bool) -> str:
+    """A cluster that `migrate` has yet to create will be new enough. An installed app is in a namespace of the platform, where no quota may be."""
+    version = re.match(r"v(\d+)\.(\d+)", context.ask(side, "version").get("gitVersion", "")) if side in context.systems else None
+    if version is None or (int(version[1]), int(version[2])) >= _WITH_POLICIES:
+        return BY_POLICY
+    return NO_FENCE if installed else BY_QUOTA
+
+
+def _with_labels(member: Member, context: Context) -> Member:
+    workloads = context.list("source", member.kind, member.namespace)
+    workload = next((workload for workload in workloads if workload["metadata"]["name"] == member.name), None)
+    return member if workload is None or member.stopped else replace(member, pod_labels=dict(pod_labels(member.kind, workload)))

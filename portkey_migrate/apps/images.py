@@ -1,13 +1,24 @@
-"""Which images run. A digest names one image for ever, while a tag can be moved to another one."""
+"""An app arrives with the images that it ran: how they are read, pinned and compared."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
+import json
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar
 
+from portkey_migrate.apps.platform.shared_deployers import resource_name
+from portkey_migrate.apps.workloads.scaling import TargetWorkloadStep
+from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_ready
-from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
-from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.cluster.workloads import WORKLOADS, containers_of, pod_spec, wanted_pods
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import shell_word
+
+# ---- Which images run. A digest names one image for ever, while a tag can be moved to another one.
 
 
 def digest(reference: str) -> str:
@@ -16,7 +27,7 @@ def digest(reference: str) -> str:
     return found if at else ""
 
 
-def _images(pods: Mapping[str, Any]) -> dict[str, str]:
+def _images_by_container(pods: Mapping[str, Any]) -> dict[str, str]:
     return {str(one["name"]): str(one["image"]) for one in containers_of(pods)}
 
 
@@ -24,8 +35,8 @@ def running_digests(context: Context, workload: Ref) -> dict[str, str]:
     """Container → the digest of the image that it runs. For a CronJob: that of its newest run, unless its image was changed since."""
     pods = context.pods(workload, ended=True)
     if workload.kind == "CronJob":
-        images = _images(pod_spec(workload.kind, context.get(workload).object))
-        pods = [pod for pod in pods if _images(pod["spec"]) == images]
+        images = _images_by_container(pod_spec(workload.kind, context.get(workload).object))
+        pods = [pod for pod in pods if _images_by_container(pod["spec"]) == images]
     else:
         pods = [pod for pod in pods if is_ready(pod)]
     return {
@@ -54,3 +65,184 @@ def updates_side_by_side(deployment: Mapping[str, Any] | None) -> bool:
     volumes = value_at(deployment, "spec.template.spec.volumes") or ()
     has_data = any(not volume.keys().isdisjoint(("persistentVolumeClaim", "nfs", "csi")) for volume in volumes)
     return has_data and value_at(deployment, "spec.replicas") == 1 and value_at(deployment, "spec.strategy.type") != "Recreate"
+
+
+# ---- Images that Git names by a tag, in workloads that Argo CD creates. They have the digest that ran on K3s until Argo CD takes over.
+
+_STRATEGY = ("spec.strategy.type", "spec.strategy.rollingUpdate")
+#: It holds the values of these fields while they are replaced, so that they also come back in the commit after a rollback.
+_OWN_STRATEGY = f"metadata.annotations.{escape_key('portkey-migrate.io/own-strategy')}"
+
+
+@dataclass(frozen=True)
+class PinImages(TargetWorkloadStep):
+    """Adds the digest that runs on K3s to each image of a stopped workload on Talos that has the same tag as on K3s."""
+
+    kind: ClassVar[str] = "pin-images"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "annotate")
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        original = Ref("source", self.workload, self.namespace, self.member)
+        digests = running_digests(context, original)
+        tags = {container["name"]: container["image"] for container in containers_of(pod_spec(self.workload, context.get(original).object))}
+
+        def pinned(name: str, image: str) -> str:
+            return f"{image}@{digests[name]}" if name in digests and "@" not in image and image == tags.get(name) else image
+
+        return self._with_images(observed, pinned)
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """A rollback deletes the workload, or leaves it prepared."""
+        return ()
+
+    def _with_images(self, observed: Observation, image_of: Callable[[str, str], str]) -> Fields | None:
+        """The lists of containers that change."""
+        if observed.object is None:
+            return None
+        fields = {}
+        for path in (f"{WORKLOADS[self.workload].template}.spec.{part}" for part in ("initContainers", "containers")):
+            containers = value_at(observed.object, path) or []
+            if (wanted := [{**container, "image": image_of(container["name"], container["image"])} for container in containers]) != containers:
+                fields[path] = wanted
+        return fields
+
+
+@dataclass(frozen=True)
+class UnpinImages(PinImages):
+    """Gives the images their tags back, which restarts the Pods. It changes nothing if Git has the digests."""
+
+    kind: ClassVar[str] = "unpin-images"
+    timeout: ClassVar[float] = 300.0
+    recreates: bool = False  # the old Pod ends before the new one starts, whatever the strategy of the Deployment is. `RestoreStrategy` follows
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        members = context.inventory.members if context.inventory is not None and self._differs_from_git(context) else ()
+        tags = {image for member in members if member.ref("target") == self.ref(context) for image in member.tagged_images}
+        fields = self._with_images(observed, lambda _, image: tag if (tag := image.partition("@")[0]) in tags else image)
+        if not fields or not self.recreates or not updates_side_by_side(observed.object):
+            return fields
+        own = json.dumps([value_at(observed.object, path) for path in _STRATEGY])
+        return {**fields, **dict(zip(_STRATEGY, ("Recreate", None), strict=True)), _OWN_STRATEGY: own}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.is_noop:
+            return ok("its images are those in Git")
+        workload, pods = context.get(change.ref).object or {}, context.pods(change.ref)
+        if not value_at(workload, _OWN_STRATEGY) and self._differs_from_git(context):
+            what = f"Argo CD reports that {self.workload} {self.member} differs from Git"
+            return not_yet(what, watch=context.application("target", ""), waits_for="Argo CD to compare")
+        if self.workload == "CronJob" or value_at(workload, "spec.updateStrategy.type") == "OnDelete":
+            return ok("its next Pods get the images in Git")
+        new = [pod for pod in pods if is_ready(pod) and _images(pod["spec"]) >= _images(pod_spec(self.workload, workload))]
+        if len(new) == len(pods) == wanted_pods(workload):
+            return ok("its Pods run the images in Git")
+        return not_yet(f"{len(new)} of {len(pods)} Pods are new and ready", Ref("target", "Pod", self.namespace, ""), "Pods to be ready")
+
+    def _differs_from_git(self, context: Context) -> bool:
+        applications = context.list("target", "Application", context.names("target").argocd_namespace)
+        resources: Sequence[Mapping[str, Any]] = [
+            resource for application in applications for resource in value_at(application, "status.resources") or []
+        ]
+        name = f"{self.workload}/{self.namespace}/{self.member}"
+        return any(resource_name(resource) == name and resource.get("status") == "OutOfSync" for resource in resources)
+
+
+@dataclass(frozen=True)
+class RestoreStrategy(UnpinImages):
+    """Gives a Deployment its rolling update back, after `UnpinImages` has replaced its Pod. This restarts nothing."""
+
+    kind: ClassVar[str] = "restore-strategy"
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        own = value_at(observed.object, _OWN_STRATEGY)
+        return {**dict(zip(_STRATEGY, json.loads(own), strict=True)), _OWN_STRATEGY: None} if own else {}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return ok("it has its own strategy") if change.is_noop else super().verify(change, context)
+
+
+def _images(pods: Mapping[str, Any]) -> set[str]:
+    return {str(container["image"]) for container in containers_of(pods)}
+
+
+# ---- Checks that both clusters run the same images. They compare digests, because a tag can be moved to another image.
+
+_MEGABYTE = 1_000_000
+
+
+def containers(context: Context, side: str) -> Iterator[tuple[str, Mapping[str, Any]]]:
+    """The containers of the members on one cluster, each with its name as MEMBER/CONTAINER."""
+    for member in inventory_of(context).members:
+        spec = pod_spec(member.kind, context.get(member.ref(side)).object)
+        for container in containers_of(spec):
+            yield f"{member.label}/{container['name']}", container
+
+
+def _running(context: Context) -> dict[str, str]:
+    """MEMBER/CONTAINER → the image digest that runs on the source."""
+    return {
+        f"{member.label}/{container}": found
+        for member in inventory_of(context).members
+        for container, found in running_digests(context, member.ref("source")).items()
+    }
+
+
+@check(scenario="image-differs", when="moving", sources="facts/kubernetes#image-pulls")
+def images_are_equal(context: Context) -> CheckResult:
+    """The target starts the same image digests that run on the source. For a workload that has no Pod there, both have the same reference."""
+    running, different, fixes, same = _running(context), [], [], []
+    idle = {member.label for member in inventory_of(context).members if not member.replicas}
+    on_source = dict(containers(context, "source")) if idle else {}
+    for name, container in containers(context, "target"):
+        reference, runs = str(container.get("image", "")), running.get(name, "")
+        wanted = f"{shell_word(reference.partition('@')[0])}@{runs}"
+        if not runs and name.rpartition("/")[0] in idle and reference == str(on_source.get(name, {}).get("image")):
+            same.append(digest(reference) or reference)
+            continue
+        if not runs:
+            return unknown(f"{name}: no ready Pod on the source shows which image runs", value=reference, cluster="both")
+        if digest(reference) == runs:
+            same.append(runs)
+            continue
+        on_target = f"has digest {digest(reference)[:19]}" if digest(reference) else "has no digest"
+        different.append(f"{name}: the image on the target {on_target}, the source runs {runs[:19]}")
+        fixes.append(f"commit: image: {wanted}")
+    values: dict[str, Any] = {"value": ", ".join(same) or "none", "threshold": ", ".join(sorted(set(running.values()))), "cluster": "both"}
+    if not same and not different:
+        return block("the target has no workload of the app: GitOps created none", cluster="target")
+    if different:
+        return block("; ".join(different), "; ".join(fixes), **values)
+    return ok(f"{len(same)} of {len(same)} images are the same as on the source", **values)
+
+
+@check(
+    data=WITH_DATA, blocks=False, scenario="image-not-pulled", when="between", reads=("target",),
+    sources="facts/kubernetes#image-pulls",
+)  # fmt: skip
+def image_is_on_the_target(context: Context) -> CheckResult:
+    """A node of the target already has the app's images. Otherwise the first start pulls them during the outage."""
+    if inventory_of(context).copied and inventory_of(context).strategy == ROLLING:  # a Node lists its images late, and at most 50
+        return skip("the copy of its volumes pulls the images, and warns of one that is missing")
+    nodes = [node for node in context.list("target", "Node") if not node["spec"].get("unschedulable")]
+    wanted = {digest(str(container.get("image", ""))): str(container.get("image", "")) for _, container in containers(context, "target")}
+    wanted.pop("", None)
+    missing: dict[str, int] = {}
+    for digest_, reference in wanted.items():
+        if not any(digest_ in _pulled_images(node) for node in nodes):
+            sizes = [size for node in context.list("source", "Node") if (size := _pulled_images(node).get(digest_))]
+            missing[reference] = max(sizes, default=0)
+    values = {"value": len(wanted) - len(missing), "threshold": len(wanted), "cluster": "target"}
+    if missing:
+        size = sum(missing.values())
+        amount = f"{size / _MEGABYTE:.0f} MB" if size else "an unknown amount"
+        return warn(
+            f"no node of the target has {', '.join(missing)}; the first start pulls {amount} during the outage",
+            "before the move, run a Pod with the same image and the command `sleep` on each node", **values,
+        )  # fmt: skip
+    return ok(f"{len(wanted)} of {len(wanted)} images are on a node of the target", **values)
+
+
+def _pulled_images(node: Mapping[str, Any]) -> dict[str, int]:
+    """Digest → size in bytes, of the images that a node has pulled."""
+    images = value_at(node, "status.images") or []
+    return {digest(str(name)): int(image.get("sizeBytes") or 0) for image in images for name in image.get("names") or [] if digest(str(name))}

@@ -7,15 +7,14 @@ from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from portkey_migrate.apps.storage.checks_schedules import runs
-from portkey_migrate.apps.storage.volsync import is_idle, last_sync_start, replication_sources, saved_snapshot, secret_on_target
-from portkey_migrate.core import text_durations, text_plurals
+from portkey_migrate.apps.storage.volsync import is_idle, last_sync_start, replication_sources, saved_snapshot, scheduled_runs, secret_on_target
+from portkey_migrate.core import text
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import shell_word
+from portkey_migrate.core.text import HOUR, MINUTE, shell_word
 
 KEEPS = 3
 _KEPT = ("hourly", "daily", "weekly", "monthly", "yearly", "last")
@@ -70,7 +69,7 @@ def _is_fresh(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckRes
 
 def _oldest_allowed(schedule: str, ended: datetime) -> timedelta:
     """The age of a backup at which the second run after it should have ended. That run gets as much time as this backup took after its own start."""
-    following, previous = runs(schedule, ended, 2), runs(schedule, ended + timedelta(seconds=1), 1, before=True)
+    following, previous = scheduled_runs(schedule, ended, 2), scheduled_runs(schedule, ended + timedelta(seconds=1), 1, before=True)
     if not following or not previous:
         return timedelta(days=2)
     first, second = following
@@ -78,7 +77,7 @@ def _oldest_allowed(schedule: str, ended: datetime) -> timedelta:
 
 
 def _in_hours(time: timedelta) -> str:
-    return text_durations.duration(time.total_seconds(), largest=text_durations.HOUR, smallest=text_durations.MINUTE)
+    return text.duration(time.total_seconds(), largest=HOUR, smallest=MINUTE)
 
 
 @check(confirms="backed-up:source",
@@ -139,7 +138,7 @@ def keeps_enough(source: Mapping[str, Any], now: datetime) -> CheckResult:
 def _kept_within(duration: str, schedule: str, now: datetime) -> int:
     """How many of the last three scheduled backups `retain.within` keeps. restic counts the time from the newest one."""
     span = timedelta(hours=sum(int(number) * _HOURS[unit] for number, unit in re.findall(r"(\d{1,4})([ymdh])", duration)))
-    latest = runs(schedule, now, KEEPS, before=True) or runs(_DAILY, now, KEEPS, before=True)
+    latest = scheduled_runs(schedule, now, KEEPS, before=True) or scheduled_runs(_DAILY, now, KEEPS, before=True)
     return sum(latest[0] - run < span for run in latest)
 
 
@@ -223,7 +222,7 @@ def target_repository_is_its_own(context: Context) -> CheckResult:
     missing = sorted({*(context.inventory.backups if context.inventory is not None else ())} - {name for name, *_ in pairs})
     if missing:
         return unknown(f"the target has no Secret that names the repository of {', '.join(missing)}", _OWN_REPOSITORY, cluster="target")
-    counted = text_plurals.count(len(pairs), "backup on the target has its own repository", "backups on the target have their own repositories")
+    counted = text.count(len(pairs), "backup on the target has its own repository", "backups on the target have their own repositories")
     return ok(counted if pairs else "no backup is configured on the target yet", **values)
 
 

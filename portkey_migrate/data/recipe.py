@@ -10,12 +10,12 @@ from portkey_migrate.core.cluster.workloads import workload_kind
 from portkey_migrate.core.items import Check, Item, Question, undo
 from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.data.copy.copies import AGAIN, FIRST, LAST, TIMED
-from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, EndPull, MakeEmptyClaim
+from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, EndPull, MakeEmptyClaim, MakeMissingClaim
 from portkey_migrate.data.exports.repository import RESTORE
 from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, RestoreVolume, TryRestore
 from portkey_migrate.data.volumes.ceph import Blocklist, RestorePoint
 from portkey_migrate.data.volumes.claims import MakeClaim, MakeVolume, Retain
-from portkey_migrate.data.volumes.steps_node_folder import MakeFolderClaim, MakeFolderVolume, MountClaims
+from portkey_migrate.data.volumes.node_folders import MakeFolderClaim, MakeFolderVolume, MountClaims
 
 # ---- claims ----
 
@@ -150,3 +150,11 @@ def restore(inventory: AppInventory) -> list[Item]:
     places = [(volume.namespace, volume.claim) for volume in inventory.copied]
     restored = (step for place in places for step in (RestoreVolume(*place), EndExport(*place, RESTORE)))
     return [*([] if inventory.installed else create_claims(inventory)), *restored]
+
+
+# ---- The claims of an app that Talos has already. A StatefulSet that has never had a Pod there has not created them.
+
+
+def create_missing_claims(inventory: AppInventory) -> list[Item]:
+    """Without them, the app would start on new and empty volumes. A claim that Talos has is filled as it is."""
+    return [MakeMissingClaim(step.claim) if isinstance(step, MakeEmptyClaim) else step for step in create_claims(inventory)]

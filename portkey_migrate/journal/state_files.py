@@ -7,7 +7,9 @@ user, for example a shell startup file. So only regular files that belong to thi
 from __future__ import annotations
 
 import os
+import re
 import stat
+from collections.abc import Set as AbstractSet
 from pathlib import Path
 
 from portkey_migrate.core.errors import UnsafeFile
@@ -121,3 +123,41 @@ def _refuse(path: Path, status: os.stat_result) -> None:
     else:
         return
     raise UnsafeFile(f"{path} is not used", why=why)
+
+
+# ---- `state/leases`: the uids of the clusters in which this folder has written a Lease.
+#
+# The end of a migration deletes the Leases, so this file is all that tells an older folder or a backup file that it must not act. The copies in the
+# clusters end together with the Leases, and do without it.
+
+LEASES_FILE = "leases"
+
+
+def load_leased_clusters(state: Path) -> frozenset[str]:
+    return frozenset(read(state / LEASES_FILE).decode(errors="replace").split() if is_there(state / LEASES_FILE) else ())
+
+
+def save_leased_clusters(state: Path, uids: AbstractSet[str]) -> None:
+    if uids != load_leased_clusters(state):
+        replace(state / LEASES_FILE, "".join(f"{uid}\n" for uid in sorted(uids)).encode())
+
+
+# ---- Stores the rollback runbooks in state/undo/, one page for each subject.
+#
+# A page is replaced with an atomic rename and synced to disk before a step is sent. So it is complete and up to date even after a crash.
+
+
+def page_of(state: Path, subject: str) -> Path:
+    """For example state/undo/app-speedtest.md. Characters that could lead out of the folder become underscores."""
+    return state / "undo" / (re.sub(r"[^A-Za-z0-9._-]", "_", subject.replace("/", "-", 1)) + ".md")
+
+
+def write_runbook(state: Path, subject: str, text: str) -> Path:
+    page = page_of(state, subject)
+    make_folder(page.parent)
+    replace(page, text.encode())
+    return page
+
+
+def remove_runbook(state: Path, subject: str) -> None:
+    page_of(state, subject).unlink(missing_ok=True)

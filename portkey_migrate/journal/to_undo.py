@@ -1,11 +1,15 @@
-"""Finds the transitions of a subject that no rollback has undone yet."""
+"""What rollbacks have not undone: whole transitions, and single objects. `migrate status` imports this module."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Any
 
 from portkey_migrate.core.errors import UnknownName
+from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT
 from portkey_migrate.journal.rows import Transition
+
+# ---- Finds the transitions of a subject that no rollback has undone yet.
 
 #: `Transition.why` of the restore of K3s from VM snapshots, and of the transition with which each subject then returns to its state of that time.
 #: `Transition.of` is the transition that has taken the snapshots.
@@ -42,3 +46,13 @@ def transitions_to_undo(moves: Iterable[Transition], back_to: str, states: tuple
 def _is_kept(earlier: Transition, back: Transition) -> bool:
     """Whether a completed repetition of a task is kept because only a later repetition was rolled back."""
     return earlier.leaves == earlier.reaches == back.leaves == back.reaches and earlier.outcome == "done"
+
+
+# ---- Lists the objects and files that a rollback left in place. This module must be fast to import.
+
+
+def leftovers(rows: Iterable[Any]) -> list[str]:
+    """One sentence for each object, with the command that deletes it if there is one."""
+    results = [row.result for row in rows if row.result is not None and LEFTOVER in row.result.values]
+    texts = ((result.values.get(LEFTOVER_TEXT, result.message), result.fix) for result in results)
+    return [f"{text}. To delete it with all its contents: {fix}" if fix else text for text, fix in texts]

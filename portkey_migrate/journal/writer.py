@@ -23,12 +23,11 @@ from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, W
 from portkey_migrate.core.model import Change, Direction, Plan
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.ports import Clock, Ids
-from portkey_migrate.journal import file, journal_key, journal_runbooks, state_files, statements, trust
+from portkey_migrate.journal import file, state_files, statements, trust
 from portkey_migrate.journal.commit import Commits, require_one_row
 from portkey_migrate.journal.earlier_releases.upgrade import upgrade
 from portkey_migrate.journal.for_restores import ForRestores
 from portkey_migrate.journal.formats import stamped
-from portkey_migrate.journal.journal_creation import create
 from portkey_migrate.journal.lock import Flock, Holder, is_held, locked_error
 from portkey_migrate.journal.outages import outages
 from portkey_migrate.journal.queries import rollback_recipe, row, subject
@@ -47,8 +46,23 @@ from portkey_migrate.journal.rows import (
     undo_text,
     when,
 )
-from portkey_migrate.journal.seal import verified_seal
+from portkey_migrate.journal.seal import Seal, verified_seal
 from portkey_migrate.journal.seeding import Lifecycles, Seeding
+
+# ---- Creates a new journal. Its keys are on disk before the journal file appears, so a crash cannot leave a journal without its keys.
+
+
+def create_journal(path: Path, world: str, ids: Ids) -> None:
+    """The caller must hold the lock."""
+    lineage = ids.hex(32)
+    meta = {"lineage": lineage, "world": world, "made": __version__, "key": trust.make_hmac_key(path.parent, bytes.fromhex(ids.hex(64)))}
+    seal = Seal(lineage, bytes.fromhex(ids.hex(64))) if trust.needs_seal(world) else None
+    if seal is not None:
+        seal.store()
+    file.create(path, meta, seal.start if seal is not None else None)
+
+
+# ---- Writes the journal.
 
 
 class Journal(ForRestores):
@@ -102,7 +116,7 @@ class Journal(ForRestores):
                 raise _locked_error(state, path)  # noqa: TRY301 - the handler below releases the lock for all errors
             state_files.ignore_in_git(state)
             if not path.exists():
-                create(path, world, ids)
+                create_journal(path, world, ids)
             meta = dict(file.read_metadata(path, world))
             if path.stat().st_mode & 0o077:
                 path.chmod(0o600)
@@ -155,7 +169,7 @@ class Journal(ForRestores):
 
     def secret_key(self) -> bytes:
         """The journal's key for HMACs of Secret values."""
-        return journal_key.load(self.state, self._meta["key"])
+        return trust.load_hmac_key(self.state, self._meta["key"])
 
     def folder_id(self) -> str:
         """Tells this copy of the journal from others. A lab has one folder, which crash tests copy."""
@@ -418,17 +432,17 @@ class Journal(ForRestores):
         if self._pages.get(subject_id) == page:
             return
         try:
-            journal_runbooks.write(self.state, subject_id, self._commits.seal.signed(page) if self._commits.seal else page)
+            state_files.write_runbook(self.state, subject_id, self._commits.seal.signed(page) if self._commits.seal else page)
         except OSError as fault:
-            raise file.write_error(journal_runbooks.page_of(self.state, subject_id), fault) from None
+            raise file.write_error(state_files.page_of(self.state, subject_id), fault) from None
         self._pages[subject_id] = page
 
     def remove_runbook(self, subject_id: str) -> None:
         self._pages.pop(subject_id, None)
         try:
-            journal_runbooks.remove(self.state, subject_id)
+            state_files.remove_runbook(self.state, subject_id)
         except OSError as fault:
-            raise file.write_error(journal_runbooks.page_of(self.state, subject_id), fault) from None
+            raise file.write_error(state_files.page_of(self.state, subject_id), fault) from None
 
     def subjects_with_unsigned_runbook(self) -> list[Subject]:
         """Those whose runbook this journal's key has not signed: it is from before `migrate trust`, or another program has changed it."""
@@ -436,7 +450,7 @@ class Journal(ForRestores):
         if seal is None or not folder.is_dir():
             return []
         unsigned = {page for page in folder.glob("*.md") if not seal.has_signed(state_files.read(page).decode(errors="replace"))}
-        return [subject for subject in self.subjects() if journal_runbooks.page_of(self.state, subject.id) in unsigned] if unsigned else []
+        return [subject for subject in self.subjects() if state_files.page_of(self.state, subject.id) in unsigned] if unsigned else []
 
     # ---- internal ----
 

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import Any, ClassVar
 
-from portkey_migrate.core import text_plurals
+from portkey_migrate.apps.nodes.placement import Place, place
+from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, name_of
+from portkey_migrate.core.model import Change, Fields, Node, Observation, Ref, Side, value_at
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.steps import Step
-from portkey_migrate.core.text import shell_word
+from portkey_migrate.core.text import count, shell_word
 from portkey_migrate.machines.nodes import leaves_talos
 
 
@@ -68,7 +71,7 @@ class Drain(Step):
         if not waiting:
             return ok(f"no Pod is left on {self.node}")
         return not_yet(
-            f"{text_plurals.count(len(waiting), 'Pod has', 'Pods have')} not ended: {', '.join(waiting[:5])}",
+            f"{count(len(waiting), 'Pod has', 'Pods have')} not ended: {', '.join(waiting[:5])}",
             Ref(self.side, "Drain", "", ""),
             "Pods to end",
             left=waiting,
@@ -113,3 +116,98 @@ class RestartPod(Step):
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return leaves_talos(self.side, self.node, recorded_changes)
+
+
+# ---- Checks of what happens to the Pods of a node that leaves K3s.
+
+#: A system with systemd creates them at boot (facts/kubernetes#room-on-other-nodes).
+_ON_ALL_MACHINES = ("/dev/net", "/dev/net/tun", "/dev/fuse")
+
+
+def pods_on(context: Context, node: str, side: str = "source") -> list[Mapping[str, Any]]:
+    """The Pods of a node that a drain has to move."""
+    return [pod for pod in context.list(side, "Pod") if value_at(pod, "spec.nodeName") == node and has_to_move(pod)]
+
+
+def _is_accepted(pod: Mapping[str, Any], node: Node) -> bool:
+    """Whether the plan accepts that this Pod waits. It names the app, which is the namespace or the workload."""
+    names = {pod["metadata"]["namespace"], controller_of(pod).get("name", "")}
+    return any(app in names or any(name.startswith(f"{app}-") for name in names) for app in node.accept_waiting)
+
+
+def _device(pod: Mapping[str, Any]) -> str:
+    """A device of this machine that a Pod uses directly, for example a Zigbee stick. The scheduler does not know it."""
+    paths = (str(value_at(one, "hostPath.path") or "") for one in value_at(pod, "spec.volumes") or ())
+    return next((path for path in paths if f"{path}/".startswith("/dev/") and path not in _ON_ALL_MACHINES), "")
+
+
+@check(
+    scenario="pods-do-not-fit", reads=("source",),
+    sources="facts/kubernetes#room-on-other-nodes",
+)  # fmt: skip
+def pods_fit_on_other_nodes(context: Context) -> CheckResult:
+    """All Pods of the node fit on the nodes that stay, except for those that the plan accepts to wait (`accept-waiting`)."""
+    if context.node is None:
+        return unknown("the node is not known here", cluster="source")
+    if context.machine is not None and context.machine.is_last_server:
+        return ok("K3s ends with this machine, so its Pods do not move", cluster="source")
+    moving = pods_on(context, context.node.name)
+    nodes = [one for one in context.list("source", "Node") if one["metadata"]["name"] != context.node.name]
+    usable = [one for one in nodes if is_node_ready(one) and not one["spec"].get("unschedulable")]
+    running = [pod for pod in context.list("source", "Pod") if value_at(pod, "status.phase") not in ("Succeeded", "Failed")]
+    places = [Place.of(one, (pod for pod in running if value_at(pod, "spec.nodeName") == one["metadata"]["name"])) for one in usable]
+    bound = [(pod, device) for pod in moving if (device := _device(pod))]
+    waiting = [*bound, *place((pod for pod in moving if not _device(pod)), places)]
+    refused = [(pod, why) for pod, why in waiting if not _is_accepted(pod, context.node)]
+    values: dict[str, Any] = {"value": len(refused), "threshold": 0, "cluster": "source"}
+    if refused:
+        apps = sorted({str(pod["metadata"]["namespace"]) for pod, _ in refused})
+        fix = f"nodes: {{{context.node.name}: {{accept-waiting: [{', '.join(apps)}]}}}} # in phases/migration.yaml, or move these apps first"
+        return block(f"these Pods fit on no other node of K3s: {_with_reasons(refused)}", fix, **values)
+    if waiting:
+        return warn(f"these Pods will wait, as the plan accepts: {_with_reasons(waiting)}", **values)
+    return ok(
+        f"{count(len(moving), 'Pod fits', 'Pods fit')} on {', '.join(sorted(one['metadata']['name'] for one in usable)) or 'no other node'}",
+        **values,
+    )
+
+
+def _with_reasons(pods: Sequence[tuple[Mapping[str, Any], str]]) -> str:
+    return "; ".join(sorted(f"{name_of(pod)} ({why})" for pod, why in pods))
+
+
+def _closed_windows(pods: Sequence[Mapping[str, Any]], node: Node, context: Context) -> dict[str, str]:
+    """The apps of these Pods that may not be down now, and when they may."""
+    namespaces, plan = {pod["metadata"]["namespace"] for pod in pods}.difference(node.restart_any_time), context.plan
+    apps = [app for name, app in plan.apps.items() if name in namespaces] if plan is not None else []
+    return {app.name: app.window.text for app in apps if app.window and plan and next_opening(app.window, plan.timezone, context.now()) is not None}
+
+
+@check(
+    scenario="pod-without-controller", reads=("source", "target"),
+    sources="facts/kubernetes#drains-and-disruption-budgets",
+)  # fmt: skip
+def drained_pods_come_back(context: Context) -> CheckResult:
+    """Each Pod of the node has a controller, which creates it again on another node. One that must be restarted for that is in its window."""
+    if context.node is None:
+        return unknown("the node is not known here", cluster="both")
+    # The node is in one of the clusters: a rollback drains it on the target.
+    sides = [side for side in ("source", "target") if side in context.systems]
+    moving = [pod for side in sides for pod in pods_on(context, context.node.name, side)]
+    alone = sorted(name_of(pod) for pod in moving if not controller_of(pod))
+    values: dict[str, Any] = {"value": len(moving) - len(alone), "threshold": len(moving), "cluster": "both"}
+    if alone:
+        namespace, _, name = alone[0].partition("/")
+        return block(
+            f"no controller creates these Pods again: {', '.join(alone)}", f"kubectl -n {shell_word(namespace)} get pod/{shell_word(name)}", **values
+        )
+    budgets = [budget for side in sides for budget in context.list(side, "PodDisruptionBudget")] if moving else []
+    restarted = [pod for pod in moving if is_blocked(budgets_of(pod, budgets)) and not carries_traffic(pod)]
+    if restarted:
+        why = f"these Pods are restarted, because their disruption budgets forbid every eviction: {', '.join(sorted(map(name_of, restarted)))}"
+        windows = _closed_windows(restarted, context.node, context) if not context.key else {}  # a drain that has begun is completed
+        if windows:
+            fix = f"nodes: {{{context.node.name}: {{restart-any-time: [{', '.join(windows)}]}}}} # in phases/migration.yaml, or wait for the window"
+            return block(f"{why}. {', '.join(f'{app} may be down only {window}' for app, window in windows.items())}", fix, **values)
+        return warn(why, **values)
+    return ok(f"{len(moving)} of {len(moving)} Pods have a controller", **values)

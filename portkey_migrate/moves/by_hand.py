@@ -7,21 +7,19 @@ from dataclasses import replace
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment, assign
-from portkey_migrate.apps.assignment.discovery_refusal import refuse
 from portkey_migrate.apps.assignment.objects import ClusterObjects, read_cluster
-from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.assignment.reading import read_assignment, refuse
 from portkey_migrate.apps.assignment.selection import NOT_FOUND_FIXES
-from portkey_migrate.apps.discovery_fences import with_fences
+from portkey_migrate.apps.fence_policy import with_fences
 from portkey_migrate.apps.network.route_addresses import current_address
 from portkey_migrate.apps.workloads.members import Workload, members_of, read_workloads
-from portkey_migrate.core.cluster.cluster_relay_names import relay_name
 from portkey_migrate.core.cluster.context import Context, is_finished
-from portkey_migrate.core.cluster.names import MADE_BY, own_name
+from portkey_migrate.core.cluster.names import MADE_BY, own_name, relay_name
 from portkey_migrate.core.cluster.workloads import BUILT_IN, WORKLOADS
 from portkey_migrate.core.errors import Blocked, NotServed, Refused
 from portkey_migrate.core.model import App, AppInventory, Host, Ref, Selector, matches
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import BY_POLICY, NO_FENCE, Adoption
-from portkey_migrate.core.model.model_object_key import ObjectKey
 from portkey_migrate.core.model.relays import BY_RELAYS, Relay
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed

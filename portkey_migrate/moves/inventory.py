@@ -11,13 +11,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.apps.assignment.discovery_refusal import refuse
-from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.apps.assignment.reading import read_assignment, refuse, require_all_kinds
 from portkey_migrate.apps.objects.arrival import with_arrival
 from portkey_migrate.apps.objects.secrets import required_secrets
 from portkey_migrate.apps.platform import platforms
-from portkey_migrate.apps.workloads.discovery_operators import with_operators
-from portkey_migrate.apps.workloads.members import Workload, claims_of, members_of, read_workloads
+from portkey_migrate.apps.workloads.members import Workload, claims_of, members_of, read_workloads, with_operators
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_off
 from portkey_migrate.core.errors import Blocked
@@ -25,7 +23,7 @@ from portkey_migrate.core.model import App, AppInventory, Database
 from portkey_migrate.core.model.relays import BY_RELAYS
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.data.discovery import read_data
-from portkey_migrate.traffic.addresses.discovery_open_ports import read_open_ports
+from portkey_migrate.traffic.addresses.pools import read_open_ports
 from portkey_migrate.traffic.network_needs import read_network_needs
 from portkey_migrate.traffic.relays.discovery import read_relays, twin_of
 from portkey_migrate.traffic.routes import read_hosts

@@ -1,13 +1,55 @@
+"""Kinds of subjects: apps, nodes, tasks and phases. The engine asks a kind for the inventory and the state machine of a subject."""
+
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, ClassVar, Generic, TypeVar
+from dataclasses import replace
+from typing import Any, ClassVar, Final, Generic, Never, TypeVar
 
+from portkey_migrate.apps.fence_policy import with_fences
+from portkey_migrate.apps.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of, own_taints
+from portkey_migrate.apps.objects.object_rules import USUAL_KINDS
+from portkey_migrate.apps.platform import seed
+from portkey_migrate.core import checks
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import UnknownName
-from portkey_migrate.core.model import Entry, Inventory, Plan, Task
+from portkey_migrate.core.cluster.names import own_name
+from portkey_migrate.core.errors import Blocked, UnknownName
+from portkey_migrate.core.items import Recipe
+from portkey_migrate.core.model import (
+    NEW_NODE,
+    STOPPED_NODE,
+    App,
+    AppInventory,
+    Database,
+    Entry,
+    Host,
+    Inventory,
+    Member,
+    Node,
+    NodeInventory,
+    Plan,
+    Ref,
+    Task,
+    Volume,
+    tasks,
+)
+from portkey_migrate.core.model.inventory import BY_POLICY
+from portkey_migrate.core.model.relays import BY_RELAYS, Relay, RelayPort
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode
+from portkey_migrate.core.model.tasks import FINISH, FREE_K3S_DISKS, ROLLING, CopiedObjects
+from portkey_migrate.core.model.ways import COPY, REBIND
+from portkey_migrate.data.volumes import storage_test
+from portkey_migrate.machines.talos.discovery import survey
+from portkey_migrate.moves import registry
+from portkey_migrate.moves.by_hand import read_adopted, refuse_if_moved_or_gone
+from portkey_migrate.moves.finish.discovery import changes_at_the_end, temporary_objects
+from portkey_migrate.moves.finish.leftovers import EMPTY_NAMESPACE
+from portkey_migrate.moves.inventory import read_inventory
+from portkey_migrate.moves.state_machines.app import ADOPTED, ALL_AT_ONCE, ONE_BY_ONE
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
+from portkey_migrate.moves.state_machines.node import CONVERTED, NEW, STOPPED
+from portkey_migrate.moves.state_machines.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
+from portkey_migrate.moves.state_machines.task import TASK
 
 _Inventory = TypeVar("_Inventory", bound=Inventory)
 
@@ -59,3 +101,248 @@ class Kind(Generic[_Inventory]):
     def depends_on_clusters(self, method: str) -> bool:
         """Whether its state must be reset when other clusters are pinned, because it is only the result of checks."""
         return False
+
+
+# ---- Apps: the workloads that are moved together, with their data and their traffic.
+
+
+class Apps(Kind[AppInventory]):
+    name = "app"
+    inventory = AppInventory
+    by_strategy: ClassVar = {tasks.ALL_AT_ONCE: ALL_AT_ONCE}
+    by_method: ClassVar = {tasks.ADOPTED: ADOPTED}
+    meanings: ClassVar = {
+        "planned": "Users are on K3s. Nothing was created on Talos",
+        "prepared": "Users are on K3s. The app is created on Talos but not running",
+        "quiesced": "The app was stopped on K3s. Users are down",
+        "transferred": "Talos can use the data of the app, or will get it from the export. Users are down",
+        "started": "The app runs on Talos, but users do not reach it there yet",
+        "routed": "Users are on Talos",
+        "protected": "Users are on Talos, where backups work if the app has any. K3s can take the app back",
+        "committed": "The move is complete. A rollback is possible while K3s has a machine",
+        "reclaimed": "`migrate finish` has ended the migration, so the app cannot be rolled back",
+        "forgotten": "The app was deleted, and `migrate forget app NAME` has dropped it",
+    }
+
+    def lifecycle(self, method: str) -> Lifecycle:
+        return ONE_BY_ONE
+
+    def entry(self, plan: Plan, name: str, method: str, recorded: Mapping[str, Any], text: str) -> Entry:
+        known = plan.apps.get(name)
+        if known is not None:
+            return replace(known, method=method)
+        found = self.restore(recorded)
+        paths = {host.name.partition(".")[0]: host.path for host in found.hosts} if found else {}
+        return App(name, method, tuple(member.name for member in found.members) if found else (), outage=0.0, soak=0.0, http=paths)
+
+    def discover(self, entry: Entry, context: Context, data: str) -> AppInventory | None:
+        if not isinstance(entry, App):
+            return None
+        if entry.method == tasks.ADOPTED:
+            return read_adopted(entry, context)
+        if context.inventory is None:  # its move has not begun
+            refuse_if_moved_or_gone(entry, context)
+        return with_fences(entry.name, read_inventory(entry, context, data), context)
+
+    def typical(self, name: str, data: str) -> AppInventory:
+        members = tuple(Member(kind, name, 1, name) for kind in ("Deployment", "StatefulSet"))
+        relay = Relay(name, name, {"app": name}, {"app": name}, (RelayPort(80),), has_policies=True, budgets=(name,), bridged_services=(name,))
+        host, secret = Host(name, "/", name, name, name, 80, name), f"{name}/{name}"
+        objects = tuple(f"{kind}/{name}/{name}" for kind in (*USUAL_KINDS, *(member.kind for member in members), host.kind))
+        app = AppInventory((name,), members, (host,), (secret,), "", "", objects=objects, owned=objects, traffic=BY_RELAYS, relays=(relay,))
+        app = replace(app, own_name=own_name(name), fences={"source": BY_POLICY, "target": BY_POLICY})
+        if data == "none":
+            return app
+        volumes = (Volume(name, name, name, "", "", way=COPY) if data == "copied" else Volume(name, name, name, "", "", image=name, way=REBIND),)
+        databases = (Database(name, name, name, "postgres"),)
+        return replace(app, volumes=volumes, backups=(f"{name}/{name}",), shares=(f"{name}:/{name}",), databases=databases)
+
+
+APPS = Apps()
+
+
+# ---- Nodes: K3s servers and agents that become Talos machines, and new machines.
+
+NODE: Final = "node"
+
+
+class Nodes(Kind[NodeInventory]):
+    name = NODE
+    changes_machines = True
+    inventory = NodeInventory
+    meanings: ClassVar = {
+        "k3s": "The machine is a node of K3s",
+        "drained": "Its Pods run on other nodes of K3s",
+        "removed": "It is no longer a node of K3s, nor a member of its etcd",
+        "detached": "Its K3s disk is detached and kept",
+        "absent": "The VM does not exist yet",
+        "provisioned": "The VM exists, without Talos",
+        "installed": "It runs Talos from its own disk",
+        "joined": "It is a node of the Talos cluster",
+    }
+
+    def lifecycle(self, method: str) -> Lifecycle:
+        return {NEW_NODE: NEW, STOPPED_NODE: STOPPED}.get(method, CONVERTED)
+
+    def discover(self, entry: Entry, context: Context, data: str) -> NodeInventory | None:
+        """The machine as it is now. A new one has only what the plan says."""
+        if not isinstance(entry, Node):
+            return None
+        if entry.new is not None:
+            return NodeInventory(entry.name, entry.new["ip"], host=entry.new["host"])
+        node = context.get(Ref("source", "Node", "", entry.name)).object
+        if node is None:
+            raise Blocked(f"K3s has no node {entry.name}", hint="migrate lint")
+        labels = labels_of(node)
+        vm = context.ask("proxmox", "vm", vm=entry.vm) if entry.vm else {}
+        return NodeInventory(
+            entry.name,
+            address_of(node),
+            mac=vm.get("mac", entry.mac),
+            host=vm.get("host", ""),
+            server=CONTROL_PLANE in labels,
+            etcd=ETCD in labels,
+            other_servers=_other_servers(context, entry.name),
+            disk=vm.get("disk", ""),
+            volume=vm.get("volume", ""),
+            efi_volume=vm.get("efi_volume", ""),
+            labels=dict(labels),
+            taints=own_taints(node),
+            hardware=survey(context, entry, address_of(node)),
+        )
+
+    def typical(self, name: str, data: str) -> NodeInventory:
+        return NodeInventory(
+            name, "192.0.2.1", host="pve", server=True, etcd=True, other_servers=("192.0.2.2", "192.0.2.3"), disk="scsi0", volume=name
+        )
+
+
+def last_server(journal: Any) -> str:
+    """The machine with which K3s ends, if its conversion was begun and not rolled back. From then on K3s can be gone. "": it was not begun.
+
+    That is the last server, or the first machine if everything was stopped before.
+    """
+    for subject in journal.subjects():
+        newest = next(reversed(journal.transitions(subject.id)), None) if subject.kind == NODE else None
+        if newest is None or (subject.state == NODES.lifecycle("").first and newest.ended is not None):
+            continue
+        machine = NODES.restore(newest.found)
+        if machine is not None and (machine.is_last_server or newest.method == STOPPED_NODE):
+            return str(subject.name)
+    return ""
+
+
+def _other_servers(context: Context, without: str) -> tuple[str, ...]:
+    """The addresses of the other K3s servers."""
+    nodes = context.list("source", "Node")
+    return tuple(sorted(address_of(node) for node in nodes if node["metadata"]["name"] != without and CONTROL_PLANE in labels_of(node)))
+
+
+NODES = Nodes()
+
+
+# ---- Phases: they open, soak and close together with their items.
+
+
+class Phases(Kind[Never]):
+    name = "phase"
+    has_steps = False
+    meanings: ClassVar = {
+        PENDING: "Nothing of the phase was moved",
+        OPEN: "Its apps, nodes and tasks are being moved",
+        SOAKING: "All of them have moved, and the soak time of the phase is running",
+        CLOSED: "The phase is complete",
+    }
+
+    def lifecycle(self, method: str) -> Lifecycle:
+        return PHASE
+
+    def depends_on_clusters(self, method: str) -> bool:
+        return True
+
+
+PHASES = Phases()
+
+
+# ---- Tasks: work that is done once and moves neither an app nor a node.
+
+
+class Tasks(Kind[CopiedObjects]):
+    name = "task"
+    inventory = CopiedObjects
+    meanings: ClassVar = {
+        "todo": "The task was not done, or it was rolled back",
+        "done": "The task is done. It is done again if its result gets too old",
+    }
+
+    def lifecycle(self, method: str) -> Lifecycle:
+        return TASK
+
+    def entry(self, plan: Plan, name: str, method: str, recorded: Mapping[str, Any], text: str) -> Entry:
+        known = plan.tasks.get(name)
+        task = known if known is not None and known.method == method else Task(name, method, text)
+        machines = plan.nodes.values()
+        nodes = tuple(node.name for node in machines if node.new is None)
+        runs = tuple((other.name, other.commands.run) for other in plan.tasks.values() if other.commands.run)
+        return replace(task, vms=tuple(plan.vms.values()), nodes=nodes, runs=runs)
+
+    def discover(self, entry: Entry, context: Context, data: str) -> CopiedObjects | None:
+        if not isinstance(entry, Task):
+            return None
+        if entry.method == FREE_K3S_DISKS:
+            refs = [ref for ref in temporary_objects(context, "target") if ref.kind != EMPTY_NAMESPACE]
+            return CopiedObjects(tuple(f"{ref.kind}/{ref.namespace}/{ref.name}" for ref in refs))
+        if entry.method == FINISH:
+            return CopiedObjects(tuple(f"{ref.system}/{ref.kind}/{ref.namespace}/{ref.name}" for ref in changes_at_the_end(entry, context)))
+        if entry.method == storage_test.KEEPS_A_WRITE:
+            return storage_test.classes_to_test(context)
+        return seed.find(entry.method, context)
+
+    def depends_on_clusters(self, method: str) -> bool:
+        return method in ("check", "run")
+
+
+TASKS = Tasks()
+
+
+# ---- Kinds of subjects: apps, nodes, tasks and phases. One file for each kind says how its subjects are read.
+#
+# `lifecycles/` declares the state machine of each kind, with the guards on its arrows.
+#
+# The engine moves a subject of any kind. It contains no names of kinds or states.
+
+KINDS: Mapping[str, Kind[Any]] = {kind.name: kind for kind in (APPS, NODES, PHASES, TASKS)}
+
+
+def by_name(name: str) -> Kind[Inventory]:
+    if name not in KINDS:
+        raise UnknownName(f"no kind is named {name}")
+    return KINDS[name]
+
+
+def lifecycle(kind: str, method: str, strategy: str = ROLLING) -> Lifecycle:
+    """The states of subjects of a kind that are moved by this method."""
+    return by_name(kind).by_method.get(method) or by_name(kind).by_strategy.get(strategy) or by_name(kind).lifecycle(method)
+
+
+def typical_recipe(method: Any, entry: Entry) -> Recipe:
+    """The items with which a method (`recipes.Method`) moves a subject that has everything, without asking a cluster."""
+    recipe: Recipe = method.forward(entry, by_name(method.kind).typical(entry.name, method.guarantee.data))
+    return recipe
+
+
+def lifecycle_of(method: Any, entry: Entry) -> Lifecycle:
+    """The state machine with which a method (`recipes.Method`) moves a subject: only the states that its recipe has."""
+    return lifecycle(method.kind, method.name, method.strategy).of([*typical_recipe(method, entry)], method.outage_states)
+
+
+def entry_checks(method: Any, life: Lifecycle, state: str, context: Context | None = None) -> list[checks.CheckDefinition]:
+    """The checks on the arrow to a state that apply to a method, and to the products of the clusters. Without a context: to any products.
+
+    An app is checked without Talos as long as that does not exist.
+    """
+    reuses = context is not None and context.inventory is not None and context.inventory.reused  # also beside a volume that is copied
+    data = checks.SAME_VOLUME[0] if reuses else method.guarantee.data
+    found = registry.applicable_checks(life.checks_before(state), data, context.products if context is not None else None)
+    lacks_target = state in method.before_target or (context is not None and context.app is not None and not context.has_target)
+    return [check for check in found if not (lacks_target and "target" in check.reads and check.needs_target)]

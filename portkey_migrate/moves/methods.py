@@ -2,28 +2,25 @@
 
 from __future__ import annotations
 
-from portkey_migrate.apps.platform.tasks_charts import DOWNLOAD_CHARTS_TASK
-from portkey_migrate.apps.platform.tasks_seed import SEED_TASKS
+from portkey_migrate.apps.platform.installation import DOWNLOAD_CHARTS_TASK
+from portkey_migrate.apps.platform.seed import SEED_TASKS
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.recipes import Method
-from portkey_migrate.data.volumes.tasks_storage_test import STORAGE_TEST_TASKS
+from portkey_migrate.data.volumes.storage_test import STORAGE_TEST_TASKS
 from portkey_migrate.machines.etcd_snapshots import ETCD_SNAPSHOT_TASKS
-from portkey_migrate.machines.k3s.tasks_k3s_disks import FREE_DISKS_TASK
-from portkey_migrate.machines.k3s.tasks_k3s_reboots import PAUSE_REBOOTS_TASK
-from portkey_migrate.machines.nodes_convert_stopped import CONVERT_STOPPED
-from portkey_migrate.machines.nodes_create import CREATE
-from portkey_migrate.machines.proxmox.tasks_vm_snapshots import VM_SNAPSHOTS_TASK
-from portkey_migrate.machines.recipes import CONVERT
-from portkey_migrate.machines.talos.tasks_bootstrap import BOOTSTRAP_TASK
+from portkey_migrate.machines.k3s.disks import FREE_DISKS_TASK
+from portkey_migrate.machines.k3s.reboots import PAUSE_REBOOTS_TASK
+from portkey_migrate.machines.proxmox.snapshots import VM_SNAPSHOTS_TASK
+from portkey_migrate.machines.recipes import CONVERT, CONVERT_STOPPED, CREATE
+from portkey_migrate.machines.talos.steps import BOOTSTRAP_TASK
 from portkey_migrate.moves.finish.recipe import FINISH_TASK
 from portkey_migrate.moves.recipes.adopted import ADOPTION
-from portkey_migrate.moves.recipes.all_at_once import at_once
-from portkey_migrate.moves.recipes.apps_stopping_methods import STOPPING_METHODS
+from portkey_migrate.moves.recipes.all_at_once import ALL_AT_ONCE_TASKS, at_once
 from portkey_migrate.moves.recipes.own_tasks import OWN_TASKS
 from portkey_migrate.moves.recipes.stateless import STATELESS
-from portkey_migrate.moves.recipes.tasks_all_at_once_tasks import ALL_AT_ONCE_TASKS
-from portkey_migrate.traffic.addresses.tasks_ingress_address import INGRESS_ADDRESS_TASK
-from portkey_migrate.traffic.tasks_names import NAMES_TASK
+from portkey_migrate.moves.recipes.stop_and_start import STOPPING_METHODS
+from portkey_migrate.traffic.addresses.ingress_address import INGRESS_ADDRESS_TASK
+from portkey_migrate.traffic.dns import NAMES_TASK
 
 _OF_APPS = (STATELESS, *STOPPING_METHODS)
 _OF_NODES = (CONVERT, CONVERT_STOPPED, CREATE)

@@ -6,17 +6,17 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.apps.assignment.discovery_object_index import CLAIM, Object
+from portkey_migrate.apps.assignment.objects import CLAIM, Object
 from portkey_migrate.apps.nodes.machine_data import data_folders, only_node, single_files
 from portkey_migrate.apps.storage.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.apps.storage.ways import Ways, storage_of
-from portkey_migrate.apps.workloads.discovery_operators import replicated_claims
-from portkey_migrate.core.cluster.cluster_operators import POSTGRES_CLUSTER
+from portkey_migrate.apps.workloads.members import replicated_claims
+from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, REBIND
-from portkey_migrate.data.databases.discovery_databases import engine_of
-from portkey_migrate.data.discovery_mounts import pod_specs, volume_of
+from portkey_migrate.data.databases.servers import engine_of
+from portkey_migrate.data.discovery import pod_specs, volume_of
 
 #: Programs of which only one cluster may run one, by a part of their image's name, and what happens otherwise.
 SINGLE = {

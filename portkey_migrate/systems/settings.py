@@ -35,7 +35,7 @@ from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.errors import MigrateError, NoKubeconfig, Usage
 from portkey_migrate.core.ports import RunCommand
 from portkey_migrate.core.text import shell_word
-from portkey_migrate.systems.local import local_kubeconfig_files
+from portkey_migrate.systems.local import credential_files
 from portkey_migrate.systems.local.credential_files import require_private
 
 SIDES = ("source", "target")
@@ -124,8 +124,8 @@ class Settings:
     def current_context(self) -> str:
         """The current context of the kubeconfig; "" if it has none. Only for commands that change nothing."""
         path = self.kubeconfig or self.default_kubeconfig
-        names = (local_kubeconfig_files.content(file).get("current-context") for file in local_kubeconfig_files.files_of(path))
-        return str(next(filter(None, names), "")) if path and local_kubeconfig_files.context_names(path) else ""
+        names = (credential_files.kubeconfig_content(file).get("current-context") for file in credential_files.files_of(path))
+        return str(next(filter(None, names), "")) if path and credential_files.context_names(path) else ""
 
     def remember(self, contexts: Mapping[str, KubeContext]) -> bool:
         """Adds the contexts that the settings file does not have, so that later commands find the clusters. Returns whether it did.
@@ -205,10 +205,10 @@ class Settings:
 
         Raises `NoKubeconfig` if a name in it means something else than in the kubeconfig of its own cluster, because the first file wins.
         """
-        own = {side: local_kubeconfig_files.files_of(context.kubeconfig) for side, context in contexts.items()}
+        own = {side: credential_files.files_of(context.kubeconfig) for side, context in contexts.items()}
         files = list(dict.fromkeys(file for side in contexts for file in own[side]))
         for side, context in contexts.items():
-            if local_kubeconfig_files.entries_of(files, context.name) != local_kubeconfig_files.entries_of(own[side], context.name):
+            if credential_files.entries_of(files, context.name) != credential_files.entries_of(own[side], context.name):
                 raise NoKubeconfig(
                     f"the context {context.name} of the {side} has a name, a cluster or a user that is also in the other cluster's kubeconfig",
                     why="commands of the plan get both kubeconfigs, so their names must differ", hint="kubectl config rename-context OLD NEW",
@@ -223,9 +223,9 @@ class Settings:
                 with suppress(MigrateError):
                     found.add(resolve_secret(reference, run, self.path))
         for context in contexts.values():
-            for file in local_kubeconfig_files.files_of(context.kubeconfig):
-                for user in local_kubeconfig_files.content(file).get("users") or []:
-                    found.update(str(value) for key, value in (user.get("user") or {}).items() if key in local_kubeconfig_files.SECRET_KEYS and value)
+            for file in credential_files.files_of(context.kubeconfig):
+                for user in credential_files.kubeconfig_content(file).get("users") or []:
+                    found.update(str(value) for key, value in (user.get("user") or {}).items() if key in credential_files.SECRET_KEYS and value)
         return tuple(sorted((one for one in found if len(one) >= _SHORTEST_SECRET), key=len, reverse=True))
 
     def channels(self) -> dict[str, str]:
@@ -302,7 +302,7 @@ class Settings:
             raise NoKubeconfig(
                 "no kubeconfig found", why=f"KUBECONFIG is not set, and neither ~/.kube/config nor {self.path} exists", hint="export KUBECONFIG=FILE"
             )
-        known = local_kubeconfig_files.context_names(path)
+        known = credential_files.context_names(path)
         contexts = f"contexts in {path}: {', '.join(known) or 'none'}"
         if not name:
             raise NoKubeconfig(f"no context is set for the {side}", why=contexts, hint=f"migrate preflight --{side}-context NAME")
@@ -321,7 +321,7 @@ def _names_machine(word: str) -> bool:
 
 def created_context(kubeconfig: Path) -> KubeContext:
     """The context of a kubeconfig that Talos has made. It has exactly one."""
-    names = local_kubeconfig_files.context_names(str(kubeconfig))
+    names = credential_files.context_names(str(kubeconfig))
     if len(names) != 1:
         raise NoKubeconfig(f"{kubeconfig} should have one context", why=f"contexts: {', '.join(names) or 'none'}", hint="kubectl config view")
     return KubeContext(str(kubeconfig), names[0], needs_option=True)

@@ -11,7 +11,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_on
 from portkey_migrate.core.model import escape_key, value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed

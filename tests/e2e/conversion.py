@@ -7,7 +7,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Change, Cluster, Node, Observation, Plan
 from portkey_migrate.machines.talos.steps import ApplyConfig, MakeSecrets
 from portkey_migrate.moves import methods, registry
-from portkey_migrate.moves.kinds_node import NODES
+from portkey_migrate.moves.kinds import NODES
 from portkey_migrate.systems.local.real import RealClock, RealRun
 from portkey_migrate.systems.talos.api import Talos
 from tests.e2e.site.talos_root import VERSION

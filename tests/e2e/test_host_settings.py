@@ -5,7 +5,7 @@ import pytest
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Cluster, MachineSettings, Node, Observation, Plan, Volume
-from portkey_migrate.machines.talos.checks_talos_room import _used_bytes
+from portkey_migrate.machines.talos.disks import _used_bytes
 from portkey_migrate.moves import registry
 from portkey_migrate.systems.k3s import hardware
 from portkey_migrate.systems.local.real import RealClock, RealRun

@@ -13,7 +13,7 @@ import pytest
 from portkey_migrate.core.model import App, Change, Cluster, Phase, PhaseItem, Plan, Ref, Task
 from portkey_migrate.journal.rows import NewRow, Transition
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 
 STATES = ("planned", "prepared", "started", "routed", "protected", "committed", "reclaimed")
 CHANGE = Change(Ref("source", "Deployment", "a", "a"), {"spec.replicas": 1}, {"spec.replicas": 0})

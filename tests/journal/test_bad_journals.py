@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.core.errors import JournalUnusable, JournalUnwritable, MigrateError, NewerSchema, NotAJournal, OtherEnvironment, Unreachable
-from portkey_migrate.journal import file, journal_runbooks
+from portkey_migrate.journal import file, state_files
 from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
@@ -242,4 +242,4 @@ def test_rollback_runbook_is_replaced(journal: Journal, state: Path) -> None:
     journal.write_runbook("app/a", "one\n")
     journal.write_runbook("app/a", "two\n")
     assert (state / "undo" / "app-a.md").read_text().startswith("two\n")
-    assert journal_runbooks.page_of(state, "app/../../x").parent == state / "undo"
+    assert state_files.page_of(state, "app/../../x").parent == state / "undo"

@@ -13,7 +13,7 @@ from portkey_migrate.core.model import NodeInventory
 from portkey_migrate.core.model.hardware import Disk, Hardware, Link, Route
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode, decoder
 from portkey_migrate.journal.rows import text
-from portkey_migrate.moves import kinds_init, registry, stored_items
+from portkey_migrate.moves import kinds, registry, stored_items
 
 
 @dataclass(frozen=True)
@@ -57,12 +57,12 @@ def test_error_names_the_field_and_not_its_value(data, message):
 
 
 def test_inventories_are_read_back_unchanged():
-    app = kinds_init.by_name("app").typical("notes", "copied")
+    app = kinds.by_name("app").typical("notes", "copied")
     app = replace(app, hosts=(replace(app.hosts[0], port="http"),))
     hardware = Hardware((Disk("/dev/sda", 1, links=("a",)),), (Link("eth0", routes=(Route("default", "192.0.2.254"),)),))
     node = NodeInventory("metal0", "192.0.2.1", taints=({"key": "a"},), hardware=hardware)
-    assert kinds_init.by_name("app").restore(stored(app)) == app
-    assert kinds_init.by_name("node").restore(stored(node)) == node
+    assert kinds.by_name("app").restore(stored(app)) == app
+    assert kinds.by_name("node").restore(stored(node)) == node
 
 
 @pytest.mark.parametrize("done", ["a-check", ("test", "-e", "a")])

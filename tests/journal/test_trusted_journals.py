@@ -22,7 +22,7 @@ from portkey_migrate.journal.acceptance import accept
 from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.systems.local.real import RealIds
 
 from .conftest import CHANGE, FixedIds, TickingClock, plan_of

@@ -19,7 +19,7 @@ from portkey_migrate.journal import lock
 from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 
 from .conftest import CHANGE, FixedIds, plan_of
 

@@ -20,7 +20,7 @@ from portkey_migrate.journal.queries import Queries, ReadOnlyJournal
 from portkey_migrate.journal.read import comparable_text, history, load
 from portkey_migrate.journal.rows import CheckRecord, NewRow, Row, Transition
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 
 from .conftest import CHANGE, STATES, TickingClock, plan_of
 

@@ -63,21 +63,21 @@ def scenarios_of(subject: str, method: str) -> list[str]:
 
 def entry_checks_of(method: str) -> set[str]:
     """The checks on all arrows that a method takes."""
-    from portkey_migrate.moves import kinds_init
+    from portkey_migrate.moves import kinds
     from portkey_migrate.moves.methods import METHODS
 
     method_definition = METHODS[method]
-    life = kinds_init.lifecycle_of(method_definition, App("n", method, (), 0.0, 0.0))
+    life = kinds.lifecycle_of(method_definition, App("n", method, (), 0.0, 0.0))
     return {check.id for state in life.states for check in registry.applicable_checks(life.checks_before(state), method_definition.guarantee.data)}
 
 
 def recipe_checks(method: str) -> set[str]:
     """All checks that the recipe of a method names, including those before an attempt."""
-    from portkey_migrate.moves import kinds_init
+    from portkey_migrate.moves import kinds
     from portkey_migrate.moves.methods import METHODS
 
     method_definition, app = METHODS[method], App("n", method, (), 0.0, 0.0)
-    inventory = kinds_init.by_name(method_definition.kind).typical(app.name, method_definition.guarantee.data)
+    inventory = kinds.by_name(method_definition.kind).typical(app.name, method_definition.guarantee.data)
     items = [
         item
         for recipe in (method_definition.forward(app, inventory), method_definition.back(app, inventory))
@@ -93,24 +93,24 @@ def recipe_checks(method: str) -> set[str]:
 
 def checks_before_outage(method: str) -> set[str]:
     """Checks before the outage: all entry checks, and the recipe's checks before its `Confirm`. For a method without an outage, all checks."""
-    from portkey_migrate.moves import kinds_init
+    from portkey_migrate.moves import kinds
     from portkey_migrate.moves.methods import METHODS
 
     method_definition = METHODS[method]
     entry_checks = entry_checks_of(method)
     if not method_definition.outage_states:
         return entry_checks | recipe_checks(method)
-    items = [item for state in kinds_init.typical_recipe(method_definition, App("n", method, (), 0.0, 0.0)).values() for item in state]
+    items = [item for state in kinds.typical_recipe(method_definition, App("n", method, (), 0.0, 0.0)).values() for item in state]
     confirm_index = next(n for n, item in enumerate(items) if isinstance(item, Confirm))
     return entry_checks | {item.check for item in items[:confirm_index] if isinstance(item, Check)}
 
 
 def rollback_states(method: str) -> list[str]:
-    from portkey_migrate.moves import kinds_init
+    from portkey_migrate.moves import kinds
     from portkey_migrate.moves.methods import METHODS
 
     method_definition = METHODS[method]
-    return list(kinds_init.typical_recipe(method_definition, App("n", method, (), 0.0, 0.0)))
+    return list(kinds.typical_recipe(method_definition, App("n", method, (), 0.0, 0.0)))
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,7 @@ from dataclasses import asdict
 from portkey_migrate.commands.cli.main import main
 from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.journal import read, seal
-from portkey_migrate.moves import kinds_init, registry, stored_items
+from portkey_migrate.moves import kinds, registry, stored_items
 from portkey_migrate.systems.talos.configuration import Setup
 from tests.releases import replay
 
@@ -45,7 +45,7 @@ def check_reading(point, tmp_path, monkeypatch, capsys):
             assert record.result.verdict
         if entry.move is None:
             continue
-        inventory = kinds_init.by_name(entry.subject.partition("/")[0]).restore(entry.move.transition.found)
+        inventory = kinds.by_name(entry.subject.partition("/")[0]).restore(entry.move.transition.found)
         assert is_part_of(entry.move.transition.found, asdict(inventory) if inventory else {})
         for row in entry.move.rows:
             item = stored_items.from_data(row.item)

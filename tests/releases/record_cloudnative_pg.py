@@ -15,7 +15,7 @@ from portkey_migrate.core.model.results import ok
 from portkey_migrate.data.cloudnative_pg.replication import OfCluster
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves import kinds_init, methods, stored_items
+from portkey_migrate.moves import kinds, methods, stored_items
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.rollback.stored_recipes import RollbackRecipe, row_names
 from tests.apps.assignment.manifests import manifest, website
@@ -56,7 +56,7 @@ def write_journal(home, state):
     recorded = {"direction": "forward", "method": method.name, "plan_hash": plan.hash, "found": asdict(inventory)}
     recorded |= {"guarantee": asdict(method.guarantee), "recipe": RollbackRecipe.of(method, app, inventory).data()}
     with closing(Journal.open(state, world="lab:1", clock=TickingClock(), ids=FixedIds())) as journal:
-        journal.seed(plan, kinds_init.lifecycle)
+        journal.seed(plan, kinds.lifecycle)
         for reached, part in method.forward(app, inventory).items():
             rows = [NewRow(name, stored_items.to_data(item)) for name, item in zip(row_names(part), part, strict=True)]
             transition = journal.begin(SUBJECT, leaves=journal.subject(SUBJECT).state, reaches=reached, rows=rows, **recorded)

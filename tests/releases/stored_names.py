@@ -7,7 +7,7 @@ from dataclasses import MISSING, fields, is_dataclass, make_dataclass
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.model import AppInventory, NodeInventory
 from portkey_migrate.core.model.inventory import CopiedObjects  # every release since d6c8758a has it there
-from portkey_migrate.moves import kinds_init, methods, registry
+from portkey_migrate.moves import kinds, methods, registry
 from portkey_migrate.systems.talos.configuration import Setup
 
 
@@ -17,8 +17,8 @@ def stored_names():
         **{what: sorted(field.name for field in fields(record)) for what, record in records().items()},
         **{f"check {id_}": [] for id_ in registry.CHECKS},
         **{f"product {name}": [] for products in platforms.PRODUCTS.values() for name in products},
-        **{f"method {name}": list(kinds_init.lifecycle(method.kind, name).states) for name, method in methods.METHODS.items()},
-        "kind phase": list(kinds_init.lifecycle("phase", "").states),
+        **{f"method {name}": list(kinds.lifecycle(method.kind, name).states) for name, method in methods.METHODS.items()},
+        "kind phase": list(kinds.lifecycle("phase", "").states),
     }
 
 
@@ -29,7 +29,7 @@ def earlier_names():
 
     storage = {f"product {name}": [] for name in ("ceph-rbd", "local-path", "longhorn", "nfs")}
     at_once = {f"method {name}-at-once": methods.method_for(name, ALL_AT_ONCE) for name in methods.METHODS}
-    strategy = {what: list(kinds_init.lifecycle(method.kind, method.name, ALL_AT_ONCE).states) for what, method in at_once.items()}
+    strategy = {what: list(kinds.lifecycle(method.kind, method.name, ALL_AT_ONCE).states) for what, method in at_once.items()}
     return storage | strategy | {f"check {id_}": [] for id_ in (*aliases.CHECKS, *aliases.CONDITIONS_OF_THE_ENGINE)}
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.errors import UnknownName
-from portkey_migrate.moves import kinds_init, stored_items
+from portkey_migrate.moves import kinds, stored_items
 from tests.releases.record_names import COMMAND, record_additions, record_files, unrecorded
 from tests.releases.stored_names import breaks, earlier_names, records, stored_names
 
@@ -47,7 +47,7 @@ def test_only_additions_with_a_default_pass(todays, expected):
 @pytest.mark.parametrize("kind", ["app", "node", "task"])
 def test_inventory_with_other_fields_is_an_error_of_the_journal(kind):
     with pytest.raises(UnknownName, match=f"describes one {kind} with other fields"):
-        kinds_init.by_name(kind).restore({"of_another_version": 1})
+        kinds.by_name(kind).restore({"of_another_version": 1})
 
 
 def test_step_with_other_arguments_is_an_error_of_the_journal():

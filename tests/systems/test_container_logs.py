@@ -12,7 +12,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.pod_problems import log_excerpts
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Ref
-from portkey_migrate.systems.kube.kube_masking import masked_text
+from portkey_migrate.systems.kube.secret import masked_text
 from tests.systems.conftest import Api, error_reply, reply
 
 LOG, SECRETS = "/api/v1/namespaces/a/pods/web-1/log", "/api/v1/namespaces/a/secrets"

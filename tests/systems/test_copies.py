@@ -22,7 +22,7 @@ from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult
 from portkey_migrate.data.copy.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
 from portkey_migrate.data.copy.copy_pods import REQUEST
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
-from portkey_migrate.journal.journal_leftovers import leftovers
+from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves import registry
 from portkey_migrate.systems.kube import questions
 from portkey_migrate.systems.kube.http_client import ApiReply
@@ -339,7 +339,7 @@ def test_downtime_is_estimated_from_the_pass_and_the_start(home: Home, monkeypat
     """A Pod that became ready hours after its start has only had a failed probe."""
     conditions = [{"type": "Ready", "status": "True", "lastTransitionTime": f"2026-01-10T{ready_at}Z"}]
     pod = {"status": {"conditions": conditions, "containerStatuses": [{"state": {"running": {"startedAt": "2026-01-10T10:00:00Z"}}}]}}
-    monkeypatch.setattr("portkey_migrate.data.checks_copies.pods_of", lambda *_: [pod])
+    monkeypatch.setattr("portkey_migrate.data.downtime.pods_of", lambda *_: [pod])
     change = home.start(TIMED)
     home.answer(**{**DONE, "seconds": seconds})
     context = replace(home.context(), results={TIMED.name: home.verify(TIMED, change)}, rollback_seconds=180.0)

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from portkey_migrate.commands.report.team import messages
-from portkey_migrate.core.cluster.cluster_relay_names import RELAY_LABEL
 from portkey_migrate.core.cluster.drained_pods import budgets_of, has_to_move, interrupted_apps, is_blocked
+from portkey_migrate.core.cluster.names import RELAY_LABEL
 from portkey_migrate.core.errors import Conflict
 from portkey_migrate.core.model import App, Change, Observation, Ref
 

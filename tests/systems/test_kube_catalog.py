@@ -7,8 +7,8 @@ import pytest
 from portkey_migrate.apps.assignment.objects import read_objects
 from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model import Ref
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, kind_name
-from portkey_migrate.core.model.model_object_key import ObjectKey
 
 from .conftest import discovery_entry, discovery_reply, error_reply, reply
 

@@ -11,7 +11,7 @@ import pytest
 
 from portkey_migrate.core.errors import NoKubeconfig, Usage
 from portkey_migrate.systems.kube.http_client import HttpClient
-from portkey_migrate.systems.local import local_kubeconfig_files
+from portkey_migrate.systems.local import credential_files
 from portkey_migrate.systems.local.real import RealTransport
 
 from .conftest import FakeClock
@@ -69,7 +69,7 @@ def test_requests_go_through_a_socks_proxy(server, tmp_path):
 def test_empty_file_among_several_is_skipped(server, tmp_path, text):
     (tmp_path / "empty").write_text(text)
     both = f"{tmp_path}/empty{os.pathsep}{tmp_path}/missing{os.pathsep}{server.kubeconfig(tmp_path, {'token': 'example'})}"
-    assert local_kubeconfig_files.context_names(both) == ["k3s"]
+    assert credential_files.context_names(both) == ["k3s"]
     assert request(both).ok
 
 
@@ -79,7 +79,7 @@ def test_empty_file_among_several_is_skipped(server, tmp_path, text):
 def test_fault_is_named_without_the_content(tmp_path, text, why):
     (tmp_path / "config").write_text(text)
     with pytest.raises(NoKubeconfig) as refusal:
-        local_kubeconfig_files.content(tmp_path / "config")
+        credential_files.kubeconfig_content(tmp_path / "config")
     assert why in refusal.value.why
     assert "canary" not in f"{refusal.value} {refusal.value.why}"
 
@@ -90,14 +90,14 @@ def test_file_of_root_cannot_be_read(tmp_path, monkeypatch):
 
     monkeypatch.setattr("pathlib.Path.read_bytes", refuse)
     with pytest.raises(NoKubeconfig, match="cannot be read") as refusal:
-        local_kubeconfig_files.content(tmp_path / "k3s.yaml")
+        credential_files.kubeconfig_content(tmp_path / "k3s.yaml")
     assert refusal.value.hint == f"sudo install -D -m 600 -o {os.geteuid()} {tmp_path}/k3s.yaml ~/.kube/k3s.yaml"
 
 
 def test_only_a_file_with_a_secret_has_to_be_private(server, tmp_path):
     path = server.kubeconfig(tmp_path, {"exec": {"command": "kubelogin", "args": ["get-token"]}})
     path.chmod(0o644)
-    assert local_kubeconfig_files.context_names(str(path)) == ["k3s"]
+    assert credential_files.context_names(str(path)) == ["k3s"]
     server.kubeconfig(tmp_path, {"exec": {"command": "kubelogin", "args": ["--oidc-client-secret=example"]}}).chmod(0o644)
     with pytest.raises(Usage, match="contains credentials"):
-        local_kubeconfig_files.context_names(str(path))
+        credential_files.context_names(str(path))

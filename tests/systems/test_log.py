@@ -10,12 +10,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.commands.session.session_log import log_progress
+from portkey_migrate.commands.session.session import log_progress
 from portkey_migrate.core.ports import CommandResult, HttpReply
 from portkey_migrate.journal import state_files
 from portkey_migrate.moves.engine.execution import Execution
 from portkey_migrate.systems.local import log
-from portkey_migrate.systems.local.local_logged_ports import LoggedRun, LoggedTransport
+from portkey_migrate.systems.local.log import LoggedRun, LoggedTransport
 from portkey_migrate.systems.local.real import RealTasks
 from tests.moves.engine.toy_system import ToyClock
 

@@ -11,9 +11,8 @@ from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
 from portkey_migrate.apps.assignment.deployers import DEPLOYER_KINDS, Deployers
-from portkey_migrate.apps.assignment.discovery_object_index import CLAIM, Object, ObjectIndex, Pods
 from portkey_migrate.apps.assignment.grouping import Grouping
-from portkey_migrate.apps.assignment.objects import ClusterObjects
+from portkey_migrate.apps.assignment.objects import CLAIM, ClusterObjects, Object, ObjectIndex, Pods
 from portkey_migrate.apps.assignment.ownership import LEFT_BEHIND, NOBODY, PLATFORM, Ownership
 from portkey_migrate.apps.assignment.platform_parts import platform_workloads
 from portkey_migrate.apps.assignment.references import References
@@ -23,7 +22,7 @@ from portkey_migrate.apps.objects.object_rules import is_untouched_account
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import Plan, value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 
 __all__ = ["AssignedApp", "Assignment", "Category", "Place", "Pods", "Problem", "assign", "propose"]
 

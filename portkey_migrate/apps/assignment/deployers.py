@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Hashable, Iterator
 
-from portkey_migrate.apps.assignment.discovery_object_index import Object, ObjectIndex, annotations_of, labels_of
+from portkey_migrate.apps.assignment.objects import Object, ObjectIndex, annotations_of, labels_of
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 
 K3S_CHART = "HelmChart.helm.cattle.io"
 DEPLOYER_KINDS = ("Kustomization", "Application", "HelmRelease", K3S_CHART)

@@ -8,22 +8,14 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, S
 from typing import TypeVar
 
 from portkey_migrate.apps.assignment.deployers import Deployers
-from portkey_migrate.apps.assignment.discovery_object_index import (
-    CLAIM,
-    CONTROLLERS,
-    ObjectIndex,
-    has_prefix,
-    is_common_namespace,
-    labels_of,
-    prefixes,
-)
+from portkey_migrate.apps.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
 from portkey_migrate.apps.assignment.platform_parts import image_name
 from portkey_migrate.apps.assignment.references import References
 from portkey_migrate.apps.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
 from portkey_migrate.apps.nodes.machine_data import data_folders
 from portkey_migrate.apps.storage.ways import Ways
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import REMOUNT
 from portkey_migrate.core.plan.secrets import is_secret_key
 

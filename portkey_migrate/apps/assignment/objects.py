@@ -1,18 +1,23 @@
-"""All objects of a cluster as plain data."""
+"""All objects of a cluster, and an index of them."""
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
+from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.cluster.shared_context import OBJECTS_OF
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.cluster.workloads import WORKLOADS, owner_of
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.kube.listings import INCOMPLETE
 
 if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
     from portkey_migrate.core.ports import System
 
+# ---- All objects of a cluster as plain data.
 
 Manifest = Mapping[str, Any]
 
@@ -68,3 +73,191 @@ def read_objects(cluster: System) -> ClusterObjects:
     """All objects of a cluster as they are now, with one paged LIST for each kind."""
     answer = cluster.ask("all-objects")
     return ClusterObjects(answer["objects"], answer["kinds"], answer["unread"])
+
+
+# ---- Finds the objects of a cluster by name, owner and labels, and says which of them are workloads.
+#
+# A workload is the object at the top of a chain of owners that ends in Pods: a Deployment, or the custom resource from which an operator makes them.
+
+Object = Mapping[str, Any]
+
+CLAIM = "PersistentVolumeClaim"
+#: The workloads of Kubernetes itself.
+CONTROLLERS = ("Deployment", "StatefulSet", "DaemonSet", "CronJob", "ReplicaSet", "ReplicationController")
+#: Custom resources that are workloads also while they have no Pod.
+_OPERATED = frozenset(
+    {
+        *WORKLOADS,
+        "Cluster.postgresql.cnpg.io",
+        "CronWorkflow.argoproj.io",
+        "ScaledJob.keda.sh",
+        "VirtualMachine.kubevirt.io",
+    }
+)
+#: Kinds that start Pods for a while, for a backup or a certificate. They would be workloads only during that time.
+_OCCASIONAL = frozenset({"Job", "ReplicationSource", "ReplicationDestination", "Certificate", "Ingress", "Service", CLAIM})
+#: Owners that deploy or host an object without running it.
+_NO_OWNERS = frozenset({"Node", "Namespace", "Application", "ApplicationSet", "Kustomization", "HelmRelease", "Addon", "CustomResourceDefinition"})
+
+
+class Pods(NamedTuple):
+    """What the Pods of a workload look like."""
+
+    labels: Mapping[str, str]
+    spec: Mapping[str, Any]
+    annotations: Mapping[str, str]
+
+
+def short_kind(key: ObjectKey) -> str:
+    """The kind of an object without its group."""
+    return key.kind.partition(".")[0]
+
+
+def labels_of(manifest: Object) -> Mapping[str, str]:
+    return manifest["metadata"].get("labels") or {}
+
+
+def annotations_of(manifest: Object) -> Mapping[str, str]:
+    return manifest["metadata"].get("annotations") or {}
+
+
+def is_common_namespace(namespace: str) -> bool:
+    """Whether a namespace exists in every cluster, so that being in it says nothing about an object."""
+    return namespace == "default" or namespace.startswith("kube-")
+
+
+def has_prefix(name: str, prefix: str) -> bool:
+    """Whether a name begins with the whole words of another: `shop-db` with `shop`, but not `shopping`."""
+    return name == prefix or name.startswith(f"{prefix}-")
+
+
+def prefixes(name: str) -> Iterator[str]:
+    """A name, and then each shorter beginning of whole words."""
+    while name:
+        yield name
+        name = name.rpartition("-")[0]
+
+
+def pod_template(key: ObjectKey, manifest: Object) -> Pods | None:
+    """The Pods that an object describes itself; None if it has no template."""
+    spec = manifest.get("spec")
+    if not isinstance(spec, Mapping):
+        return None
+    template = manifest if key.kind == "Pod" else value_at(spec, "jobTemplate.spec.template") if key.kind == "CronJob" else spec.get("template")
+    if not isinstance(template, Mapping) or not isinstance(pods := template.get("spec"), Mapping) or not pods.get("containers"):
+        return None
+    metadata = template.get("metadata") or {}
+    return Pods(metadata.get("labels") or {}, pods, metadata.get("annotations") or {})
+
+
+def matches_selector(selector: Object, labels: Mapping[str, str]) -> bool:
+    """Whether labels fulfil a LabelSelector of Kubernetes."""
+    for term in selector.get("matchExpressions") or []:
+        has_label, has_value = term.get("key") in labels, labels.get(term.get("key")) in (term.get("values") or [])
+        if not {"In": has_value, "NotIn": not has_value, "Exists": has_label, "DoesNotExist": not has_label}.get(term.get("operator")):
+            return False
+    return bool((selector.get("matchLabels") or {}).items() <= labels.items())
+
+
+class LabelIndex:
+    """Finds what a selector selects without comparing it with everything in its namespace."""
+
+    def __init__(self, labelled: Iterable[tuple[ObjectKey, Mapping[str, str]]]) -> None:
+        self._entries: dict[tuple[str, ...], list[tuple[ObjectKey, Mapping[str, str]]]] = defaultdict(list)
+        for key, labels in labelled:
+            for place in ((key.namespace,), *((key.namespace, *label) for label in labels.items())):
+                self._entries[place].append((key, labels))
+
+    def select(self, namespace: str, selector: Object) -> set[ObjectKey]:
+        wanted = [(label, [value]) for label, value in (selector.get("matchLabels") or {}).items()]
+        wanted += [(term.get("key"), term.get("values") or []) for term in selector.get("matchExpressions") or [] if term.get("operator") == "In"]
+        choices = [[self._entries.get((namespace, label, str(value)), []) for value in values] for label, values in wanted]
+        fewest = min(choices, key=lambda lists: sum(map(len, lists)), default=[self._entries.get((namespace,), [])])
+        return {key for entries in fewest for key, labels in entries if matches_selector(selector, labels)}
+
+
+class ObjectIndex:
+    """The objects of a cluster. `objects` has all of them; the other attributes leave out those that `migrate` has created."""
+
+    def __init__(self, cluster: ClusterObjects) -> None:
+        self.objects: Mapping[ObjectKey, Object] = dict(sorted(cluster.items(), key=lambda pair: pair[0]))
+        self._named: dict[tuple[str, str, str], list[ObjectKey]] = defaultdict(list)
+        for key in self.objects:
+            self._named[short_kind(key).lower(), key.namespace, key.name].append(key)
+        self.owners = {key: owner for key, manifest in self.objects.items() if (owner := self._owner(key, manifest))}
+        self._tops = {key: self._top(key) for key in self.owners}
+        self.made_by_migrate = {key for key in self.objects if any(MADE_BY in annotations_of(self.objects[link]) for link in (key, self.top(key)))}
+        claims = [self.objects[key] for key in self.made_by_migrate if key.kind == "PersistentVolumeClaim"]
+        self.made_by_migrate |= self.objects.keys() & {
+            ObjectKey("PersistentVolume", "", value_at(claim, "spec.volumeName") or "") for claim in claims
+        }
+        self.keys = [key for key in self.objects if key not in self.made_by_migrate]
+        self._by_kind: dict[str, list[ObjectKey]] = defaultdict(list)
+        self.children: dict[ObjectKey, list[ObjectKey]] = {}  # the object at the top → everything below it
+        for key in self.keys:
+            self._by_kind[key.kind].append(key)
+            if key in self.owners:
+                self.children.setdefault(self.top(key), []).append(key)
+        #: Each workload with its Pods.
+        self.workloads = {key: self._pods(key) for key in self.keys if self._is_workload(key)}
+        self.workloads_in: dict[str, list[ObjectKey]] = {}
+        for key in self.workloads:
+            self.workloads_in.setdefault(key.namespace, []).append(key)
+        self.pod_labels = LabelIndex((key, pods.labels) for key, templates in self.workloads.items() for pods in templates)
+
+    def of_kind(self, *kinds: str) -> Sequence[ObjectKey]:
+        return [key for kind in kinds for key in self._by_kind.get(kind, ())]
+
+    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Object]:
+        """The objects of a kind, as a context lists them. It knows only K3s."""
+        return [self.objects[key] for key in (self.of_kind(kind) if system == "source" else ()) if namespace in ("", key.namespace)]
+
+    def find(self, kind: str, namespace: str, name: str) -> ObjectKey | None:
+        """The object that a reference names. `kind` is in any case, with or without its group. An object without a namespace is found too."""
+        short, _, group = kind.lower().partition(".")
+        found = self._named.get((short, namespace, name)) or self._named.get((short, "", name)) or []
+        exact = [key for key in found if key.kind.lower() == kind.lower()]
+        return next(iter(exact or [key for key in found if not group or "." not in key.kind]), None)
+
+    def top(self, key: ObjectKey) -> ObjectKey:
+        """The last of an object's owners, or the object itself."""
+        return self._tops.get(key, key)
+
+    def _owner(self, key: ObjectKey, manifest: Object) -> ObjectKey | None:
+        references = [reference for reference in manifest["metadata"].get("ownerReferences") or [] if reference["kind"] not in _NO_OWNERS]
+        for reference in sorted(references, key=lambda reference: not reference.get("controller")):
+            group = str(reference.get("apiVersion", "")).rpartition("/")[0]
+            if (owner := self.find(f"{reference['kind']}.{group}".rstrip("."), key.namespace, reference["name"])) and owner != key:
+                return owner
+        if references and key.kind == "Pod":  # its ReplicaSet or Job is gone, or may not be listed
+            kind, name = owner_of(manifest)
+            return self.find(kind, key.namespace, name)
+        return None
+
+    def _top(self, key: ObjectKey) -> ObjectKey:
+        chain = [key]
+        while (owner := self.owners.get(chain[-1])) is not None:
+            if owner in chain:  # the API server accepts objects that own each other
+                return min(chain[chain.index(owner) :])
+            chain.append(owner)
+        return chain[-1]
+
+    def _is_workload(self, key: ObjectKey) -> bool:
+        manifest = self.objects[key]
+        if self.top(key) != key:
+            # A workload of Kubernetes stays one if its owner is no workload, such as the ConfigMap from which a tool has made it.
+            return key.kind in CONTROLLERS[:3] and self.owners[key] == self.top(key) and self.top(key).kind in ("ConfigMap", "Secret")
+        if key.kind == "Pod":
+            return value_at(manifest, "status.phase") not in ("Succeeded", "Failed") and not manifest["metadata"].get("ownerReferences")
+        if key.kind in CONTROLLERS or key.kind in _OPERATED:
+            return True
+        if key.kind in _OCCASIONAL or "." not in key.kind:
+            return False
+        below = self.children.get(key, ())
+        return any(child.kind in CONTROLLERS or (child.kind == "Pod" and self.owners[child].kind != "Job") for child in below)
+
+    def _pods(self, key: ObjectKey) -> Sequence[Pods]:
+        """The template of a workload; for a custom resource also those of what its operator has created."""
+        below = () if key.kind in CONTROLLERS else self.children.get(key, ())
+        sources = [key, *(child for child in below if self.owners[child].kind not in (*CONTROLLERS, "Job") and child.kind != "Job")]
+        return [pods for source in sources if (pods := pod_template(source, self.objects[source]))]

@@ -9,13 +9,13 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 
 from portkey_migrate.apps.assignment.deployers import DEPLOYER_KINDS, INSTANCE, Deployers
-from portkey_migrate.apps.assignment.discovery_object_index import CLAIM, ObjectIndex, is_common_namespace, labels_of, prefixes, short_kind
+from portkey_migrate.apps.assignment.objects import CLAIM, ObjectIndex, is_common_namespace, labels_of, prefixes, short_kind
 from portkey_migrate.apps.assignment.platform_parts import is_platform_object
 from portkey_migrate.apps.assignment.references import POD_SELECTORS, References
 from portkey_migrate.apps.network.routes import ROUTE_KINDS, other_backends, rules_of
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 
 #: Users that are no apps. The name of an app cannot contain a colon.
 PLATFORM, LEFT_BEHIND, NOBODY = ":platform", ":left-behind", ":unassigned"

@@ -10,21 +10,12 @@ from functools import cache
 from typing import Any
 
 from portkey_migrate.apps.assignment.deployers import Deployers
-from portkey_migrate.apps.assignment.discovery_object_index import (
-    CLAIM,
-    CONTROLLERS,
-    ObjectIndex,
-    Pods,
-    annotations_of,
-    labels_of,
-    prefixes,
-    short_kind,
-)
+from portkey_migrate.apps.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, Pods, annotations_of, labels_of, prefixes, short_kind
 from portkey_migrate.apps.assignment.references import References
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 
 #: Each product with the ends of its images' names. A pattern matches whole parts of the path, so `reflector` is not `mdns-reflector`.
 PRODUCTS: Mapping[str, str] = {

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from typing import NoReturn
 
 from portkey_migrate.apps.assignment.assignment import Assignment, assign
-from portkey_migrate.apps.assignment.discovery_object_index import CLAIM
-from portkey_migrate.apps.assignment.objects import read_cluster
+from portkey_migrate.apps.assignment.objects import CLAIM, read_cluster
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, AppInventory, Cluster, Plan
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import block
 from portkey_migrate.core.text import listed
 
 
@@ -72,3 +73,13 @@ def _objects_of(inventory: AppInventory) -> Iterator[ObjectKey]:
     yield from (ObjectKey(member.kind, member.namespace, member.name) for member in inventory.members)
     yield from (ObjectKey(route.kind, route.namespace, route.name) for route in inventory.routes)
     yield from (ObjectKey(CLAIM, volume.namespace, volume.claim) for volume in inventory.volumes)
+
+
+# ---- The error with which discovery refuses an app that cannot be moved completely.
+
+REFUSING_CHECK = "app-is-as-planned"  # the check id of the errors here; apps/workloads/on_source.py registers it
+
+
+def refuse(app: App, what: str, fix: str | Sequence[str] = "", check: str = REFUSING_CHECK) -> NoReturn:
+    result = block(what, fix, cluster="source")
+    raise Blocked(f"{app.name}: {what}", why=result.fix, check=check, result=result)

@@ -11,12 +11,12 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.apps.assignment.discovery_object_index import CLAIM, LabelIndex, Object, ObjectIndex, annotations_of, labels_of, short_kind
+from portkey_migrate.apps.assignment.objects import CLAIM, LabelIndex, Object, ObjectIndex, annotations_of, labels_of, short_kind
 from portkey_migrate.apps.network.routes import GATEWAY_API, OF_TRAEFIK, ROUTE_KINDS, TRAEFIK_GROUPS, other_backends, parts_of, rules_of
 from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import kind_name
-from portkey_migrate.core.model.model_object_key import ObjectKey
 
 #: Kinds that select Pods of their namespace, with the path of their LabelSelector.
 POD_SELECTORS = {

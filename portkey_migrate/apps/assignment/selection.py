@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from portkey_migrate.apps.assignment.deployers import kustomization_contents
-from portkey_migrate.apps.assignment.discovery_object_index import CONTROLLERS, LabelIndex, ObjectIndex, is_common_namespace, labels_of, short_kind
+from portkey_migrate.apps.assignment.objects import CONTROLLERS, LabelIndex, ObjectIndex, is_common_namespace, labels_of, short_kind
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX
 from portkey_migrate.core.model import App, Selector, value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 
 #: The kinds that an app has without `select` and `members`. Plans rely on exactly these.
 _BY_DEFAULT = ("Deployment", "StatefulSet", "CronJob")

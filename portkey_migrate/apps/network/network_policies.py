@@ -7,8 +7,8 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.core.cluster.cluster_relay_names import COPIED_RULES_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.drained_pods import selects_labels
+from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.model import AppInventory, flatten, value_at
 
 Manifest = Mapping[str, Any]

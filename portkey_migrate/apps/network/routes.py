@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import HTTP, TCP, UDP
-from portkey_migrate.core.model.model_object_key import ObjectKey
 
 Manifest = Mapping[str, Any]
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Any, NamedTuple, Protocol
 
-from portkey_migrate.apps.apps_neighbours import TEMPLATES
+from portkey_migrate.apps.fence_policy import TEMPLATES
 from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.drained_pods import matches_expression

@@ -12,7 +12,7 @@ from portkey_migrate.apps.images import digest
 from portkey_migrate.apps.objects.object_rules import cleaned, comparable, rule_of
 from portkey_migrate.core.cluster.workloads import BUILT_IN, containers_of, pod_spec
 from portkey_migrate.core.model import AppInventory, Member, value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 
 _RELEASE = r"metadata.annotations.meta\.helm\.sh/release-name"
 _OF_FLUX = r"metadata.labels.helm\.toolkit\.fluxcd\.io/name"

@@ -9,13 +9,17 @@ from portkey_migrate.apps.assignment.reading import read_assignment, require_all
 from portkey_migrate.apps.objects.arrival import version_of
 from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.apps.objects.object_rules import cleaned, comparable, rule_of
+from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
 from portkey_migrate.core.cluster.workloads import REPLICAS, workload_kind
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.model import AppInventory, value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import listed
 
 
 def changes_since_prepared(context: Context) -> list[str]:
@@ -77,3 +81,20 @@ def _scaled(inventory: AppInventory, objects: Mapping[ObjectKey, Mapping[str, An
         replicas = value_at(objects.get(key), REPLICAS) if workload_kind(member.kind).has_replicas and key not in autoscaled else None
         if replicas and member.replicas and replicas != member.replicas:
             yield f"{key} was scaled from {member.replicas} to {replicas}"
+
+
+# ---- Checks that nobody has changed an app on K3s since it was prepared. Talos would start it without that change.
+
+
+@check(real_case="test_arrival.py::test_apps_arrive_as_they_ran", when="between", needs_target=False, sources="facts/kubernetes#copied-objects")
+def objects_are_as_prepared(context: Context) -> CheckResult:
+    """No object of the app was added, changed or deleted on K3s since it was prepared, unless Talos has the same change."""
+    inventory = inventory_of(context)
+    if not inventory.versions:
+        return skip("Talos has the app from elsewhere" if inventory.installed else "the preparation has not recorded the versions of the objects")
+    changes = context.changed_objects()
+    values = {"value": len(changes), "threshold": 0, "cluster": "both"}
+    if changes:
+        again = f"prepare it again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
+        return block(f"on K3s, since the app was prepared: {listed(changes)}", again, **values)
+    return ok(f"{len(inventory.versions)} objects are as they were prepared", **values)

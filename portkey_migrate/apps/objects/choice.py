@@ -6,11 +6,12 @@ from collections.abc import Iterable, Iterator
 
 from portkey_migrate.apps.objects.copying import CopyLabelledSecret, CopyObject
 from portkey_migrate.apps.objects.object_rules import in_order, is_unknown, is_untouched_account, rule_of
-from portkey_migrate.apps.platform.ingress_known import ingress_of
+from portkey_migrate.apps.platform.ingress import ingress_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import AppInventory, Ref, value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import is_kubernetes_group
 from portkey_migrate.core.text import listed
 
@@ -97,3 +98,11 @@ def _related(name: str, context: Context) -> list[str]:
     related = rule_of(kind_in(name)).related
     original = context.get(_on_source(name)).object if related else None
     return [other for other in related(original) if context.get(_on_source(other)).object is not None] if related and original else []
+
+
+# ---- Proposes the list `copy-kinds` of a plan.
+
+
+def proposed_kinds(keys: Iterable[ObjectKey]) -> tuple[str, ...]:
+    """The kinds among the own and shared objects of apps that a move copies only if the plan lists them."""
+    return tuple(sorted({key.kind for key in keys if is_unknown(key.kind)}))

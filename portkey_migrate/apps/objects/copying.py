@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
@@ -10,14 +10,18 @@ from portkey_migrate.apps.images import running_digests
 from portkey_migrate.apps.nodes.machine_data import folders_left_behind
 from portkey_migrate.apps.objects.namespace import CopySecret
 from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned, rule_of
-from portkey_migrate.apps.storage.volumes_volume_place import with_claims
-from portkey_migrate.core.cluster.cluster_relay_names import STAND_IN_FIELD
+from portkey_migrate.apps.platform.shared_deployers import resource_name
+from portkey_migrate.apps.storage.helper_pods import with_claims
+from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, ARGOCD, MADE_BY_FIELD
+from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, ARGOCD, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import WORKLOADS
-from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.errors import Blocked, NotServed, Unreachable
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, contains, escape_key, matches, split_path, value_at
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
+from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.text import listed
 
 _ANNOTATIONS = "metadata.annotations."
 
@@ -155,3 +159,115 @@ def _without_folders(content: Fields, path: str, folders: Sequence[str]) -> dict
 
 def _pinned(container: Mapping[str, Any], digest: str) -> dict[str, Any]:
     return {**container, "image": f"{container['image'].partition('@')[0]}@{digest}"} if digest else dict(container)
+
+
+# ---- Whether the target can take the objects of an app.
+
+
+@check(
+    real_case="test_shared_kustomization.py::test_apps_of_one_kustomization_move_and_roll_back_in_mixed_order",
+    needs_target=False,
+    sources="facts/kubernetes#discovery",
+)
+def kinds_are_served(context: Context) -> CheckResult:
+    """The target serves each custom resource that the move creates, in the version in which K3s has it."""
+    examples = {name.partition("/")[0]: name for name in reversed(list(_created_objects(context)))}
+    custom = sorted(kind for kind in examples if not is_kubernetes_group(group_and_kind(kind)[0]))
+    if not context.has_target:
+        if context.plan is None or context.plan.all_at_once is None or not custom:
+            return skip("the target does not exist yet", cluster="target")
+        fix = "let a task of the plan install their definitions on Talos, or add the objects to the app's `leave-behind`"
+        return warn(f"the app can start on Talos only if that serves {listed(custom)}", fix, cluster="target")
+    problems = {kind: problem for kind in custom if (problem := _problem(kind, context))}
+    values = {"value": len(problems), "threshold": 0, "cluster": "target"}
+    if problems:
+        names = ", ".join(examples[kind] for kind in problems)
+        return block("; ".join(problems.values()), f"install what defines it on Talos, or add to the app's `leave-behind`: {names}", **values)
+    return ok(f"the target serves {listed(custom)}" if custom else "the move creates no custom resource", **values)
+
+
+def _created_objects(context: Context) -> Iterator[str]:
+    """Those that the move copies, and those of the app that Argo CD syncs."""
+    inventory = inventory_of(context)
+    yield from inventory.objects
+    if inventory.installed or not context.has_target or not context.uses("target", ARGOCD):
+        return
+    for name in inventory.applications:
+        try:
+            application = context.get(context.application("target", name)).object
+        except NotServed:
+            return  # `target-gitops-is-paused` reports it
+        yield from (name for name in map(resource_name, value_at(application, "status.resources") or []) if name in inventory.owned)
+
+
+def _problem(kind: str, context: Context) -> str:
+    try:
+        served = context.ask("target", "api-versions", kind=kind)["versions"]
+    except NotServed as error:
+        return error.what
+    # Argo CD applies the version that Git names.
+    is_copied = any(name.startswith(f"{kind}/") for name in inventory_of(context).objects)
+    wanted = context.ask("source", "api-versions", kind=kind)["versions"][0] if is_copied else served[0]
+    return "" if wanted in served else f"the target serves {kind} only as {', '.join(served)}, and K3s has it as {wanted}"
+
+
+# ---- Gives the fields of a release's objects back to Helm, which refuses to change those of another manager (facts/kubernetes#field-managers).
+
+_MANAGERS = "metadata.managedFields"
+_GIVEN = f"metadata.annotations.{escape_key('portkey-migrate.io/given-to-helm')}"
+#: Helm sets this label on each object. If no field had a manager, the next apply would give all of them to `before-first-apply`.
+_OWN_LABEL: Mapping[str, Any] = {"f:metadata": {"f:labels": {"f:app.kubernetes.io/managed-by": {}}}}
+
+
+@dataclass(frozen=True)
+class GiveToHelm(Step):
+    """Lets Helm manage the fields of an object on Talos that it manages on K3s, and `migrate` none. It changes no value of the app."""
+
+    kind: ClassVar[str] = "give-to-helm"
+    verbs: ClassVar[tuple[str, ...]] = ("get",)  # without `patch` it warns
+    exclusive: ClassVar[bool] = True
+    repeats: ClassVar[bool] = True  # another app with this object can have written its own key meanwhile
+    object_kind: str
+    namespace: str
+    object: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:target/{self.object_kind}/{self.namespace}/{self.object}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", self.object_kind, self.namespace, self.object)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        """The server rewrites the list of managers, so an annotation shows that it was sent."""
+        if observed.object is None:
+            return None
+        is_allowed = context.ask("target", "can-i", verb="patch", kind=self.object_kind, namespace=self.namespace)["allowed"]
+        return {_GIVEN: context.key} if is_allowed else {}
+
+    def sent_only(self, context: Context) -> Fields:
+        copy = context.get(self.ref(context)).object or {}
+        others = [entry for entry in value_at(copy, _MANAGERS) or [] if entry.get("manager") not in ("helm", "portkey-migrate")]
+        # After an upgrade on Talos, Helm's own entry there is the newer one.
+        of_helm = _entries_of_helm(copy) or _entries_of_helm(self._original(context))
+        label = {"manager": "helm", "operation": "Apply", "apiVersion": copy.get("apiVersion"), "fieldsType": "FieldsV1", "fieldsV1": _OWN_LABEL}
+        return {_MANAGERS: [*(of_helm or [label]), *others]}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """A rollback deletes the object, or leaves it prepared."""
+        return ()
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.after == {}:
+            return warn(f"the first `helm upgrade` on Talos needs --force-conflicts: `migrate` may not patch {self.object_kind} {self.object}")
+        return ok("Helm manages its fields" if change.after else "it is not on Talos")
+
+    def _original(self, context: Context) -> Mapping[str, Any]:
+        try:
+            return context.get(Ref("source", self.object_kind, self.namespace, self.object)).object or {}
+        except (Unreachable, NotServed):  # the app runs on Talos, and does not depend on K3s any more
+            return {}
+
+
+def _entries_of_helm(manifest: Mapping[str, Any]) -> Sequence[Mapping[str, Any]]:
+    return [entry for entry in value_at(manifest, _MANAGERS) or [] if entry.get("manager") == "helm"]

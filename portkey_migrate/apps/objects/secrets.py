@@ -1,4 +1,4 @@
-"""The Secrets that the Pods of an app use."""
+"""The Secrets that the Pods of an app read and write."""
 
 from __future__ import annotations
 
@@ -7,9 +7,14 @@ from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.workloads.members import Workload
+from portkey_migrate.core.checks import WITH_DATA, check
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import CheckResult, block, ok
+
+# ---- The Secrets that the Pods of an app use.
 
 _ACCOUNT = r"metadata.annotations.kubernetes\.io/service-account\.name"
 
@@ -40,3 +45,29 @@ def _secret_references(pod: Mapping[str, Any]) -> Iterator[tuple[str, bool]]:
             if own := part.get("secret"):
                 yield own["name"], bool(own.get("optional"))
     yield from ((one["name"], True) for one in pod.get("imagePullSecrets") or [])
+
+
+# ---- Checks of Jobs that write Secrets. See facts/certificates-and-secrets#generated-passwords.
+
+
+@check(
+    data=WITH_DATA,
+    scenario="secret-generator-runs",
+    sources="facts/certificates-and-secrets#generated-passwords",
+)
+def secret_generator_is_quiet(context: Context) -> CheckResult:
+    """No Job of `secret-generators` in the plan is running. While its password store is down, it would write new passwords to the clusters."""
+    active = [
+        f"{job['metadata']['namespace']}/{job['metadata']['name']} on the {side}"
+        for side in ("source", "target")
+        for job in context.list(side, "Job")
+        if job["metadata"]["name"].startswith(context.names("source").secret_generators) and value_at(job, "status.active")
+    ]
+    values = {"value": len(active), "threshold": 0, "cluster": "both"}
+    if active:
+        return block(
+            f"the secret generator is running: {', '.join(active)}",
+            "wait until the Job has finished; on the target, exclude it until the app runs there",
+            **values,
+        )
+    return ok("no Job of the secret generator is running", **values)

@@ -3,20 +3,258 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+from dataclasses import dataclass, replace
+from typing import Any, ClassVar
 
 from portkey_migrate.apps.objects.choice import copy_objects, kind_in, objects_to_copy, refuse_unlisted_kinds
-from portkey_migrate.apps.objects.object_rules import rule_of
+from portkey_migrate.apps.objects.object_rules import is_unknown, rule_of
 from portkey_migrate.apps.platform.product import GitOps, chosen_name, listing
-from portkey_migrate.apps.platform.shared_deployers import others_among, resource_name
-from portkey_migrate.apps.platform.steps_gitops import TRACKED_BY, PauseSync, ResumeSync, StageBackup, StagedSync
-from portkey_migrate.apps.storage.steps_copied_backup import CopyBackupRepository, CopyBackupSchedule
+from portkey_migrate.apps.platform.shared_deployers import objects_of, others_among, resource_name, waiting_for
+from portkey_migrate.apps.storage.volsync import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.core.cluster.context import Context, PlannedCall
-from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED
-from portkey_migrate.core.errors import NotServed
+from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MARK_FIELD
+from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.items import Check, Item
-from portkey_migrate.core.model import AppInventory, Fields, Ref, value_at
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.inventory import SharedDeployer
+from portkey_migrate.core.model.plan import PlatformNames
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import listed
+
+# ---- Argo CD: pauses and resumes the automatic sync of an Application, and syncs selected resources without a commit.
+#
+# `syncPolicy.automated: null` pauses an Application if its ApplicationSet ignores that field (facts/argo-cd#changes-to-generated-applications). After
+# sync is resumed, Argo CD takes 92-165 s to act on it, or 0.4 s if the same patch requests a refresh.
+
+REFRESH: Fields = {f"metadata.annotations.{escape_key('argocd.argoproj.io/refresh')}": "normal"}
+#: Argo CD sets it on every object that it creates, unless it tracks by label only (argo-cd.readthedocs.io, "Resource Tracking").
+TRACKED_BY = f"metadata.annotations.{escape_key('argocd.argoproj.io/tracking-id')}"
+#: Not created with the other resources: a ReplicationSource starts a backup at once (facts/volsync#first-sync), a ReplicationDestination a restore.
+NOT_STAGED = frozenset({"ReplicationSource", "ReplicationDestination"})
+
+#: A rollback never deletes these, although Argo CD has created them for the app: objects of others in them would be deleted too.
+CONTAINERS = frozenset({"Namespace", "CustomResourceDefinition", "PersistentVolume", "Application", "ApplicationSet", "AppProject"})
+
+
+@dataclass(frozen=True)
+class PauseSync(Step):
+    """Pauses the automatic sync of the app on one side."""
+
+    kind: ClassVar[str] = "pause-sync"
+    shared: ClassVar[bool] = True
+    side: Side
+    application: str
+
+    @property
+    def name(self) -> str:
+        return f"pause-sync:{self.side}/{self.application}"
+
+    def ref(self, context: Context) -> Ref:
+        return context.application(self.side, self.application)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {AUTOMATED: None}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return (replace(change.inverse, sent_only=REFRESH),)
+
+    def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change:
+        refs = (change.ref for change in recorded_changes.values() if change.ref.system == self.side)
+        namespace = next((ref.namespace for ref in refs if ref.kind in ("Application", "Operation")), PlatformNames.argocd_namespace)
+        return Change(Ref(self.side, "Application", namespace, self.application), {AUTOMATED: {}}, {AUTOMATED: None})
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        # Whether sync stays paused is for the check `gitops-stays-paused`, which waits until the ApplicationSet has reconciled.
+        observed = context.get(change.ref)
+        return (
+            ok() if change.compare(observed) == "after" else not_yet("the sync policy is not updated yet", watch=context.application(self.side, ""))
+        )
+
+
+@dataclass(frozen=True)
+class ResumeSync(Step):
+    """Turns on automatic sync on the target, with the policy that the source had before it was paused. Of several apps, only the last one does."""
+
+    kind: ClassVar[str] = "resume-sync"
+    shared: ClassVar[bool] = True
+    timeout: ClassVar[float] = 180.0
+    application: str
+
+    @property
+    def name(self) -> str:
+        return f"resume-sync:target/{self.application}"
+
+    def ref(self, context: Context) -> Ref:
+        return context.application("target", self.application)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        namespace = context.names("source").argocd_namespace
+        shared = context.inventory.shared_deployer("Application", namespace, self.application) if context.inventory is not None else None
+        if shared is not None:
+            return {} if waiting_for(context, self.ref(context), self.name) else {AUTOMATED: shared.automated}
+        paused = context.changes.get(f"pause-sync:source/{self.application}")
+        if paused is not None and paused.before is not None:
+            return {AUTOMATED: paused.before[AUTOMATED]}
+        if not context.uses("source", ARGOCD):
+            return {AUTOMATED: {}}  # the source has no policy: sync is automatic, but deletes nothing
+        source = context.get(context.application("source", self.application))
+        return {AUTOMATED: value_at(source.object, AUTOMATED)}
+
+    def sent_only(self, context: Context) -> Fields:
+        return REFRESH
+
+    def reason_to_leave(self, context: Context) -> str:
+        waiting = waiting_for(context, self.ref(context), self.name)
+        return f"automatic sync stays off for {listed(waiting)}" if waiting else ""
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if not change.after:
+            return ok(self.reason_to_leave(context))
+        observed, watch = context.get(change.ref), context.application("target", "")
+        if change.compare(observed) != "after":
+            return not_yet("the sync policy is not updated yet", watch=watch)
+        if change.after[AUTOMATED] is None:
+            return ok("automatic sync is off")
+        status = value_at(observed.object, "status.sync.status")
+        refreshing = value_at(observed.object, next(iter(REFRESH)))
+        return (
+            ok("automatic sync is on and the app is in sync", sync=status)
+            if status == "Synced" and not refreshing
+            else not_yet(f"sync status {status}", watch=watch)
+        )
+
+
+@dataclass(frozen=True)
+class StagedSync(Step):
+    """Syncs the app's resources on the target once, except for those in `NOT_STAGED`. It is identified by a tag in the Application's `operation`.
+
+    The same patch clears `operationState`, because fields of the previous operation could look like a success
+    (facts/argo-cd#leftovers-of-the-last-operation).
+    """
+
+    kind: ClassVar[str] = "staged-sync"
+    exclusive: ClassVar[bool] = True  # a second operation would replace this one
+    timeout: ClassVar[float] = 180.0
+    application: str
+
+    @property
+    def name(self) -> str:
+        return f"staged-sync:target/{self.application}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", "Operation", context.names("target").argocd_namespace, self.application)
+
+    def possible_calls(self, context: Context) -> list[tuple[str, Ref]]:
+        return [
+            *super().possible_calls(context),
+            *(("delete", _ref(resource)) for resource in self._staged(context) if resource["kind"] not in CONTAINERS),
+        ]
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        if observed.object is None:
+            raise Blocked(f"Application {self.application} is not on the target", check="target-gitops-is-paused")
+        if not self._staged(context) and len(self._resources(context)) < len(self._listed(context)):
+            raise Blocked(f"Application {self.application} on the target has no object of the app", why="an empty selection would sync all of them")
+        return {"tag": context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        return {"resources": [_selector(resource) for resource in self._staged(context)], "prune": False}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """Cancels the operation, then deletes each object that did not exist before, in reverse order, except for `CONTAINERS`."""
+        withdrawn = Change(change.ref, before={"queued": context.key}, after={"queued": None}, sent_only={MARK_FIELD: context.key})
+        absent = [resource for resource in self._staged(context) if resource["kind"] not in CONTAINERS and context.get(_ref(resource)).object is None]
+        return (
+            withdrawn,
+            *(Change(_ref(resource), before={}, after=None, sent_only=self._tracked(resource, context)) for resource in reversed(absent)),
+        )
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.ref.kind != "Operation":
+            return super().verify(change, context)
+        observed = context.get(change.ref).object or {}
+        watch = context.application("target", "")
+        if change.after is not None and "queued" in change.after:
+            active = observed.get("queued") or observed.get("running")
+            return (
+                not_yet("the sync operation is not cancelled yet", watch=watch)
+                if active
+                else ok("no sync operation of this move is queued or running")
+            )
+        if observed.get("tag") != (change.after or {}).get("tag") or observed.get("running") or observed.get("queued"):
+            return not_yet(f"sync operation: {observed.get('phase') or 'queued'}", watch=watch, waits_for="Argo CD to sync")
+        if observed.get("phase") != "Succeeded":
+            return block(f"Argo CD's sync operation ended with {observed.get('phase')}: {observed.get('message', '')}"[:300])
+        # Argo CD can report success without having created the objects.
+        missing = [str(ref) for ref in map(_ref, self._staged(context)) if not _exists(ref, context)]
+        return (
+            block(f"Argo CD reports a successful sync, but these objects are missing: {', '.join(missing)}")
+            if missing
+            else ok(f"synced at {observed.get('revision', '')}", revision=observed.get("revision"))
+        )
+
+    def _tracked(self, resource: dict[str, Any], context: Context) -> Fields:
+        """The annotation of an object that Argo CD has created for this Application."""
+        namespace = resource.get("namespace", "")
+        return {TRACKED_BY: f"{self.application}:{resource.get('group', '')}/{resource['kind']}:{namespace}/{resource['name']}"}
+
+    def _staged(self, context: Context) -> list[dict[str, Any]]:
+        return [resource for resource in self._resources(context) if resource["kind"] not in NOT_STAGED]
+
+    def _resources(self, context: Context) -> list[dict[str, Any]]:
+        """Those that this app needs. An unknown custom resource that the plan does not list waits for the automatic sync."""
+        allowed = context.plan.copy_kinds if context.plan is not None else ()
+        resources = [resource for resource in self._listed(context) if not is_unknown(kind := _ref(resource).kind) or kind in allowed]
+        inventory = context.inventory
+        if inventory is None or inventory.shared_deployer("Application", context.names("source").argocd_namespace, self.application) is None:
+            return resources
+        own = objects_of(inventory) | {f"Namespace//{namespace}" for namespace in inventory.namespaces}
+        return [resource for resource in resources if resource_name(resource) in own]
+
+    def _listed(self, context: Context) -> list[dict[str, Any]]:
+        found = context.get(context.application("target", self.application)).object
+        return value_at(found, "status.resources") or []
+
+
+@dataclass(frozen=True)
+class StageBackup(StagedSync):
+    """Creates the target's ReplicationSource. It comes last because it starts a backup at once (facts/volsync#first-sync)."""
+
+    kind: ClassVar[str] = "sync-source"
+
+    @property
+    def name(self) -> str:
+        return f"sync-source:target/{self.application}"
+
+    @property
+    def effect(self) -> str:
+        return "backs-up:target"
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        """Nothing for an Application without a ReplicationSource: an empty selection would sync everything."""
+        return super().desired(observed, context) if self._staged(context) else {}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return ok(f"Application {self.application} has no ReplicationSource") if change.is_noop else super().verify(change, context)
+
+    def _staged(self, context: Context) -> list[dict[str, Any]]:
+        return [resource for resource in self._resources(context) if resource["kind"] == "ReplicationSource"]
+
+
+def _selector(resource: dict[str, Any]) -> dict[str, Any]:
+    return {key: resource[key] for key in ("group", "kind", "namespace", "name") if resource.get(key)}
+
+
+def _ref(resource: dict[str, Any]) -> Ref:
+    return Ref("target", *resource_name(resource).split("/", 2))
+
+
+def _exists(ref: Ref, context: Context) -> bool:
+    return any(item["metadata"]["name"] == ref.name for item in context.list(ref.system, ref.kind, ref.namespace))
+
+
+# ---- Argo CD.
 
 
 class ArgoCd(GitOps):

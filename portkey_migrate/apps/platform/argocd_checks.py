@@ -7,9 +7,8 @@ from typing import Any
 
 from portkey_migrate.apps.platform.shared_deployers import resource_name, waiting_for
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.cluster_relay_names import STAND_IN_FIELD
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MADE_BY_FIELD
+from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.model import AppInventory, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.steps import inventory_of

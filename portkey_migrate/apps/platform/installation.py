@@ -1,9 +1,4 @@
-"""Runs the operator's own commands, such as `helm upgrade --install`.
-
-A command cannot be sent under a version, and its exit status does not show whether it reached its goal. So `done` decides: it is evaluated before
-the first attempt, after the commands have ended, and after an interruption, when nobody knows how far they came. It does not overrule
-a command that has failed, and a Helm release that the commands install must be deployed as well.
-"""
+"""Installs components on Talos with the commands and charts of the plan."""
 
 from __future__ import annotations
 
@@ -13,13 +8,21 @@ from typing import Any, ClassVar
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.errors import Blocked, NotServed, OutcomeUnknown, Unreachable
-from portkey_migrate.core.model import Change, Fields, Observation, Ref
+from portkey_migrate.core.items import Recipe
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, unknown
 from portkey_migrate.core.model.tasks import MOVE, OwnCommand, Words, own_commands
 from portkey_migrate.core.ports import NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT
+from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems import helm
+
+# ---- Runs the operator's own commands, such as `helm upgrade --install`.
+#
+# A command cannot be sent under a version, and its exit status does not show whether it reached its goal. So `done` decides: it is evaluated before
+# the first attempt, after the commands have ended, and after an interruption, when nobody knows how far they came. It does not overrule a command
+# that has failed, and a Helm release that the commands install must be deployed as well.
 
 SYSTEM, UNDO = "commands", "Undo"
 _NOT_STARTED = (NOT_EXECUTABLE, NOT_FOUND)
@@ -164,3 +167,86 @@ class SnapshotFiles(RunCommands):
 
 def _named(words: Words, context: Context) -> Words:
     return tuple(word.replace(f"{{{MOVE}}}", context.key) for word in words)
+
+
+# ---- Downloads and renders a chart while K3s still runs: a repository that is gone, or a wrong value, would otherwise show in the downtime.
+
+CHART = "Chart"
+
+
+@dataclass(frozen=True)
+class DownloadChart(Step):
+    """Downloads the chart of one command of the plan unless it is there, and renders it. A rollback leaves it in place."""
+
+    kind: ClassVar[str] = "download-chart"
+    verbs: ClassVar[tuple[str, ...]] = ()
+    timeout: ClassVar[float] = 600.0
+    task: str
+    number: int  # of the command in the task's `run`, from 1
+    command: Words
+
+    @property
+    def name(self) -> str:
+        return f"chart:{self.task}" + (f"/{self.number}" if self.number > 1 else "")
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(SYSTEM, CHART, "", self.task)
+
+    def commands(self, change: Change | None = None) -> Sequence[OwnCommand]:
+        """The operator confirms the installation itself, because it names the program, the repository and the files that are read."""
+        return (OwnCommand(self.task, "run", tuple(self.command)),)
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """The values may have changed since an earlier attempt, so the chart never counts as rendered."""
+        context.get(ref)  # raises an error while a process of an earlier attempt is running
+        return Observation({"rendered": False})
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {"rendered": True}
+
+    def sent_only(self, context: Context) -> Fields:
+        return {"chart": self.command, "kubernetes": _kubernetes(context), "timeout": self.timeout}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        (installation,) = helm.installations([self.command])
+        return ok(f"{' '.join(filter(None, (installation.chart, installation.version)))} is downloaded and renders")
+
+
+def downloads(task: Task) -> list[DownloadChart]:
+    """One step for each command of the plan that installs a chart."""
+    return [
+        DownloadChart(name, number, command)
+        for name, commands in task.runs
+        for number, command in enumerate(commands, 1)
+        if helm.installation(command) is not None
+    ]
+
+
+def _kubernetes(context: Context) -> str:
+    """The version of Kubernetes in the plan; "": it names none, and Helm assumes its own."""
+    return context.plan.target.facts.get("kubernetes", "") if context.plan is not None else ""
+
+
+# ---- Task `download-charts`: downloads and renders each Helm chart that a task of the plan installs.
+
+
+def _download_charts(task: Task, inventory: None) -> Recipe:
+    return {"done": [*downloads(task)]}
+
+
+def _keep_charts(task: Task, inventory: None) -> Recipe:
+    return {"todo": []}
+
+
+DOWNLOAD_CHARTS_TASK = Method(
+    "download-charts",
+    _download_charts,
+    _keep_charts,
+    rollback_seconds=0.0,
+    outage_states=(),
+    words={"moves": "downloads and renders the Helm charts of the plan", "back": "the charts stay in state/charts/", "data": "none"},
+    kind="task",
+)

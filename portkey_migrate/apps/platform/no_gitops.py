@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from portkey_migrate.apps.objects.choice import changing_class, copy_objects, objects_to_copy, refuse_unlisted_kinds
-from portkey_migrate.apps.platform.ingress_known import ingress_of
+from portkey_migrate.apps.platform.ingress import ingress_of
 from portkey_migrate.apps.platform.product import GitOps
-from portkey_migrate.apps.storage.steps_copied_backup import CopyBackupRepository, CopyBackupSchedule
+from portkey_migrate.apps.storage.volsync import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Item

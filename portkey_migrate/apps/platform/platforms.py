@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from portkey_migrate.apps.platform.argocd import ArgoCd
 from portkey_migrate.apps.platform.flux import Flux
-from portkey_migrate.apps.platform.ingress_known import INGRESS_CONTROLLERS, ingress_of
+from portkey_migrate.apps.platform.ingress import INGRESS_CONTROLLERS, ingress_of
 from portkey_migrate.apps.platform.no_gitops import NoGitOps
 from portkey_migrate.apps.platform.product import DEFAULTS, GitOps, Ingress, Product, chosen_name, product_named
 from portkey_migrate.core.cluster.context import Context, PlannedCall

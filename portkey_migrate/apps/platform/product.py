@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, TypeVar
 
-from portkey_migrate.apps.network.apps_ingress_address import controller_address
+from portkey_migrate.apps.network.route_addresses import controller_address
 from portkey_migrate.core.cluster.context import Context, PlannedCall
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.errors import UnknownName

@@ -6,12 +6,14 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.objects.namespace import CopySecret
+from portkey_migrate.apps.objects.namespace import CopySecret, MakeNamespace
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Fields, Observation, Ref, escape_key
+from portkey_migrate.core.items import Recipe
+from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_key
 from portkey_migrate.core.model.tasks import CopiedObjects
+from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 
 #: Secrets that belong to one cluster.
@@ -129,3 +131,26 @@ _SELECTIONS: Mapping[str, Callable[[Context], _Found]] = {
     "seed-gitops-keys": _gitops_keys,
 }
 METHODS = tuple(_SELECTIONS)
+
+
+# ---- Tasks that copy Secrets of the platform from K3s to Talos and compare those that exist on both.
+
+
+def seed_items(task: Task, copies: CopiedObjects | None) -> Recipe:
+    if not isinstance(copies, CopiedObjects):  # to read the recipe without asking a cluster
+        copies = CopiedObjects(("Secret/a/b", "ConfigMap/a/b"))
+    namespaces = sorted({one.split("/")[1] for one in copies.objects})
+    return {"done": [*map(MakeNamespace, namespaces), *seed(copies)]}
+
+
+def undo_seeding(task: Task, copies: CopiedObjects | None) -> Recipe:
+    """The copies stay: the components that use them would generate new passwords and request new certificates."""
+    return {"todo": []}
+
+
+_WORDS = {
+    "moves": "copies Secrets to Talos",
+    "back": "the copies stay",
+    "stays": "the copies stay on Talos, because its components use them, until its last machine is rolled back",
+}
+SEED_TASKS = tuple(Method(name, seed_items, undo_seeding, 0.0, (), _WORDS, kind="task") for name in METHODS)

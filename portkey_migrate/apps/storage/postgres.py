@@ -1,4 +1,4 @@
-"""The fields by which the operator is told what to do (facts/databases#cloudnativepg)."""
+"""Reads the clusters of CloudNativePG: their fields, and how far a replica has come."""
 
 from __future__ import annotations
 
@@ -6,9 +6,17 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from portkey_migrate.core.cluster.cluster_operators import REPLICA_LABEL
-from portkey_migrate.core.model import Fields, escape_key, matches, value_at
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.pod_problems import explain
+from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, is_owned, is_primary_pod
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import Fields, Ref, escape_key, matches, value_at
 from portkey_migrate.core.model.changes import split_path
+from portkey_migrate.core.model.relays import OTHER_SIDE
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.core.text import shell_line
+
+# ---- The fields by which the operator is told what to do (facts/databases#cloudnativepg).
 
 SYSTEM = "cloudnative-pg"
 
@@ -104,3 +112,92 @@ def is_fenced(cluster: Object | None) -> bool:
 
 def has_failed(job: Object) -> bool:
     return any((condition["type"], condition["status"]) == ("Failed", "True") for condition in value_at(job, "status.conditions") or ())
+
+
+# ---- Compares a replica with the cluster that it follows.
+
+_SMALL_LAG = 16 * 2**20  # bytes, one file of the log
+
+
+def follows(context: Context, replica: Ref) -> CheckResult:
+    """Whether a replica receives the log of the other side, and is close behind."""
+    pods = [pod for pod in context.list(replica.system, "Pod", replica.namespace) if _is_part(pod, replica)]
+    failed = [job for job in context.list(replica.system, "Job", replica.namespace) if is_owned(job, "Cluster", replica.name) and has_failed(job)]
+    if failed:
+        name = failed[0]["metadata"]["name"]
+        return block(f"the first copy of {replica.name} has failed", shell_line(["kubectl", "logs", "-n", replica.namespace, f"job/{name}"]))
+    try:
+        received, sent = _ask(context, "position", replica), _ask(context, "position", _sender_of(replica))
+    except Unreachable as error:
+        why = explain(context, replica, pods)[0] or value_at(context.get(replica).object, "status.phase") or error.what
+        return _later(f"{replica.name}: {why}", "the first copy of the database")
+    if received["database"] != sent["database"] or not received["in_recovery"]:
+        return block(f"{replica} is no replica of the cluster on the other side")
+    lag = max(sent["position"] - received["position"], 0)
+    if not received["streams"] or lag > _SMALL_LAG:
+        return _later(f"{replica.name} is {lag / 1e6:.0f} MB behind{'' if received['streams'] else ', and not connected'}", "the replica")
+    return ok(f"{replica.name} on the {replica.system} follows, {lag} bytes behind", lag=lag)
+
+
+def is_complete(context: Context, replica: Ref) -> CheckResult:
+    """Whether a replica has replayed the record with which the other side has shut down. No transaction can follow that one."""
+    if not is_replica(context.get(replica).object):
+        return block(f"{replica} is no replica")
+    try:
+        sent, received = _ask(context, "last-checkpoint", _sender_of(replica)), _ask(context, "position", replica)
+    except Unreachable as error:
+        return _later(error.what, "PostgreSQL to answer")
+    if not sent["shut_down"]:
+        return _later(f"{replica.name} has not shut down yet", "PostgreSQL to shut down")
+    if received["database"] != sent["database"] or received["position"] <= sent["position"]:
+        command = shell_line(
+            ["kubectl", "annotate", "-n", replica.namespace, "clusters.postgresql.cnpg.io", replica.name, "cnpg.io/fencedInstances-"]
+        )
+        fix = (f"in a rollback, start it on Talos again, and repeat the rollback with --to prepared: {command}",) if context.rolling_back else ()
+        return _later(f"the replica of {replica.name} lacks the last transactions", "the replica").changed(fix=fix)
+    return ok(f"the replica of {replica.name} has every transaction")
+
+
+def takes_writes(context: Context, cluster: Ref) -> CheckResult:
+    try:
+        in_recovery = _ask(context, "position", cluster)["in_recovery"]
+    except Unreachable as error:
+        return _later(error.what, "PostgreSQL to answer")
+    return _later(f"{cluster.name} is not promoted yet", "the promotion") if in_recovery else ok(f"{cluster.name} takes writes")
+
+
+def admits_clients(context: Context, cluster: Ref) -> CheckResult:
+    try:
+        is_open = _ask(context, "access", cluster)["admits_clients"]
+    except Unreachable as error:
+        return _later(error.what, "PostgreSQL to answer")
+    if is_open:
+        return ok(f"{cluster.name} admits clients")
+    return not_yet(f"{cluster.name} has not loaded its rules yet", None, "PostgreSQL to admit clients", **{RETRY_AFTER: 0.2})
+
+
+def seconds_to_shut_down(context: Context, replica: Ref) -> float:
+    """How long a checkpoint takes on the other side, and then on the replica. Both shut down in the downtime, and have less to write after this."""
+    return sum(float(_ask(context, "checkpoint", cluster)["seconds"]) for cluster in (_sender_of(replica), replica))
+
+
+def _ask(context: Context, question: str, cluster: Ref) -> Mapping[str, Any]:
+    pods = [pod for pod in context.list(cluster.system, "Pod", cluster.namespace) if is_owned(pod, "Cluster", cluster.name)]
+    named = value_at(context.get(cluster).object, "status.currentPrimary")
+    primary = next((pod for pod in pods if (pod["metadata"]["name"] == named if named else is_primary_pod(pod))), None)
+    if primary is None:
+        raise Unreachable(f"{cluster.name} has no primary Pod on the {cluster.system}", answered=True)
+    return context.ask(SYSTEM, question, side=cluster.system, namespace=cluster.namespace, pod=primary["metadata"]["name"])
+
+
+def _is_part(pod: Object, cluster: Ref) -> bool:
+    owners = {owner["kind"] for owner in pod["metadata"].get("ownerReferences") or ()}
+    return bool((pod["metadata"].get("labels") or {}).get(OF_CLUSTER) == cluster.name and owners & {"Cluster", "Job"})
+
+
+def _sender_of(replica: Ref) -> Ref:
+    return Ref(OTHER_SIDE[replica.system], replica.kind, replica.namespace, replica.name)
+
+
+def _later(why: str, waits_for: str) -> CheckResult:
+    return not_yet(why, None, waits_for, **{RETRY_AFTER: 1.0})

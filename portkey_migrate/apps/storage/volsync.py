@@ -1,21 +1,29 @@
-"""Reads the status of VolSync, for steps and checks.
-
-VolSync also reports `result: Successful` if it has saved nothing (facts/volsync#success-without-data). So only a log line that names a
-snapshot proves a backup. The status contains the last 1024 bytes of the log.
-"""
+"""VolSync: its status, its schedules, and the steps that take a backup or continue the backups on Talos."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from datetime import datetime
-from typing import Any
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from itertools import islice
+from typing import Any, ClassVar
+from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
+from cronsim import CronSim, CronSimError
+
+from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import ARGOCD, FLUX
-from portkey_migrate.core.errors import NotServed, Unreachable
-from portkey_migrate.core.model import Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
+from portkey_migrate.core.cluster.names import ARGOCD, FLUX, MADE_BY_FIELD
+from portkey_migrate.core.errors import Blocked, NotServed, Unreachable
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
+from portkey_migrate.core.steps import Step
+
+# ---- Reads the status of VolSync, for steps and checks.
+#
+# VolSync also reports `result: Successful` if it has saved nothing (facts/volsync#success-without-data). So only a log line that names a snapshot
+# proves a backup. The status contains the last 1024 bytes of the log.
 
 _DEFINITION = "replicationsources.volsync.backube"
 #: Added to the path of a repository for the target, and to the name of its Secret where that cannot stay.
@@ -104,3 +112,169 @@ def secret_on_target(context: Context, namespace: str, secret: str) -> str:
 def is_deployed_by_flux(context: Context) -> bool:
     """Whether Flux deploys the app on the target after its move."""
     return context.inventory is not None and bool(context.inventory.deployed_by) and context.uses("target", FLUX)
+
+
+# ---- VolSync: takes a backup on the source before the outage, with a manual trigger.
+#
+# `lastManualSync` is not enough to verify it. If the trigger is set while a sync runs, VolSync reports it as done when that earlier sync ends
+# (facts/volsync#trigger-during-a-sync), and a backup of an empty directory also succeeds (facts/volsync#success-without-data). A manual trigger also
+# suspends the schedule (facts/volsync#manual-trigger).
+
+MANUAL = "spec.trigger.manual"
+REQUESTED_AT = "metadata.annotations.portkey-migrate\\.io/asked-at"
+_ROUNDING = 2.0  # seconds by which the start of a sync can look too early (facts/volsync#start-of-a-sync)
+
+
+@dataclass(frozen=True)
+class SafetyBackup(Step):
+    """Takes a backup while the app still runs on the source."""
+
+    kind: ClassVar[str] = "safety-backup"
+    timeout: ClassVar[float] = 1800.0
+    namespace: str
+    source: str
+    required_checks: tuple[str, ...] = ()
+
+    @property
+    def name(self) -> str:
+        return f"safety-backup:source/{self.source}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("source", "ReplicationSource", self.namespace, self.source)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {MANUAL: f"{context.key}-backup", REQUESTED_AT: context.now().isoformat()}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        observed = context.get(change.ref)
+        if change.compare(observed) != "after":
+            return not_yet("the trigger is not set yet", watch=Ref("source", "ReplicationSource", self.namespace, ""))
+        tag = (change.after or {}).get(MANUAL)
+        if tag is None or not str(tag).startswith("pm-"):
+            return ok("the original trigger is restored")
+        return backup_result(
+            observed,
+            str(tag),
+            str((change.after or {}).get(REQUESTED_AT)),
+            Ref("source", "ReplicationSource", self.namespace, ""),
+        )
+
+
+def backup_result(observed: Observation, tag: str, requested_at: str, watch: Ref) -> CheckResult:
+    """Whether the requested sync has ended, and began after the request. The check `backup-is-real` looks at what it saved."""
+    status = value_at(observed.object, "status") or {}
+    if status.get("lastManualSync") != tag or not is_idle(observed.object)[0]:
+        result = value_at(status, "latestMoverStatus.result")
+        return not_yet(f"the backup is running{' (an attempt has failed)' if result == 'Failed' else ''}", watch=watch, waits_for="the safety backup")
+    began = last_sync_start(status)
+    requested = datetime.fromisoformat(requested_at).timestamp()
+    if began is None:
+        return unknown("VolSync does not say when the backup began")
+    if began < requested - _ROUNDING:
+        return block("VolSync reports a sync that began before the requested backup", began=began, asked=requested)
+    return ok(f"backup finished in {status.get('lastSyncDuration')}", tag=tag, took=status.get("lastSyncDuration"))
+
+
+# ---- Gives an app its VolSync backup on a target where no GitOps engine creates it.
+
+_REPOSITORY = "RESTIC_REPOSITORY"
+_SECRET = "spec.restic.repository"  # noqa: S105 (a field path)
+#: With these, Flux leaves an object as it is (facts/flux#drift).
+_NOT_RECONCILED = {
+    f"metadata.annotations.{escape_key(key)}": "disabled"
+    for key in ("kustomize.toolkit.fluxcd.io/reconcile", "helm.toolkit.fluxcd.io/driftDetection")
+}
+
+
+@dataclass(frozen=True)
+class CopyBackupRepository(Step):
+    """Copies the Secret that names the repository of a backup, with `-talos` added to the repository's path.
+
+    In one repository, each cluster would delete the backups of the other (facts/volsync#one-writer-per-repository). A Secret that the operator
+    has created on the target is used as it is.
+    """
+
+    kind: ClassVar[str] = "backup-repository"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    shared: ClassVar[bool] = True
+    namespace: str
+    replication_source: str
+
+    @property
+    def name(self) -> str:
+        return f"backup-repository:target/{self.namespace}/{self.replication_source}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", "Secret", self.namespace, secret_on_target(context, self.namespace, self._original(context)))
+
+    def _original(self, context: Context) -> str:
+        backup = context.get(Ref("source", "ReplicationSource", self.namespace, self.replication_source)).object
+        if not (secret := value_at(backup, _SECRET)):
+            raise Blocked(f"ReplicationSource {self.namespace}/{self.replication_source} on K3s names no restic repository")
+        return str(secret)
+
+    def possible_calls(self, context: Context) -> list[tuple[str, Ref]]:
+        return [(verb, Ref("target", "Secret", self.namespace, "")) for verb in self.verbs]
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        if observed.object is not None:
+            return {}
+        name = self._original(context)
+        values = value_at(context.get(Ref("source", "Secret", self.namespace, name)).object, "data") or {}
+        if _REPOSITORY not in values:
+            raise Blocked(f"Secret {self.namespace}/{name} on K3s does not exist, or has no key {_REPOSITORY}")
+        return {**{f"data.{escape_key(key)}": value for key, value in values.items() if key != _REPOSITORY}, MADE_BY_FIELD: context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        return {"copy-of": f"source/{self.namespace}/{self._original(context)}", "copy-with-suffix": {_REPOSITORY: TARGET_SUFFIX}}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """Deletes a created Secret, also if the operator has put another repository into it since."""
+        return (change.inverse,) if change.before is not None else (Change(change.ref, before={MADE_BY_FIELD: context.key}, after=None),)
+
+
+@dataclass(frozen=True)
+class CopyBackupSchedule(CopyObject):
+    """Creates the target's ReplicationSource. It comes last because it starts a backup at once (facts/volsync#first-sync)."""
+
+    kind: ClassVar[str] = "backup-schedule"
+
+    @property
+    def effect(self) -> str:
+        return "backs-up:target"
+
+    def content(self, context: Context) -> Fields:
+        """Leaves out the trigger of the safety backup, which would switch the schedule off (facts/volsync#manual-trigger)."""
+        content = {path: value for path, value in super().content(context).items() if not (path == MANUAL and str(value).startswith("pm-"))}
+        if content.get(_SECRET):
+            content[_SECRET] = secret_on_target(context, self.namespace, content[_SECRET])
+        return content | (_NOT_RECONCILED if is_deployed_by_flux(context) else {})
+
+
+# ---- When a schedule of VolSync runs (facts/volsync#schedules). The library cronsim evaluates it, after this module has translated Go's dialect.
+
+_DESCRIPTORS = {
+    "@hourly": "0 * * * *",
+    "@daily": "0 0 * * *",
+    "@midnight": "0 0 * * *",
+    "@weekly": "0 0 * * 0",
+    "@monthly": "0 0 1 * *",
+    "@yearly": "0 0 1 1 *",
+    "@annually": "0 0 1 1 *",
+}
+
+
+def scheduled_runs(schedule: str, start: datetime, count: int, *, before: bool = False) -> list[datetime]:
+    """The next runs after a time, or the last ones before it, the nearest first. []: the schedule is not understood, or has fewer runs."""
+    words = schedule.replace("?", "*").split()
+    try:
+        zone = ZoneInfo(words.pop(0).partition("=")[2]) if words and words[0].startswith(("CRON_TZ=", "TZ=")) else UTC
+        minute, hour, day, month, weekday = _DESCRIPTORS.get(" ".join(words), " ".join(words)).split()
+        # If both kinds of days are limited, a day needs to match only one. For Go, unlike for Debian's cron, `*/2` is such a limit.
+        day, weekday = (
+            field.removesuffix("/1") if field == "*/1" else field.replace("*/", span) for field, span in ((day, "1-31/"), (weekday, "0-6/"))
+        )
+        found = list(islice(CronSim(f"{minute} {hour} {day} {month} {weekday}", start.astimezone(zone), reverse=before), count))
+    except (CronSimError, ValueError, ZoneInfoNotFoundError, OSError):
+        return []
+    return [run.astimezone(UTC) for run in found] if len(found) == count else []

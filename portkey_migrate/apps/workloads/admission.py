@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
+from posixpath import normpath
 from typing import Any
 
+from portkey_migrate.apps.nodes.machine_data import data_folders, folders_left_behind
 from portkey_migrate.apps.nodes.placement import is_selected
 from portkey_migrate.apps.storage.helper_pods import DEADLINE
-from portkey_migrate.core import text_plurals
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.cluster_pod_resources import OF_A_HELPER, QUOTA_IS_NEW
-from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.cluster.context import Context, is_node_ready, is_ready
 from portkey_migrate.core.cluster.names import ARGOCD, FENCE, MADE_BY
+from portkey_migrate.core.cluster.own_pods import OF_A_HELPER, QUOTA_IS_NEW
 from portkey_migrate.core.cluster.workloads import BUILT_IN, STOPPED_LABEL, containers_of, is_off, is_on, pod_spec, workload_kind
 from portkey_migrate.core.model import Member, value_at
-from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
+from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.core.text import count, listed, shell_word
 
 Spec = Mapping[str, Any]
 
@@ -36,9 +38,7 @@ def target_admits_the_pods(context: Context) -> CheckResult:
     """In a dry run, Talos accepts a Pod of each workload, with the limits, logins, priority and containers that it has on K3s."""
     results = [_admission(context, member) for member in _starting_members(context)]
     problems = [result for result in results if result.verdict != "ok"]
-    return first_problem(
-        problems, none=ok(f"Talos accepts the Pods of {text_plurals.count(len(results), 'workload')} (checked with a dry run)", cluster="target")
-    )
+    return first_problem(problems, none=ok(f"Talos accepts the Pods of {count(len(results), 'workload')} (checked with a dry run)", cluster="target"))
 
 
 @check(real_case=_CASE, needs_target=False, sources="facts/kubernetes#room-on-other-nodes")
@@ -170,3 +170,65 @@ def _with_usual_labels(node: Mapping[str, Any]) -> Mapping[str, Any]:
     """K3s gives the label of a role the value `true`, and Talos an empty one."""
     labels = {label: value for label, value in (value_at(node, "metadata.labels") or {}).items() if label in _USUAL_LABELS}
     return {"metadata": {**node["metadata"], "labels": {label: "" if label.startswith("node-role.") else value for label, value in labels.items()}}}
+
+
+# ---- Checks of the nodes that will run the app.
+
+
+@check(
+    scenario="target-node-not-ready", reads=("target",),
+    sources="facts/kubernetes#silent-nodes",
+)  # fmt: skip
+def target_nodes_are_ready(context: Context) -> CheckResult:
+    """Every node of the target is Ready, and at least one can run Pods."""
+    nodes = context.list("target", "Node")
+    down = sorted(node["metadata"]["name"] for node in nodes if not is_node_ready(node))
+    schedulable = [node for node in nodes if is_node_ready(node) and not node["spec"].get("unschedulable")]
+    values = {"value": len(nodes) - len(down), "threshold": len(nodes), "cluster": "target"}
+    if down:
+        return block(f"not Ready: {', '.join(down)}", f"kubectl describe node/{shell_word(down[0])}", **values)
+    if not schedulable:
+        return block("no node of the target can run Pods" if nodes else "the target has no node", "kubectl uncordon NODE", **values)
+    return ok(f"{len(nodes)} of {len(nodes)} Ready: {', '.join(sorted(node['metadata']['name'] for node in nodes))}", **values)
+
+
+# ---- Checks the paths of their node that the Pods of an app mount on Talos as they do on K3s. A dry run accepts a Pod whose path is missing.
+
+_TIME_ZONE = re.compile(r"/etc/timezone|/usr/share/zoneinfo(?!/Etc/UTC$)(/.*)?")
+_OF_OLD_SYSTEM = re.compile(r"((/var)?/run/(k3s|flannel|systemd|docker\.sock)|/var/lib/rancher)(/.*)?")
+#: What Talos has, can create, or can get from an extension. The rest of its root is read-only.
+_ON_TALOS = re.compile(
+    r"/(dev|proc|sys|run|tmp|var|opt|lib|usr/(lib|libexec|local)|etc/(cni|iscsi|kubernetes|selinux))(/.*)?"
+    r"|/(boot|etc|usr|lib64|(usr/)?s?bin|etc/(hosts|machine-id|os-release|resolv\.conf)|usr/share/zoneinfo/Etc/UTC)?"
+    r"|/(etc/(ssl|pki|ca-certificates)|usr/share/ca-certificates)(/certs(/ca-certificates\.crt)?)?"
+)
+
+
+@check(real_case="../checks/test_host_paths.py::test_path_of_the_node", reads=("source",), sources="facts/talos#paths-of-the-host")
+def host_paths_exist_on_talos(context: Context) -> CheckResult:
+    """Talos has each `hostPath` of the app that is neither copied nor left behind."""
+    inventory = inventory_of(context)
+    if inventory.installed:
+        return skip("Talos has its own definition of the app", cluster="source")
+    results: list[CheckResult] = []
+    for member in inventory.members:
+        template = pod_spec(member.kind, context.get(member.ref("source")).object)
+        for spec in [template] if template else [pod["spec"] for pod in context.pods(member.ref("source"))]:
+            results += _problems(context, member.name, spec)
+    return worst_of(results, ok("the app mounts no path that Talos lacks")).changed(values={"cluster": "source"})
+
+
+def _problems(context: Context, name: str, spec: Mapping[str, Any]) -> Iterator[CheckResult]:
+    left_behind = folders_left_behind(context.app, context.plan) if context.app is not None else ()
+    zone = context.plan.timezone if context.plan is not None else "UTC"
+    set_zone = ["# in the app, replace the mount with:", f"env: [{{name: TZ, value: {zone}}}]"]
+    for volume in spec.get("volumes") or ():
+        path = normpath(value_at(volume, "hostPath.path") or "/")
+        if path == "/etc/localtime":
+            yield warn(f"{name} mounts {path}, which is UTC on Talos", set_zone)
+        elif _TIME_ZONE.fullmatch(path):
+            yield block(f"{name} mounts {path}, and Talos has no time zones", set_zone)
+        elif (_OF_OLD_SYSTEM.fullmatch(path) or not _ON_TALOS.fullmatch(path)) and path not in (*left_behind, *data_folders(spec)):
+            instead = " (its socket is /run/containerd/containerd.sock)" if "/run/k3s/containerd" in path else ""
+            fix = ["# remove the mount. For an empty folder", "# in its place, add to the app in phases/apps.yaml:", f"leave-behind: [{path}]"]
+            yield block(f"{name} mounts {path}, which Talos does not have{instead}", fix)

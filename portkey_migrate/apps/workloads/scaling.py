@@ -8,15 +8,23 @@ from datetime import datetime
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.nodes.node_liveness import allow_silent_node, nodes_of, on_lost_nodes, record_nodes
-from portkey_migrate.apps.storage.cloudnative_pg_progress import takes_writes
-from portkey_migrate.core import text_plurals
-from portkey_migrate.core.cluster.cluster_operators import POSTGRES_CLUSTER, is_primary_pod
+from portkey_migrate.apps.storage.postgres import takes_writes
 from portkey_migrate.core.cluster.context import Context, is_node_ready, is_ready
 from portkey_migrate.core.cluster.pod_problems import LogExcerpt, explain, log_excerpts
-from portkey_migrate.core.cluster.workloads import REPLICAS, WORKLOADS, is_off, stopped_fields, wanted_pods, workload_kind
+from portkey_migrate.core.cluster.workloads import (
+    POSTGRES_CLUSTER,
+    REPLICAS,
+    WORKLOADS,
+    is_off,
+    is_primary_pod,
+    stopped_fields,
+    wanted_pods,
+    workload_kind,
+)
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import count
 
 _MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"
 
@@ -222,7 +230,7 @@ def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
         why, command = explain(context, change.ref, pods)
         message = f"{values['ready']} of {replicas} Pods ready, {len(pods)} created{f': {why}' if why else ''}"
         return not_yet(message, watch=watch, waits_for="Pods to be ready", **values).changed(fix=command)
-    result = not_yet(f"{text_plurals.count(len(pods), 'Pod has', 'Pods have')} not ended", watch=watch, waits_for="Pods to end", **values)
+    result = not_yet(f"{count(len(pods), 'Pod has', 'Pods have')} not ended", watch=watch, waits_for="Pods to end", **values)
     if change.ref.system != "source":
         return result
     record_nodes(context, "source", pods)
@@ -257,3 +265,22 @@ def _scale(side: Side, member: Member, *, up: bool, required_checks: tuple[str, 
         return Scale(*place, member.replicas if up else 0, *options)
     step = Operate if member.stopped else SuspendDaemonSet if member.kind == "DaemonSet" else Suspend
     return step(*place, not up, member.running if up else stopped, *options)
+
+
+# ---- What the steps share that change the Pod template of a workload on Talos.
+
+
+@dataclass(frozen=True)
+class TargetWorkloadStep(Step):
+    """A step whose object is one workload on Talos."""
+
+    workload: str  # its kind
+    namespace: str
+    member: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:target/{self.workload}/{self.namespace}/{self.member}"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", self.workload, self.namespace, self.member)

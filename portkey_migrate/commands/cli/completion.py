@@ -33,11 +33,11 @@ def subjects(context: click.Context, kinds: Sequence[str], incomplete: str) -> l
 
 def _known_subjects(context: click.Context, kinds: Sequence[str]) -> list[str]:
     from portkey_migrate.commands.cli.journal_status import known_names
-    from portkey_migrate.core.plan import plan_subject_names
+    from portkey_migrate.core.plan import names as plan_names
 
     home = _text(context, "home") or _text(context.find_root(), "home")
     try:
-        planned = plan_subject_names.read(paths.home(home), kinds)
+        planned = plan_names.read_subject_names(paths.home(home), kinds)
     except (MigrateError, OSError):
         planned = []
     known = {*planned, *known_names(home, _text(context, "state"))}
@@ -51,12 +51,12 @@ def _text(context: click.Context, option: str) -> str | None:
 
 def states(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
     """The states of the kind that was typed, or those of an app."""
-    from portkey_migrate.moves import kinds_init
+    from portkey_migrate.moves import kinds as moves_kinds
 
     typed = context.params.get("subject")
     words = (typed if isinstance(typed, tuple) else ()) or context.args  # click leaves the subject unparsed while an option lacks its value
     kind = words[0].partition("/")[0] if words else "app"
-    return [state for state in kinds_init.lifecycle(kind, "").states if state.startswith(incomplete)] if kind in kinds_init.KINDS else []
+    return [state for state in moves_kinds.lifecycle(kind, "").states if state.startswith(incomplete)] if kind in moves_kinds.KINDS else []
 
 
 def scenarios(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:

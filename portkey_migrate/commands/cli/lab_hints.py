@@ -9,7 +9,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from portkey_migrate.core.text_durations import as_in_a_plan
+from portkey_migrate.core.text import as_in_a_plan
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.session import Connections, Session

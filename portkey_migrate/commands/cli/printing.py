@@ -10,11 +10,10 @@ from typing import Any
 from portkey_migrate.commands.cli.closed_pipes import write_to_stderr, write_to_stdout
 from portkey_migrate.commands.cli.live_lines import LiveLines
 from portkey_migrate.commands.report.drawing import formats
-from portkey_migrate.commands.report.drawing.pages import Page
-from portkey_migrate.commands.report.drawing.report_escaping import shown
-from portkey_migrate.commands.report.drawing.report_wrapping import fold
+from portkey_migrate.commands.report.drawing.layout import fold
+from portkey_migrate.commands.report.drawing.pages import Page, shown
 from portkey_migrate.commands.report.drawing.terminal import terminal_of
-from portkey_migrate.commands.report.progress.report_questions import QuestionPage
+from portkey_migrate.commands.report.progress.progress import QuestionPage
 
 _INDENT = 6
 _LIVE = LiveLines()

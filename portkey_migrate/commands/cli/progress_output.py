@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
@@ -10,6 +11,7 @@ from datetime import UTC
 from typing import Any
 
 from portkey_migrate.commands.cli import printing, signals
+from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.drawing.terminal import terminal_of
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.core.model import aliases
@@ -103,3 +105,18 @@ def prompt(*, no_input: bool) -> Callable[[str], str] | None:
         return ""
 
     return ask
+
+
+# ---- Prints log messages of libraries on stderr, escaped, because they may quote a server or a login plugin.
+
+
+class EscapedLogs(logging.Handler):
+    """Prints each message as one escaped line."""
+
+    def emit(self, record: logging.LogRecord) -> None:
+        printing.notice(Lines((f"{record.name}: {record.getMessage()}",)))
+
+
+def escape_messages() -> None:
+    """Replaces Python's default handler, which does not escape. This has no effect if a handler is already set."""
+    logging.basicConfig(handlers=[EscapedLogs(logging.WARNING)])

@@ -51,10 +51,10 @@ class SharedOptions(NamedTuple):
 
     def options(self) -> Options:
         """Options for a session. Its libraries write logs, so logging is set up here."""
-        from portkey_migrate.commands.cli import cli_library_logs
+        from portkey_migrate.commands.cli import progress_output
         from portkey_migrate.commands.session.session import Options
 
-        cli_library_logs.escape_messages()
+        progress_output.escape_messages()
         return Options(
             source_context=self.source_context or "",
             target_context=self.target_context or "",
@@ -89,7 +89,7 @@ def _inherited_option(name: str) -> str | None:
 def known_subject(shared: SharedOptions, subject: str | None, *, rolls_back: bool = False) -> str | None:
     """The subject, if the plan or the journal knows it. An unknown one is an error before anything is opened or written."""
     from portkey_migrate.commands.session import session
-    from portkey_migrate.commands.session.session_recorded_plan import load_for_rollback
+    from portkey_migrate.commands.session.plan_files import load_for_rollback
 
     plan = load_for_rollback(shared.plan_folder, shared.state_folder)[0] if rolls_back else session.load_plan(shared.plan_folder)
     return cli_subjects.require_known(subject, plan.subjects(), lambda wanted: journal_knows(shared.state_folder, wanted))
@@ -113,7 +113,7 @@ def run(verb: str, shared: SharedOptions, subject: str | None, do: Callable[[Ses
     """Runs the command under the lock, with progress on stderr and the result on stdout. Returns the exit status."""
     from dataclasses import replace
 
-    from portkey_migrate.commands.cli.cli_lost_terminal import LostTerminal
+    from portkey_migrate.commands.cli.signals import LostTerminal
     from portkey_migrate.commands.session import session
 
     printer = progress_output.ProgressPrinter(utc=shared.utc, events=shared.events, wide=shared.output == "wide")

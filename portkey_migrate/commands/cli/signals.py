@@ -1,16 +1,22 @@
-"""Ctrl-C: the first one finishes the current step and stops, the second one stops immediately."""
+"""What a running command does on Ctrl-C, SIGHUP and SIGTERM."""
 
 from __future__ import annotations
 
+import os
 import signal
 import threading
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
 from types import FrameType
+from typing import Any
 
 from portkey_migrate.commands.cli import printing
 from portkey_migrate.commands.cli.closed_pipes import write_to_stderr
-from portkey_migrate.core.errors import Interrupted
+from portkey_migrate.core.errors import Interrupted, MigrateError
+from portkey_migrate.journal import state_files
+
+# ---- Ctrl-C: the first one finishes the current step and stops, the second one stops immediately.
 
 
 @contextmanager
@@ -52,3 +58,76 @@ def interruptible_question() -> Iterator[None]:
         raise Interrupted("interrupted at a question", safe="Every completed step is recorded.") from None
     finally:
         signal.signal(signal.SIGINT, before)
+
+
+# ---- SIGHUP and SIGTERM. They end the command at once, unless an app is down: then it goes on until users are served, on either side.
+
+#: In the folder of the journal.
+LOG = Path("runs", "without-terminal.log")
+
+
+class LostTerminal:
+    """Follows the events of one command, to know whether an app is down."""
+
+    def __init__(self, state_folder: Path) -> None:
+        self._log = state_folder / LOG
+        self._down: set[str] = set()
+        self._stop: Callable[[], None] = lambda: None
+        self._signals: list[int] = []
+
+    def on_event(self, event: Mapping[str, Any]) -> None:
+        """The transition in which users are served again is completed. No other one begins a step."""
+        if event["event"] == "down":
+            self._down.add(event["subject"])
+        elif event.get("stops_all_apps"):  # until the end of the command
+            self._down.add("all apps")
+        elif event["event"] == "up":
+            self._down.discard(event["subject"])
+        elif event["event"] == "state" and self._signals and not self._down:
+            self._stop()
+
+    @contextmanager
+    def ends_downtime(self, down: Iterable[str], stop: Callable[[], None]) -> Iterator[None]:
+        """`down`: the apps that are down already. `stop` ends the command before its next step."""
+        self._down, self._stop = {*self._down, *down}, stop
+        is_main = threading.current_thread() is threading.main_thread()  # only it may set a handler
+        # `nohup` ignores SIGHUP, and then the whole command is meant to go on.
+        handled = [number for number in (signal.SIGHUP, signal.SIGTERM) if is_main and signal.getsignal(number) == signal.SIG_DFL]
+        for number in handled:
+            signal.signal(number, self._on_signal)
+        try:
+            yield
+        finally:
+            for number in handled:
+                signal.signal(number, signal.SIG_DFL)
+
+    def _on_signal(self, number: int, _: FrameType | None) -> None:
+        """A shell and the kernel can each send SIGHUP, so only a second SIGTERM insists."""
+        if (not self._down and not self._signals) or (number == signal.SIGTERM and number in self._signals):
+            signal.signal(number, signal.SIG_DFL)
+            os.kill(os.getpid(), number)
+            return
+        if number == signal.SIGHUP and number not in self._signals:
+            self._write_to_log()
+        printing.keep_live_lines()
+        if not self._signals:
+            notice = f"\n{signal.Signals(number).name}: going on until the users of {', '.join(sorted(self._down))} are served.\n"
+            with suppress(OSError):
+                os.write(2, notice.encode())  # the signal may have interrupted a write to `sys.stderr`
+        self._signals.append(number)
+        _replace(0, os.open(os.devnull, os.O_RDONLY))  # the answer to each question is no
+
+    def _write_to_log(self) -> None:
+        try:
+            state_files.make_folder(self._log.parent)
+            log = state_files.opened(self._log, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+        except (OSError, MigrateError):
+            log = os.open(os.devnull, os.O_WRONLY)
+        os.dup2(log, 1)
+        _replace(2, log)
+
+
+def _replace(stream: int, opened: int) -> None:
+    if opened != stream:
+        os.dup2(opened, stream)
+        os.close(opened)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from portkey_migrate.core.model import Entry, Task
-from portkey_migrate.moves import kinds_init, methods
+from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.engine.entry_checks import checks_of
 
 
@@ -13,7 +13,7 @@ def of_task(task: Entry | None) -> dict[str, Sequence[str]]:
     """The checks in the recipe of a task, under the name of its method. Empty for another kind, and for a method that this version lacks."""
     if not isinstance(task, Task) or (method := methods.METHODS.get(task.method)) is None:
         return {}
-    ids = (id_ for part in kinds_init.typical_recipe(method, task).values() for item in part for id_ in checks_of(item))
+    ids = (id_ for part in kinds.typical_recipe(method, task).values() for item in part for id_ in checks_of(item))
     return {method.name: [*dict.fromkeys(filter(None, ids))]}
 
 

@@ -10,9 +10,9 @@ from portkey_migrate.commands.cli import journal_status
 from portkey_migrate.commands.cli.run_command import SharedOptions
 from portkey_migrate.commands.report.team import team_page
 from portkey_migrate.commands.session.session import load_plan
-from portkey_migrate.core import text_plurals
 from portkey_migrate.core.errors import MigrateError, PlanInvalid
 from portkey_migrate.core.model import Plan
+from portkey_migrate.core.text import count
 from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.read import load
 
@@ -45,7 +45,7 @@ class TeamStatus:
             if self._files != files:
                 self._loaded, self._files = load_plan(folder), files
         except PlanInvalid as error:
-            return None, f"The plan has {text_plurals.count(len(error.data['faults']), 'fault')}, so parts of this page are unknown: migrate lint"
+            return None, f"The plan has {count(len(error.data['faults']), 'fault')}, so parts of this page are unknown: migrate lint"
         except MigrateError as error:
             return None, f"The plan cannot be read, so parts of this page are unknown: {error.what}."
         except OSError as error:

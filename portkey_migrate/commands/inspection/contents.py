@@ -9,8 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from portkey_migrate.apps.assignment.discovery_object_index import Object
-from portkey_migrate.apps.assignment.objects import ClusterObjects
+from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 
 
 @dataclass(frozen=True)

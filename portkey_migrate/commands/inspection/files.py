@@ -6,22 +6,18 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from portkey_migrate.apps.assignment.discovery_object_index import CLAIM
+from portkey_migrate.apps.assignment.objects import CLAIM
 from portkey_migrate.apps.network.routes import ANY_HOST
 from portkey_migrate.apps.nodes.machine_data import CLAIMS
 from portkey_migrate.apps.nodes.placement import quantity
-from portkey_migrate.apps.objects.discovery_custom_kinds import proposed_kinds
+from portkey_migrate.apps.objects.choice import proposed_kinds
 from portkey_migrate.commands.inspection import installs
-from portkey_migrate.commands.inspection.apps import FoundApp
+from portkey_migrate.commands.inspection.apps import FoundApp, for_talos
 from portkey_migrate.commands.inspection.example import example_folder
-from portkey_migrate.commands.inspection.home import Home, describe, left_out
-from portkey_migrate.commands.inspection.inspection_addresses import free_range
-from portkey_migrate.commands.inspection.inspection_applications import for_talos
-from portkey_migrate.commands.inspection.inspection_components import namespace_of
-from portkey_migrate.commands.inspection.inspection_machines import Machine, roles
+from portkey_migrate.commands.inspection.home import Home, Machine, describe, free_range, left_out, machine_roles
 from portkey_migrate.commands.inspection.installs import Item
 from portkey_migrate.commands.inspection.phases import Phase, Row, phases
-from portkey_migrate.commands.inspection.products import unusual_names
+from portkey_migrate.commands.inspection.products import namespace_of, unusual_names
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import API_VERSION, Selector, value_at
@@ -74,7 +70,7 @@ def migration(home: Home) -> str:
     if any(proposal.databases for proposal in home.proposals.values()):
         lines += [entry("database-dumps", f"~/{home.name}-database-dumps", "on your machine")]
     if home.converts_machines:
-        becomes = roles(home.machines)
+        becomes = machine_roles(home.machines)
         lines += [
             entry("etcd-snapshots", f"~/{home.name}-etcd-snapshots", "on your machine; contains secrets"),
             "",

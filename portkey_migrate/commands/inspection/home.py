@@ -5,23 +5,85 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any
+from ipaddress import IPv4Network
+from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.assignment import Assignment, propose
-from portkey_migrate.apps.assignment.discovery_object_index import CLAIM
+from portkey_migrate.apps.assignment.objects import CLAIM
+from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
 from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.commands.inspection.apps import FoundApp, describe_apps
 from portkey_migrate.commands.inspection.contents import Contents
-from portkey_migrate.commands.inspection.inspection_components import components
-from portkey_migrate.commands.inspection.inspection_machines import Machine, find_machines
-from portkey_migrate.commands.inspection.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, recognize
+from portkey_migrate.commands.inspection.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, components, recognize
 from portkey_migrate.core.cluster.names import CEPH_RBD
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, OPERATOR, REPLICATE
-from portkey_migrate.data.discovery_mounts import Mount, list_mounts
+from portkey_migrate.data.discovery import Mount, list_mounts
 from portkey_migrate.moves.proposed_methods import Proposal, propose_methods
+from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, Range, address_range, ranges_of
+
+# ---- The machines of K3s, and the order in which they can become Talos machines.
+
+_COMMON = ("cpu", "memory", "pods", "ephemeral-storage", "hugepages-")  # what every node has
+_DEVICE_KEYS = ("usb", "hostpci")
+CONTROL_PLANES = 3
+
+
+class Machine(NamedTuple):
+    name: str
+    address: str
+    server: bool
+    etcd: bool
+    devices: tuple[str, ...] = ()
+    vm: int = 0  # its id in Proxmox; 0: it is not a VM, or Proxmox was not asked
+    host: str = ""  # its Proxmox host
+    data: tuple[str, ...] = ()  # the apps whose volumes are only on its disk
+
+    @property
+    def description(self) -> str:
+        role = "server, etcd" if self.etcd else "server without etcd" if self.server else "agent"
+        return ", ".join([role, *([f"on {self.host}"] if self.host else []), *self.devices])
+
+
+def find_machines(
+    contents: Contents, apps: Sequence[FoundApp], vms: Mapping[str, Mapping[str, Any]], api_addresses: Collection[str] = ()
+) -> list[Machine]:
+    """The machines of K3s in the order of their conversion: agents first, a server last. `vms` and `api_addresses`: see `Home`.
+
+    No app can move before the first machine runs Talos, so that one should have no data. The server that the kubeconfig names is the
+    last one, unless an app needs another: K3s cannot be reached without it.
+    """
+    found = [_machine(node, apps, vms) for node in contents.all("Node")]
+    needed = {app.nodes for app in apps}
+    found.sort(
+        key=lambda one: (one.server, (one.name,) in needed, one.address in api_addresses or one.name in api_addresses, len(one.devices), one.name)
+    )
+    first = next((one for one in found[:-1] if not one.data), found[0] if found else None)
+    return sorted(found, key=lambda one: one is not first)
+
+
+def machine_roles(machines: Sequence[Machine]) -> dict[str, str]:
+    """What each machine becomes. Two control planes would be worse than one: etcd stops when either is lost (facts/etcd#two-members)."""
+    control_planes = CONTROL_PLANES if len(machines) >= CONTROL_PLANES else 1
+    return {one.name: "controlplane" if n < control_planes else "worker" for n, one in enumerate(machines)}
+
+
+def _machine(node: Mapping[str, Any], apps: Sequence[FoundApp], vms: Mapping[str, Mapping[str, Any]]) -> Machine:
+    name, labels = str(node["metadata"]["name"]), node["metadata"].get("labels") or {}
+    devices = [key for key in value_at(node, "status.allocatable") or {} if not key.startswith(_COMMON)]
+    devices += [f"the only one for {app.name}" for app in apps if app.nodes == (name,)]
+    vm = vms.get(name, {})
+    devices += [f"{key}: {one}" for key, one in (vm.get("config") or {}).items() if key.startswith(_DEVICE_KEYS)]
+    address = next((str(one["address"]) for one in value_at(node, "status.addresses") or [] if one.get("type") == "InternalIP"), "")
+    server = any(f"node-role.kubernetes.io/{role}" in labels for role in ("control-plane", "master"))
+    data = tuple(app.name for app in apps if any(claim.node == name for claim in app.claims))
+    etcd = "node-role.kubernetes.io/etcd" in labels
+    return Machine(name, address, server, etcd, tuple(devices), int(vm.get("id", 0)), str(vm.get("host", "")), data)
+
+
+# ---- Everything that `migrate init` knows about a home.
 
 _ACCOUNT_FOR_THEM = "Before K3s ends, name each in `select` of an app or in `leave-behind`"
 
@@ -196,3 +258,39 @@ def changes(before: Mapping[str, Any], now: Mapping[str, Any]) -> Iterator[str]:
 def _lists(what: str, before: Sequence[str] | Mapping[str, Any], now: Sequence[str] | Mapping[str, Any]) -> Iterator[str]:
     yield from (f"new {what} {name}" for name in sorted(set(now) - set(before)))
     yield from (f"{what} {name} is gone" for name in sorted(set(before) - set(now)))
+
+
+# ---- Proposes addresses for Services on Talos.
+
+_SIZE = 10  # addresses of the range
+_LAST = 250  # the last address of a network that is proposed
+
+
+def free_range(home: Home) -> tuple[str, str] | None:
+    """Addresses that K3s does not use, in the network of the machines, assuming that it has 256. None: there are none, or no network is known.
+
+    What else is in the network cannot be known, so the plan asks.
+    """
+    machines = [first for machine in home.machines for first, _ in address_range([machine.address])]
+    if not machines:
+        return None
+    used = [*((one, one) for one in machines), *_used(home.source)]
+    network = IPv4Network(f"{machines[0]}/24", strict=False).network_address
+    for last in range(_LAST, _SIZE, -_SIZE):
+        start, stop = network + last - _SIZE + 1, network + last
+        if not any(low <= stop and start <= high for low, high in used):
+            return str(start), str(stop)
+    return None
+
+
+def gives_addresses(contents: Contents) -> bool:
+    """Whether Services of the type LoadBalancer get an address."""
+    return any(True for _ in _used(contents))
+
+
+def _used(contents: Contents) -> Iterator[Range]:
+    """The addresses of Services, and the ranges from which MetalLB and Cilium take them."""
+    for service in contents.all("Service"):
+        yield from address_range(published_addresses(service))
+    for pool in contents.all(*(product.pool_kind for product in LOAD_BALANCERS)):
+        yield from ranges_of(pool)

@@ -6,20 +6,19 @@ from collections.abc import Iterator
 from itertools import filterfalse
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.assignment.discovery_object_index import Object, short_kind
+from portkey_migrate.apps.assignment.objects import Object, short_kind
 from portkey_migrate.apps.assignment.platform_parts import PRODUCTS
-from portkey_migrate.commands.inspection.home import Home
-from portkey_migrate.commands.inspection.inspection_addresses import gives_addresses
-from portkey_migrate.commands.inspection.inspection_applications import can_be_written
-from portkey_migrate.commands.inspection.inspection_components import (
+from portkey_migrate.commands.inspection.apps import can_be_written
+from portkey_migrate.commands.inspection.home import Home, gives_addresses
+from portkey_migrate.commands.inspection.products import (
     COMPONENTS,
+    LONGHORN,
     STORAGE,
     Component,
     namespace_of,
     settings_from_source,
     version_on_source,
 )
-from portkey_migrate.commands.inspection.products import LONGHORN
 from portkey_migrate.core.cluster.names import ARGOCD, ROOK_CSI_SECRETS
 from portkey_migrate.core.cluster.workloads import BUILT_IN
 from portkey_migrate.core.model import value_at

@@ -8,9 +8,9 @@ from typing import Any
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.network.routes import ROUTE_KINDS, rules_of
 from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
-from portkey_migrate.core.model.model_object_key import ObjectKey
-from portkey_migrate.data.discovery_mounts import list_mounts
+from portkey_migrate.data.discovery import list_mounts
 
 
 def overview(assignment: Assignment, plan: Plan, blockers: Mapping[str, Sequence[tuple[str, str]]]) -> dict[str, Any]:

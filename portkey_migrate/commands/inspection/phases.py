@@ -8,8 +8,7 @@ from typing import NamedTuple
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.commands.inspection import installs
 from portkey_migrate.commands.inspection.apps import FoundApp
-from portkey_migrate.commands.inspection.home import Home
-from portkey_migrate.commands.inspection.inspection_machines import CONTROL_PLANES
+from portkey_migrate.commands.inspection.home import CONTROL_PLANES, Home
 from portkey_migrate.commands.inspection.installs import Item
 from portkey_migrate.core.model import EXPORTED
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS

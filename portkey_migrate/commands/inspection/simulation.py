@@ -15,11 +15,9 @@ from typing import Any
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.home import Home
-from portkey_migrate.commands.inspection.inspection_components import component_of
-from portkey_migrate.commands.inspection.inspection_simulated_use import SimulatedUse
 from portkey_migrate.commands.inspection.phases import phases
-from portkey_migrate.commands.inspection.products import LOCAL_PATH, NFS
-from portkey_migrate.commands.inspection.simulated_apps import CEPH_CLASS, LOCAL_CLASS, NFS_CLASS
+from portkey_migrate.commands.inspection.products import LOCAL_PATH, NFS, component_of
+from portkey_migrate.commands.inspection.simulated_apps import CEPH_CLASS, LOCAL_CLASS, NFS_CLASS, SimulatedUse
 from portkey_migrate.core.cluster.names import ARGOCD, CEPH_RBD, FLUX
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.yaml_writer import entry, value

@@ -71,9 +71,9 @@ def import_modules() -> None:
     from portkey_migrate.core import items
     from portkey_migrate.core.model import stored_values
     from portkey_migrate.journal.queries import compile_queries
-    from portkey_migrate.moves import kinds_init, registry
+    from portkey_migrate.moves import kinds, registry
 
-    inventories = [kind.inventory for kind in kinds_init.KINDS.values() if kind.inventory]
+    inventories = [kind.inventory for kind in kinds.KINDS.values() if kind.inventory]
     for class_ in (*registry.STEPS.values(), *get_args(items.Item), *inventories):
         stored_values.decoder(class_)
     compile_queries()

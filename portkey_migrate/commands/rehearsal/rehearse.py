@@ -8,21 +8,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.commands.rehearsal import (
-    crash_points,
-    fault_at_each_call,
-    processes,
-    rehearsal_own_home,
-    rehearsal_world_plan,
-    run,
-    subjects,
-    whole_plan,
-)
+from portkey_migrate.commands.rehearsal import crash_points, fault_at_each_call, processes, run, subjects, whole_plan
 from portkey_migrate.commands.rehearsal.run import RehearsalRequest
 from portkey_migrate.commands.rehearsal.sampling import EVERYTHING, Sample
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.plan.faults import did_you_mean
-from portkey_migrate.moves import kinds_init
+from portkey_migrate.moves import kinds
 
 SCENARIOS_ARE_LISTED = "docs/checks.md names a scenario for each check"
 
@@ -52,7 +43,7 @@ def rehearse(
 
     if subject is None:
         raise Usage("no subject is given", hint="migrate rehearse app speedtest")
-    world = world or rehearsal_own_home.world(home_state) or example_world(subject)
+    world = world or subjects.own_world(home_state) or example_world(subject)
     request = RehearsalRequest(subject, seed, world, to, rollback_at, scenario, fault, draws)
     refuse_unknown_names(request)
     home = home or run.session_home()
@@ -60,7 +51,7 @@ def rehearse(
     with folders(home, request, folder) as (state, scratch):
         facts = worlds.facts(world)
         plan = subjects.load_plan(home)
-        left_out = rehearsal_own_home.left_out(facts, plan.apps if run.moves_machines(subject) else ())
+        left_out = subjects.left_out(facts, plan.apps if run.moves_machines(subject) else ())
         if subject in left_out:
             raise Usage(f"{subject} is not simulated", why=left_out[subject], hint="migrate rehearse all")
         apps = {*facts["apps"], *facts.get("together", ())}
@@ -68,8 +59,8 @@ def rehearse(
             raise Usage(
                 f"the simulated clusters ({world}) do not have {subject}", why="`migrate init` describes your own for the lab", hint="migrate init"
             )
-        if run.moves_machines(subject) or left_out or rehearsal_world_plan.names_other_places(plan):
-            home = rehearsal_world_plan.write(home, scratch / "plan", apps, left_out, rolls_back=rollback_at is not None)
+        if run.moves_machines(subject) or left_out or subjects.names_other_places(plan):
+            home = subjects.write_world_plan(home, scratch / "plan", apps, left_out, rolls_back=rollback_at is not None)
         if subject == whole_plan.ALL:
             if to or scenario or kill:
                 raise Usage("`rehearse all` accepts only --seed, --world, --fault and --rollback-at PHASE", hint="migrate rehearse all")
@@ -80,7 +71,7 @@ def rehearse(
             document = fault_at_each_call.rehearse(request, home, scratch, sample)
         else:
             document = run.run_rehearsal(request, home, state, scratch)
-        return document | rehearsal_own_home.differences(facts, left_out)
+        return document | subjects.differences_from_own_home(facts, left_out)
 
 
 @contextmanager
@@ -106,7 +97,7 @@ def refuse_unknown_names(request: RehearsalRequest) -> None:
         raise Usage(str(error.args[0]), hint="migrate rehearse app speedtest") from None
     kind = request.subject.partition("/")[0]
     for state in {request.to, request.rollback_at} - {None} if kind != whole_plan.ALL else ():
-        states = kinds_init.lifecycle(kind, "").states
+        states = kinds.lifecycle(kind, "").states
         if state not in states:
             raise Usage(f"{kind} has no state {state}", why=f"the states are {', '.join(states)}", hint=f"migrate graph {request.subject}")
     if request.scenario is not None and request.scenario not in scenarios.registry():

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from portkey_migrate.commands.rehearsal import subjects
 from portkey_migrate.core.model import EXPORTED
-from portkey_migrate.moves import kinds_init, methods
+from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.state_machines.phase import CLOSED
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ def advance_subject(rehearsal: Rehearsal, subject: str, to: str) -> bool:
     """Takes a subject to a state. A machine also needs the items that the plan has between two parts of its conversion, such as the bootstrap."""
     items = [item for phase in rehearsal.plan.phases for row in phase.items for item in row]
     parts = [n for n, item in enumerate(items) if item.subject == subject]
-    lifecycle = kinds_init.lifecycle(subject.partition("/")[0], rehearsal.plan.method_of(subject), rehearsal.plan.strategy_of(subject))
+    lifecycle = kinds.lifecycle(subject.partition("/")[0], rehearsal.plan.method_of(subject), rehearsal.plan.strategy_of(subject))
     for item in items[parts[0] : parts[-1]] if len(parts) > 1 else ():
         if lifecycle.reached(rehearsal.state_of(subject), to) or (item.subject == subject and lifecycle.reached(item.to, to)):
             break

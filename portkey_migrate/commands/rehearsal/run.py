@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
-from portkey_migrate.commands.rehearsal import lab_sockets, processes, rehearsal_reported_waits, repeated_advance, subjects
+from portkey_migrate.commands.rehearsal import lab_sockets, processes, repeated_advance, subjects
 from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.journal import state_files
@@ -20,6 +21,56 @@ if TYPE_CHECKING:
     from portkey_migrate.core.model import Plan
     from portkey_migrate.lab.scenarios.scenario import Scenario
     from portkey_migrate.lab.world import Simulation
+
+# ---- Lists what `migrate` waited for during an outage, from its events. The lab sees that it waits, but not for what.
+
+#: The commands that report events.
+_COMMANDS_WITH_EVENTS = ("advance", "rollback")
+
+
+class EndedCommand(Protocol):
+    """A command that has ended."""
+
+    @property
+    def err(self) -> str:
+        """Its complete stderr."""
+        ...
+
+
+def event_options(argv: tuple[str, ...]) -> tuple[str, ...]:
+    """The option that makes a command report its events as JSON."""
+    return ("--events", "jsonl") if argv and argv[0] in _COMMANDS_WITH_EVENTS else ()
+
+
+def waits_during_outages(commands: Iterable[EndedCommand], subject: str) -> list[dict[str, Any]]:
+    """Each wait of a subject during an outage: for what, at which step, how many seconds."""
+    out: list[dict[str, Any]] = []
+    for command in commands:
+        waits: dict[str, str] = {}
+        for event in _events(command.err):
+            name = str(event.get("name", ""))
+            if event.get("subject") != subject or "down" not in event:
+                continue
+            if event["event"] == "wait" and event.get("waits_for"):
+                waits.setdefault(name, str(event["waits_for"]))
+            elif event["event"] in ("step", "check") and name in waits:
+                out.append({"what": waits.pop(name), "at": name, "seconds": round(float(event.get("took") or 0.0), 3)})
+    return out
+
+
+def _events(stderr: str) -> Iterable[dict[str, Any]]:
+    """The events among the lines of stderr."""
+    for line in stderr.splitlines():
+        if line.startswith("{"):
+            try:
+                event = json.loads(line)
+            except ValueError:  # the command was killed while it wrote this line
+                continue
+            if isinstance(event, dict) and "event" in event:
+                yield event
+
+
+# ---- `migrate rehearse`: runs the real commands on the real plan in the lab, and judges the result by what users saw.
 
 #: Seconds of the lab's time after which nothing changes any more, before two simulations are compared (Argo CD resyncs after 120 to 180 s).
 SETTLE_SECONDS = 240.0
@@ -80,7 +131,7 @@ class RunningRehearsal:
         while True:
             if len(self.commands) > self.max_commands:
                 raise processes.LabEnded(f"the rehearsal has not ended after {self.max_commands} commands", why=" ".join(argv), hint="migrate lint")
-            result = self._run_once([*argv, *rehearsal_reported_waits.event_options(argv), "-o", "json"])
+            result = self._run_once([*argv, *event_options(argv), "-o", "json"])
             self.commands.append(result)
             if result.code != -9 or self.stay_killed:  # noqa: PLR2004 (killed)
                 return result
@@ -227,13 +278,13 @@ def start_rehearsal(request: RehearsalRequest, home: Path, state: Path, scratch:
 def expected_calls(plan: Plan, subject: str) -> int:
     """Steps of the subject and of what it needs. Random faults are spread over them."""
     from portkey_migrate.core.steps import Step
-    from portkey_migrate.moves import kinds_init, methods
+    from portkey_migrate.moves import kinds, methods
 
     steps = 0
     for name in plan.subjects() if subject == "all" else (subject, *(need for need, _ in subjects.prerequisites(plan, subject))):
         entry, method = plan.entry(name), methods.method_for(plan.method_of(name), plan.strategy)
         if entry is not None and method is not None:
-            recipe = kinds_init.typical_recipe(method, entry)
+            recipe = kinds.typical_recipe(method, entry)
             steps += sum(isinstance(item, Step) for items in recipe.values() for item in items)
     return steps or 1
 
@@ -342,7 +393,7 @@ def result_document(rehearsal: RunningRehearsal, start: float) -> dict[str, Any]
     }
     judgement = rehearsal.lab.ask("verdict", request={**request, "machines": moves_machines(subject)})
     for app, app_with_state in zip(judgement["apps"], apps, strict=True):
-        app["waits"] = rehearsal_reported_waits.waits_during_outages(rehearsal.commands, f"app/{app['name']}")
+        app["waits"] = waits_during_outages(rehearsal.commands, f"app/{app['name']}")
         app["state"] = app_with_state["state"]
     stats = rehearsal.lab.ask("stats")
     reasons = list(judgement["reasons"]) + [

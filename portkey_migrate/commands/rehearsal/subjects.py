@@ -1,20 +1,30 @@
-"""Reads the plan and the journal for a rehearsal: what has to move first, the state of a subject, and when its window opens."""
+"""What a rehearsal runs: its home, its plan and its subjects."""
 
 from __future__ import annotations
 
+import json
+import shutil
+from collections.abc import Collection, Iterator, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.commands.session import session
-from portkey_migrate.core.plan.plan_windows import next_opening
-from portkey_migrate.journal import read
-from portkey_migrate.machines.proxmox import tasks_vm_snapshots
-from portkey_migrate.moves import kinds_init, methods, registry
+from portkey_migrate.commands.session.inspect import SIMULATION
+from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.model.plan import Plan, PlatformNames
+from portkey_migrate.core.model.tasks import FREE_K3S_DISKS
+from portkey_migrate.core.plan import document
+from portkey_migrate.core.plan.times import next_opening
+from portkey_migrate.journal import read, state_files
+from portkey_migrate.machines.proxmox import snapshots as proxmox_snapshots
+from portkey_migrate.moves import kinds, methods, registry
 
 if TYPE_CHECKING:
     from portkey_migrate.core.model import Plan
     from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
+
+# ---- Reads the plan and the journal for a rehearsal: what has to move first, the state of a subject, and when its window opens.
 
 
 def load_plan(home: Path) -> Plan:
@@ -29,7 +39,7 @@ def read_subjects(state: Path) -> dict[str, Any]:
 
 def lifecycle(subject: str) -> Lifecycle:
     """All states of a subject's kind."""
-    return kinds_init.lifecycle(subject.partition("/")[0], "")
+    return kinds.lifecycle(subject.partition("/")[0], "")
 
 
 def last_state(plan: Plan, subject: str) -> str:
@@ -51,7 +61,7 @@ def prerequisites(plan: Plan, subject: str) -> list[tuple[str, str]]:
     """
     method = methods.METHODS.get(plan.method_of(subject))
     has_data = method is not None and method.kind == "app" and method.guarantee.data != "none"
-    snapshots = [f"task/{task.name}" for task in plan.tasks.values() if task.method == tasks_vm_snapshots.VM_SNAPSHOTS_TASK.name] if has_data else []
+    snapshots = [f"task/{task.name}" for task in plan.tasks.values() if task.method == proxmox_snapshots.VM_SNAPSHOTS_TASK.name] if has_data else []
     out: dict[str, str] = dict.fromkeys(snapshots, "done")
 
     def add(id_: str) -> None:
@@ -82,3 +92,89 @@ def refusing_checks(error: dict[str, Any]) -> list[str]:
     return [
         part for part in str(error.get("what", "")).replace("\n", " ").split(": ") if part.split(" ")[-1] in checks_by_id and part in checks_by_id
     ][:1]
+
+
+# ---- The reader's own clusters, as `migrate init` has described them for the lab (`commands/inspection/simulation.py`).
+
+
+def own_world(state: Path | None) -> str:
+    """The file with the description; "" if `migrate init` has not written one."""
+    file = state / SIMULATION if state is not None else None
+    return str(file.absolute()) if file is not None and state_files.is_there(file) else ""
+
+
+def left_out(facts: Mapping[str, Any], apps: Collection[str] = ()) -> dict[str, str]:
+    """The subjects of the plan that this world does not have, each with the reason. `apps`: those of the plan, for a rehearsal of all."""
+    absent = [name for name in apps if name not in {*facts["apps"], *facts.get("together", ())}]
+    if apps and len(absent) == len(apps):
+        why = "`migrate init` says what it cannot simulate of your clusters"
+        raise Usage(f"the simulated clusters ({facts['name']}) have no app of this plan", why=why, hint="migrate init")
+    return {f"app/{name}": "the simulated clusters have no app of this name" for name in absent} | dict(facts.get("not-simulated") or {})
+
+
+def differences_from_own_home(facts: Mapping[str, Any], left_out: Mapping[str, str]) -> dict[str, Any]:
+    """What the document of a rehearsal says about a world that differs from the plan, or stands for a real home."""
+    is_own = {"simplified": list(facts["simplified"])} if "simplified" in facts else {}
+    return is_own | ({"not_simulated": dict(left_out)} if left_out or is_own else {})
+
+
+# ---- The plan as a rehearsal of several phases uses it: without the apps that the simulated clusters do not have.
+
+#: Keys of a cluster that do not apply: the lab has Argo CD and ingress-nginx where their charts put them.
+_PLACES = ("argocd-namespace", "ingress-service")
+
+
+def names_other_places(plan: Plan) -> bool:
+    """Whether the plan has Argo CD or ingress-nginx in another place than the lab."""
+    places = {(names.argocd_namespace, names.ingress_service) for names in (plan.source.names, plan.target.names, PlatformNames())}
+    return len(places) > 1
+
+
+def write_world_plan(home: Path, into: Path, apps: Collection[str], left_out: Collection[str] = (), *, rolls_back: bool = False) -> Path:
+    """Copies the plan to `into` without apps that are not in `apps`.
+
+    `left_out`: other subjects to leave out. `rolls_back`: also without everything from the point of no return.
+    """
+    shutil.rmtree(into, ignore_errors=True)
+    phases = into / "phases"
+    phases.mkdir(parents=True)
+    for entry in home.iterdir():
+        if entry.name not in ("phases", "state"):
+            (into / entry.name).symlink_to(entry)
+    empty = dict[str, dict[str, str]]()  # phase without items → what it needs, which the next ones need instead
+    for file in sorted((home / "phases").glob("[!.]*.y*ml")):
+        content = document.read(str(file), file.read_bytes()).value
+        if file.stem == "apps":
+            content["apps"] = {name: _without_absent_needs(entry, apps) for name, entry in content["apps"].items() if name in apps}
+        elif file.stem == "migration":
+            for side in ("source", "target"):
+                content[side] = {key: value for key, value in content[side].items() if key not in _PLACES}
+        elif "do" in content:
+            rows = [[_without_absent_needs(item, apps) for item in row if _is_there(item, apps, left_out)] for row in _rows(content["do"])]
+            final = next((n for n, row in enumerate(rows) if any(item.get("task") == FREE_K3S_DISKS for item in row)), None) if rolls_back else None
+            content["do"] = [row for row in rows[:final] if row]
+            needs = content.get("needs", {})
+            content["needs"] = {name: state for need in needs for name, state in empty.get(need, {need: needs[need]}).items()}
+            if not content["do"]:
+                empty[f"phase/{file.stem}"] = content["needs"]
+                continue
+        _write(phases / file.name, content)
+    return into
+
+
+def _is_there(item: Mapping[str, Any], apps: Collection[str], left_out: Collection[str]) -> bool:
+    return item.get("app", "") in ("", *apps) and not any(f"{kind}/{item[kind]}" in left_out for kind in ("node", "task") if kind in item)
+
+
+def _write(file: Path, content: Mapping[str, Any]) -> None:
+    file.write_text(json.dumps(content), encoding="utf-8")  # JSON is YAML
+
+
+def _rows(do: Any) -> Iterator[list[dict[str, Any]]]:
+    for row in do:
+        yield row if isinstance(row, list) else [row]
+
+
+def _without_absent_needs(entry: Mapping[str, Any], apps: Collection[str]) -> dict[str, Any]:
+    needs = {subject: state for subject, state in entry.get("needs", {}).items() if not subject.startswith("app/") or subject[4:] in apps}
+    return {**entry, "needs": needs} if "needs" in entry else dict(entry)

@@ -13,7 +13,7 @@ from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehe
 from portkey_migrate.core.cluster.names import FENCE
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.tasks import FINISH_TASK, FREE_K3S_DISKS
-from portkey_migrate.moves.kinds_node import NODE
+from portkey_migrate.moves.kinds import NODE
 from portkey_migrate.moves.state_machines.phase import CLOSED, PENDING
 
 ALL = "all"

@@ -11,14 +11,14 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, Table
-from portkey_migrate.core import text_plurals
 from portkey_migrate.core.errors import UntrustedJournal
 from portkey_migrate.core.model import Change
+from portkey_migrate.core.text import count
 from portkey_migrate.journal import seal
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.journal.read import Snapshot, load
 from portkey_migrate.journal.rows import Row, Subject
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 
 _FACTS = (Column("TOPIC"), Column("IN THE JOURNAL", folds=True))
 _UNFINISHED = (Column("SUBJECT"), Column("MOVE"), Column("STARTED"), Column("OPERATOR"))
@@ -113,7 +113,7 @@ class Contents(NamedTuple):
         out += [
             Line(),
             Line(
-                f"Commands would make these changes: {text_plurals.count(len(deletions), 'deletion')}, {text_plurals.count(rest, 'other change')}.",
+                f"Commands would make these changes: {count(len(deletions), 'deletion')}, {count(rest, 'other change')}.",
                 strong=True,
             ),
         ]

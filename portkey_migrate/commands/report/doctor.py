@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import fixes, words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Table
-from portkey_migrate.core import text_plurals
+from portkey_migrate.core.text import count
 
 #: The symbol and the word for each verdict.
 _SHOWN = {"ok": ("✔", "ok"), "skip": ("·", "not used"), "warn": ("!", "warning"), "block": ("✖", "problem"), "unknown": ("✖", "unknown")}
@@ -47,8 +47,8 @@ class Doctor(NamedTuple):
             for n, line in enumerate(one.result.fix.split("\n") if one.result.fix else ()):
                 out += fixes.blocks(line, "fix " if n == 0 else "    ", f"{one.topic}: " if n == 0 else "")
         if self.problems:
-            return [*out, Line(text_plurals.count(len(self.problems), "problem"), prefix="✖ "), Command("migrate doctor", "looks again", "then:")]
+            return [*out, Line(count(len(self.problems), "problem"), prefix="✖ "), Command("migrate doctor", "looks again", "then:")]
         warnings = sum(one.result.verdict == "warn" for one in self.findings)
         if warnings:
-            return [*out, Line(f"{text_plurals.count(warnings, 'warning')}, no problem", prefix="! ")]
+            return [*out, Line(f"{count(warnings, 'warning')}, no problem", prefix="! ")]
         return [*out, Line("everything works", prefix="✔ ")]

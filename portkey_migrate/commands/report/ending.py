@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, Table
-from portkey_migrate.core.text_durations import duration
+from portkey_migrate.core.text import duration
 
 
 class Listed(NamedTuple):

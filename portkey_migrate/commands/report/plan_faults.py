@@ -7,8 +7,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing.pages import Block, Line
-from portkey_migrate.core import text_plurals
-from portkey_migrate.core.text import listed
+from portkey_migrate.core.text import count, listed
 
 
 class Faults(NamedTuple):
@@ -41,5 +40,5 @@ class Faults(NamedTuple):
         if self.tasks_without_commands:
             names = listed(list(self.tasks_without_commands), len(self.tasks_without_commands) if wide else 4)
             out.append(Line(f"these tasks need `run` and `done` before their turn: {names}", prefix="· "))
-        warnings = f", {text_plurals.count(len(self.warnings), 'warning')}" if self.warnings else ""
-        return [*out, Line(f"plan {self.plan}: {text_plurals.count(self.subjects, 'subject')}, {self.products}, no faults{warnings}", prefix="✔ ")]
+        warnings = f", {count(len(self.warnings), 'warning')}" if self.warnings else ""
+        return [*out, Line(f"plan {self.plan}: {count(self.subjects, 'subject')}, {self.products}, no faults{warnings}", prefix="✔ ")]

@@ -2,16 +2,92 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION, report_causes
+from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import fixes, words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Table
-from portkey_migrate.core import text_plurals
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model.results import RECORDED_ANSWERS
-from portkey_migrate.core.text import listed
+from portkey_migrate.core.text import count, listed
+
+# ---- Groups the failed checks of a preflight by cause, because one fix often repairs many of them.
+#
+# Two failed checks have the same cause if the same line fixes them, apart from the name of the subject. A check without such a line has a cause of
+# its own.
+
+_FAILED = ("block", "unknown", "not-yet")
+_FIX_LABELS = (
+    ("tool", "with a migrate command"),
+    ("commit", "with a commit"),
+    ("hand", "by hand"),
+    ("look", "without a known fix"),
+)
+_COMMIT_WORDS = ("commit", ".yaml", "#", "image:")
+
+
+class Cause(NamedTuple):
+    """One thing to fix, and the checks that it would repair."""
+
+    why: str  # the message of its first check
+    fix: str
+    by: str  # tool | commit | hand | look (no fix is known)
+    checks: tuple[str, ...]  # "app/vaultwarden: backup-keeps-three"
+    about_data: bool = False  # these are shown first, because missing protection of data is worse than a move that cannot start
+
+
+def group_by_cause(records: Iterable[Any]) -> list[Cause]:
+    """Causes about data first, then those that repair most checks."""
+    by_fix: dict[str, list[Any]] = {}
+    for one in records:
+        if one.result.verdict in _FAILED:
+            by_fix.setdefault(_key(one), []).append(one)
+    causes = [_cause(several) for several in by_fix.values()]
+    return sorted(causes, key=lambda cause: (not cause.about_data, -len(cause.checks), cause.checks[0]))
+
+
+def summary_of_causes(records: Sequence[Any], *, down: bool = False) -> list[str]:
+    """The first cause, then how many causes there are and how they are fixed."""
+    causes = group_by_cause(records)
+    if not causes:
+        return []
+    subject, _, _check = causes[0].checks[0].partition(": ")
+    failed = sum(len(cause.checks) for cause in causes)
+    counted = [(sum(cause.by == by for cause in causes), how) for by, how in _FIX_LABELS]
+    fixes = ", ".join(f"{number} {how}" for number, how in counted if number)
+    counts = f"{count(failed, 'check')} failed for {count(len(causes), 'reason')}. Fixes: {fixes}."
+    return [f"{subject.partition('/')[2] or subject}: {causes[0].why}", f"{counts}{'' if down else ' Nothing was changed.'}"]
+
+
+def _key(one: Any) -> str:
+    name = one.subject.partition("/")[2]
+    fix = str(one.result.fix)
+    return (fix.replace(name, "NAME") if name else fix) or str(one.check)
+
+
+def _cause(several: Sequence[Any]) -> Cause:
+    first = several[0]
+    return Cause(
+        first.result.message,
+        first.result.fix,
+        _by(first.result.fix),
+        tuple(f"{one.subject}: {one.check}" for one in several),
+        bool(first.data.get("about_data")),
+    )
+
+
+def _by(fix: str) -> str:
+    """How it is fixed: with a `migrate` command, with a commit, or by hand with another tool."""
+    first = fix.strip()
+    if first.split(" ")[0] == "migrate":
+        return "tool"
+    if not first:
+        return "look"
+    return "commit" if any(word in first.split(" ")[0] for word in _COMMIT_WORDS) else "hand"
+
+
+# ---- `migrate preflight`: the checks of the next move that do not pass, each with the line that fixes it.
 
 SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
 _REFUSES = ("block", "unknown", "not-yet")
@@ -56,7 +132,7 @@ class Preflight(NamedTuple):
             "rules": [{"rule": name, "passes": refusal is None, "why": refusal.what if refusal else ""} for name, refusal in self.rules.items()],
             "down": list(self.down),
             "causes": [
-                {"cause": cause.why, "fix": cause.fix, "by": cause.by, "checks": list(cause.checks)} for cause in report_causes.group(self.results)
+                {"cause": cause.why, "fix": cause.fix, "by": cause.by, "checks": list(cause.checks)} for cause in group_by_cause(self.results)
             ],
             "checks": [
                 {
@@ -75,11 +151,11 @@ class Preflight(NamedTuple):
 
     def blocks(self, *, wide: bool) -> list[Block]:
         unchanged = "" if self.down else ", nothing was changed"
-        out: list[Block] = [Line(f"Preflight {self.subject}: {text_plurals.count(len(self.results), 'check')}{unchanged}")]
+        out: list[Block] = [Line(f"Preflight {self.subject}: {count(len(self.results), 'check')}{unchanged}")]
         out += [Line(sentence, strong=True) for sentence in self.down]
         if words.world(self.world):
             out.append(Line(words.world(self.world)))
-        out += [Line(sentence, strong=n == 0) for n, sentence in enumerate(report_causes.summary(self.results, down=bool(self.down)))]
+        out += [Line(sentence, strong=n == 0) for n, sentence in enumerate(summary_of_causes(self.results, down=bool(self.down)))]
         ordered = sorted(self.results, key=lambda record: _ORDER[record.result.verdict])
         out += [*self._table(ordered, wide=wide), *self._fixes(ordered)]
         if self.without_target:
@@ -91,12 +167,12 @@ class Preflight(NamedTuple):
         out.append(Line())
         out += [Line(f"{name} refuses the move at present: {refusal.what}", indent=2, prefix="‖ ") for name, refusal in self._refusals.items()]
         typed = words.arguments(self.subject) if "/" in self.subject else ""
-        with_command = [cause for cause in report_causes.group(self.results) if cause.by == "tool" and "\n" not in cause.fix]
+        with_command = [cause for cause in group_by_cause(self.results) if cause.by == "tool" and "\n" not in cause.fix]
         if self.blocked_by:
             return [
                 *out,
                 Line(
-                    f"{text_plurals.count(len(self.blocked_by), 'check blocks', 'checks block')}: {', '.join(dict.fromkeys(self.blocked_by))}",
+                    f"{count(len(self.blocked_by), 'check blocks', 'checks block')}: {', '.join(dict.fromkeys(self.blocked_by))}",
                     prefix="✖ ",
                 ),
                 *(Command(cause.fix, "fixes it", "Next:" if n == 0 else "or:  ") for n, cause in enumerate(with_command)),
@@ -105,7 +181,7 @@ class Preflight(NamedTuple):
         hints = [command for refusal in self._refusals.values() for command in words.commands(refusal.hint)]
         return [
             *out,
-            Line("no check blocks the move" + (f", {text_plurals.count(len(self.warned_by), 'warning')}" if self.warned_by else ""), prefix="✔ "),
+            Line("no check blocks the move" + (f", {count(len(self.warned_by), 'warning')}" if self.warned_by else ""), prefix="✔ "),
             Command(hints[0] if hints else f"migrate advance {typed}".strip()),
         ]
 
@@ -115,7 +191,7 @@ class Preflight(NamedTuple):
         many = len(subjects) > 1
         shown = [record for record in ordered if wide or record.result.verdict not in ("ok", "skip") or (_measures(record) and not many)]
         hidden = len(ordered) - len(shown)
-        passed = [Line(f"{text_plurals.count(hidden, 'check')} passed", prefix="✔ ")] if hidden else []
+        passed = [Line(f"{count(hidden, 'check')} passed", prefix="✔ ")] if hidden else []
         if not shown:
             return [Line(), *passed] if passed else []
         columns = (MARK_COLUMN, Column("RESULT"), *([Column("SUBJECT")] if many else []), Column("CHECK"), Column("DETAILS", folds=True, below=True))

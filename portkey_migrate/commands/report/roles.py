@@ -11,7 +11,7 @@ from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, 
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.machines.proxmox.nodes_vm_privileges import paths_of
+from portkey_migrate.machines.proxmox.checks import paths_of
 
 _APPLY = {
     "source": "migrate roles source | kubectl --context ADMIN_CONTEXT apply -f -",

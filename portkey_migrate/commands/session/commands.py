@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple, TextIO
 
-from portkey_migrate.apps.platform.steps_chart import CHART
+from portkey_migrate.apps.platform.installation import CHART
 from portkey_migrate.core.errors import Blocked, Interrupted, NoReply, NoTarget, SendRefused, UnknownName, Usage
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.model.tasks import PLACEHOLDER
@@ -25,9 +25,9 @@ from portkey_migrate.core.plan import secrets
 from portkey_migrate.core.ports import TIMED_OUT, Attended, Ports
 from portkey_migrate.core.text import shell_line, shell_word, visible
 from portkey_migrate.journal import state_files
-from portkey_migrate.moves.engine.engine_events import EventHandler
+from portkey_migrate.moves.engine.hooks import EventHandler
 from portkey_migrate.systems import helm
-from portkey_migrate.systems.kube.kube_masking import masked_text
+from portkey_migrate.systems.kube.secret import masked_text
 from portkey_migrate.systems.settings import KubeContext, Settings
 
 _DONE_TIMEOUT = 60.0  # seconds for the command in `done`

@@ -16,11 +16,10 @@ from portkey_migrate.core.model import Change, Plan
 from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.ports import Ports, System
 from portkey_migrate.journal.rows import Pin
-from portkey_migrate.machines.talos import tasks_bootstrap
-from portkey_migrate.moves.engine.clusters import SIDES
-from portkey_migrate.moves.engine.engine_pins import Pins
-from portkey_migrate.moves.kinds_node import last_server
-from portkey_migrate.systems.local.local_logged_ports import logged
+from portkey_migrate.machines.talos import steps as talos_steps
+from portkey_migrate.moves.engine.clusters import SIDES, Pins
+from portkey_migrate.moves.kinds import last_server
+from portkey_migrate.systems.local.log import logged
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.api import Kube
@@ -219,7 +218,7 @@ class Connections:
     @property
     def _creates_target(self) -> bool:
         """Whether a task of the plan creates the target. An operator who names a context has one already."""
-        return bool(tasks_bootstrap.task_of(self.plan)) and not self.settings.names_target
+        return bool(talos_steps.task_of(self.plan)) and not self.settings.names_target
 
     def _existing_sides(self) -> tuple[str, ...]:
         """K3s alone until a task has created Talos, or the operator has named its context."""
@@ -308,7 +307,7 @@ class Connections:
         return kube
 
     def _refuse_target(self) -> NoReturn:
-        if task := tasks_bootstrap.task_of(self.plan):
+        if task := talos_steps.task_of(self.plan):
             raise NoTarget("the target does not exist yet", why=f"task {task} creates it", hint="migrate advance")
         raise NoTarget("no context is set for the target", why="name it when Talos runs", hint="migrate preflight --target-context NAME")
 

@@ -32,7 +32,7 @@ from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.data.exports.repository import EXPORTS, is_supported, least_version
 from portkey_migrate.journal import seal
 from portkey_migrate.journal.queries import ReadOnlyJournal
-from portkey_migrate.machines.proxmox.nodes_vm_privileges import missing
+from portkey_migrate.machines.proxmox.checks import missing_privileges
 from portkey_migrate.moves import registry
 from portkey_migrate.systems.local.installation import command_for_extras
 
@@ -166,7 +166,7 @@ class Examination:
         except Unreachable as error:  # its address, token and fingerprint are in the settings
             error.hint = error.hint or self._edit
             raise
-        lacking = missing(needed, granted)
+        lacking = missing_privileges(needed, granted)
         if lacking:
             return [Finding("Proxmox", block(f"the token may not: {', '.join(lacking)}", "migrate roles"))]
         return [Finding("Proxmox", ok(f"the token may: {', '.join(needed)}"))]

@@ -7,7 +7,7 @@ from typing import Any, NoReturn
 
 from portkey_migrate.core.errors import Refused, Unreachable
 from portkey_migrate.core.model.tasks import FINISH_TASK, FREE_K3S_DISKS
-from portkey_migrate.moves.kinds_node import last_server
+from portkey_migrate.moves.kinds import last_server
 
 
 class Gone:

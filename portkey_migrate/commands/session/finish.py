@@ -23,19 +23,19 @@ from portkey_migrate.core.model.tasks import FINISH, FINISH_TASK, ROLLING, Copie
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.volumes.ceph import Blocklist
 from portkey_migrate.journal import file, outages, state_files
-from portkey_migrate.journal.journal_leftovers import leftovers
 from portkey_migrate.journal.rows import CheckRecord, Subject
+from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
-from portkey_migrate.moves.finish.discovery_temporary import kept_files, sent_steps
+from portkey_migrate.moves.finish.discovery import kept_files, sent_steps
 from portkey_migrate.moves.finish.leftovers import EMPTY_NAMESPACE, KEPT_FILES
 from portkey_migrate.moves.finish.recipe import DISKS, refs_of
-from portkey_migrate.moves.kinds_node import last_server
+from portkey_migrate.moves.kinds import last_server
 from portkey_migrate.moves.state_machines.app import FORGOTTEN
 from portkey_migrate.moves.state_machines.phase import CLOSED
 from portkey_migrate.moves.triggers.finish import Finish, Reclaim
 from portkey_migrate.traffic.addresses.steps import ServiceAddressPool
 from portkey_migrate.traffic.answers import checks as answers_checks
-from portkey_migrate.traffic.answers.apps_answer_differences import Severity
+from portkey_migrate.traffic.answers.record import Severity
 
 REPORT = "closing-report.md"
 _TALOS, _K3S, _HERE = "Talos", "K3s", "this computer"

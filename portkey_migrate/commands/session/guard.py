@@ -25,7 +25,7 @@ from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord
 from portkey_migrate.moves.engine.waiting import repeat_until_final
 from portkey_migrate.moves.rollback.question import new_images
 from portkey_migrate.traffic.answers import checks as answers_checks
-from portkey_migrate.traffic.answers.apps_answer_differences import Severity
+from portkey_migrate.traffic.answers.record import Severity
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.viewer import Viewer

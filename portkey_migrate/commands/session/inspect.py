@@ -30,7 +30,7 @@ from portkey_migrate.core.model import API_VERSION, Cluster, Plan, Ref, value_at
 from portkey_migrate.core.plan import document
 from portkey_migrate.core.plan.entries import NAME
 from portkey_migrate.core.plan.home import shared_file
-from portkey_migrate.core.plan.plan_drafts import draft_app, texts_at
+from portkey_migrate.core.plan.loader import draft_app, texts_at
 from portkey_migrate.journal import state_files
 
 #: What `migrate init` has read, without secrets.

@@ -36,19 +36,19 @@ from portkey_migrate.core.errors import (
     Unreachable,
 )
 from portkey_migrate.core.model import CLUSTERS
-from portkey_migrate.journal import journal_leased_clusters, outages
+from portkey_migrate.journal import outages, state_files
 from portkey_migrate.journal.rows import Transition, recorded_method
 from portkey_migrate.journal.to_undo import RESTORES
-from portkey_migrate.moves import kinds_init
+from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine.waiting import holding
-from portkey_migrate.moves.kinds_node import last_server
+from portkey_migrate.moves.kinds import last_server
 from portkey_migrate.systems.kube.lease import DURATION, Lease, LeaseApi
 
 if TYPE_CHECKING:
     from portkey_migrate.core.ports import Ports
     from portkey_migrate.journal.writer import Journal
     from portkey_migrate.moves.engine.clusters import Connected
-    from portkey_migrate.moves.engine.engine_events import EventHandler
+    from portkey_migrate.moves.engine.hooks import EventHandler
     from portkey_migrate.systems.kube.api import Kube
 
 RENEW_INTERVAL = 10.0
@@ -62,9 +62,9 @@ def is_under_way(journal: Journal) -> bool:
         return False
     for subject in journal.subjects():
         newest = next(reversed(journal.transitions(subject.id)), None)
-        if newest is None or not kinds_init.by_name(subject.kind).has_steps:
+        if newest is None or not kinds.by_name(subject.kind).has_steps:
             continue
-        if recorded_method(newest, at_first=subject.state == kinds_init.lifecycle(subject.kind, newest.method).first):
+        if recorded_method(newest, at_first=subject.state == kinds.lifecycle(subject.kind, newest.method).first):
             return True
     return False
 
@@ -189,17 +189,17 @@ class Leases:
             self._clusters = {**self._clusters, side: cluster}
         self._report_missing(new)
         leased = {self.journal.pins()[side].uid for side, cluster in self._clusters.items() if cluster.written is not None}
-        journal_leased_clusters.save(self.journal.state, journal_leased_clusters.load(self.journal.state) | leased)
+        state_files.save_leased_clusters(self.journal.state, state_files.load_leased_clusters(self.journal.state) | leased)
 
     def _refuse_ended_migration(self, sides: list[str]) -> None:
         """For clusters without a Lease. A snapshot of K3s can be older than its Lease, so a journal that has restored one is not refused."""
-        leased, pins = journal_leased_clusters.load(self.journal.state), self.journal.pins()
+        leased, pins = state_files.load_leased_clusters(self.journal.state), self.journal.pins()
         lacking = [CLUSTERS[side] for side in sides if pins[side].uid in leased]
         if not lacking or not is_under_way(self.journal) or self._restores():
             return
         why = (
             f"Its Lease is gone from {' and '.join(lacking)}, as after `migrate finish` or `migrate rollback all` in another folder. "
-            f"Only if you have deleted the Lease or restored etcd yourself, delete state/{journal_leased_clusters.NAME}"
+            f"Only if you have deleted the Lease or restored etcd yourself, delete state/{state_files.LEASES_FILE}"
         )
         raise OlderJournal("the migration was ended from another folder", why=why, hint="migrate status (in the folder that has ended it)")
 
@@ -346,8 +346,8 @@ class Leases:
                     continue
                 if not is_under_way(self.journal):
                     with suppress(SendRefused):
-                        journal_leased_clusters.save(
-                            self.journal.state, journal_leased_clusters.load(self.journal.state) - {self.journal.pins()[side].uid}
+                        state_files.save_leased_clusters(
+                            self.journal.state, state_files.load_leased_clusters(self.journal.state) - {self.journal.pins()[side].uid}
                         )
                         cluster.api.delete(cluster.written)
                         continue

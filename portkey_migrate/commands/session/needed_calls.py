@@ -11,10 +11,10 @@ from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import App, Node, Observation, Plan, Ref
 from portkey_migrate.core.steps import Step
-from portkey_migrate.machines.proxmox.nodes_vm_privileges import privileges_for
-from portkey_migrate.machines.proxmox.steps_usb import MapUsbDevice
-from portkey_migrate.moves import kinds_init, methods
-from portkey_migrate.moves.readiness.engine_planned_calls import calls_of
+from portkey_migrate.machines.proxmox.checks import privileges_for
+from portkey_migrate.machines.proxmox.devices import MapUsbDevice
+from portkey_migrate.moves import kinds, methods
+from portkey_migrate.moves.readiness.permissions import calls_of
 from portkey_migrate.systems.local.real import RealClock
 
 
@@ -23,7 +23,7 @@ def typical_context(entry: App | Node, plan: Plan) -> Context:
     method = methods.method_for(entry.method, plan.strategy) or methods.METHODS[entry.method]
     context = _empty_context(f"{method.kind}/{entry.name}", plan)
     context.app, context.node = (None, entry) if isinstance(entry, Node) else (entry, None)
-    context.subject_inventory = kinds_init.by_name(method.kind).typical(entry.name, method.guarantee.data)
+    context.subject_inventory = kinds.by_name(method.kind).typical(entry.name, method.guarantee.data)
     if context.inventory is not None:
         custom = tuple(f"{kind}/{entry.name}/{entry.name}" for kind in plan.copy_kinds)
         context.inventory = replace(context.inventory, platforms=plan.platforms, objects=(*context.inventory.objects, *custom))
@@ -46,7 +46,7 @@ def calls_of_tasks(plan: Plan) -> list[tuple[str, Ref]]:
     for task in plan.tasks.values():
         method = methods.METHODS.get(task.method)
         context = _empty_context(f"task/{task.name}", plan)
-        entry = kinds_init.by_name("task").entry(plan, task.name, task.method, {}, "")
+        entry = kinds.by_name("task").entry(plan, task.name, task.method, {}, "")
         steps: Iterator[Any] = (item for items in (method.forward(entry, None).values() if method else ()) for item in items)
         calls += (call for step in steps if isinstance(step, Step) for call in step.possible_calls(context))
     return calls

@@ -19,8 +19,7 @@ from portkey_migrate.core.cluster.drained_pods import interrupted_apps
 from portkey_migrate.core.errors import MigrateError, NeedsOperator
 from portkey_migrate.machines.nodes import Cordon
 from portkey_migrate.moves import methods
-from portkey_migrate.moves.kinds_init import lifecycle
-from portkey_migrate.moves.kinds_node import NODE
+from portkey_migrate.moves.kinds import NODE, lifecycle
 from portkey_migrate.systems.local.installation import command_for_extras
 from portkey_migrate.systems.settings import MATCHER, AlertmanagerSettings, Settings
 
@@ -28,7 +27,7 @@ if TYPE_CHECKING:
     from portkey_migrate.commands.session.prompts import Prompt
     from portkey_migrate.core.model import Plan
     from portkey_migrate.core.ports import Clock
-    from portkey_migrate.moves.engine.engine_events import EventHandler
+    from portkey_migrate.moves.engine.hooks import EventHandler
     from portkey_migrate.moves.engine.subjects import Subjects
     from portkey_migrate.systems.messenger import Messenger, Unsent
 

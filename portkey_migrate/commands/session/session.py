@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -13,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
-from portkey_migrate.commands.session import notifications, other_migrations, session_recorded_plan
+from portkey_migrate.commands.session import notifications, other_migrations, plan_files
 from portkey_migrate.commands.session.commands import Commands
 from portkey_migrate.commands.session.connections import LAB, Connections, environment
 from portkey_migrate.commands.session.end_of_k3s import k3s_may_be_gone, refuse_after_finish
@@ -22,25 +23,26 @@ from portkey_migrate.commands.session.plan_files import home, load_plan
 from portkey_migrate.commands.session.prompts import Options, Prompter
 from portkey_migrate.commands.session.recovery.from_snapshots import FromSnapshots, refuse_during_restore
 from portkey_migrate.commands.session.recovery.unrestored import mark_restored, refuse_unrestored
-from portkey_migrate.commands.session.session_log import log_progress
 from portkey_migrate.commands.session.viewer import PlannedJournal, Viewer
 from portkey_migrate.core.cluster.shared_context import sharing
 from portkey_migrate.core.errors import Locked, MigrateError, NoKubeconfig, Refused, Unreachable, Usage
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.tasks import ADOPTED, NOWHERE
-from portkey_migrate.journal import formats, outages, seal
+from portkey_migrate.core.ports import Clock
+from portkey_migrate.journal import formats, outages, seal, state_files
 from portkey_migrate.moves.earlier_releases.older_moves import add_rollback_recipes
 from portkey_migrate.moves.engine.clusters import Clusters
-from portkey_migrate.moves.engine.engine_events import EventHandler
+from portkey_migrate.moves.engine.hooks import EventHandler
 from portkey_migrate.moves.engine.phases import Phases
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.lost_computer.write_ahead import WriteAhead
 from portkey_migrate.moves.readiness.blockers import stranded_apps
 from portkey_migrate.moves.rollback.waivers import Waiver
 from portkey_migrate.moves.state_machines.app import FORGOTTEN
-from portkey_migrate.moves.triggers.triggers_by_hand import Adopt, Forget
+from portkey_migrate.moves.triggers.without_steps import Adopt, Forget
+from portkey_migrate.systems.local import log
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.report.ending import Ending
@@ -48,6 +50,29 @@ if TYPE_CHECKING:
     from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
     from portkey_migrate.core.cluster.context import Context
     from portkey_migrate.moves.engine.clusters import Connected
+
+# ---- Writes the log of a command to `state/log.jsonl`.
+
+
+@contextmanager
+def log_progress(state: Path, say: EventHandler, clock: Clock) -> Iterator[EventHandler]:
+    """Returns a function that passes each event to `say` and logs it. Until the block ends, requests are logged in the file, too."""
+    file = os.fdopen(state_files.opened(state / "log.jsonl", os.O_WRONLY | os.O_APPEND | os.O_CREAT), "a", encoding="utf-8")
+
+    def report(event: Mapping[str, Any]) -> None:
+        say(event)
+        if event.get("event") not in ("wait", "row"):
+            log.write(clock, **event)
+
+    try:
+        with log.to_file(file):
+            yield report
+    finally:
+        with suppress(OSError):  # on a full disk it tries the lost lines again, and its error would replace the result of the command
+            file.close()
+
+
+# ---- Connects the plan, the journal, the systems and the engine for one command.
 
 __all__ = ["LAB", "Connections", "Options", "Prompter", "Session", "Viewer", "home", "load_plan", "open", "view"]
 
@@ -232,7 +257,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
     from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
     from portkey_migrate.journal.writer import Journal
 
-    plan, fault = session_recorded_plan.load_for_rollback(folder, state) if rolls_back else (load_plan(folder), None)
+    plan, fault = plan_files.load_for_rollback(folder, state) if rolls_back else (load_plan(folder), None)
     connections = _connections_for(plan, state, options, finishes=finishes)
     log = partial(log_progress, state, say, connections.ports.clock)
     with (
@@ -248,7 +273,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
         connections.reconnect(journal.secret_key())
         journal.seed(plan, lifecycle)
         if fault is None:
-            session_recorded_plan.save(plan, state)
+            plan_files.save_recorded_plan(plan, state)
         else:
             write({"event": "note", "text": f"Warning: {fault.what}, so this rollback uses the plan of the last move. {fault.why}"})
         notices = Notifications(plan, connections.settings, connections.name, write)

@@ -26,11 +26,11 @@ from portkey_migrate.moves.engine import preview
 from portkey_migrate.moves.engine.entry_checks import remaining_checks, run_checks
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transitions import Transitions
-from portkey_migrate.moves.kinds_init import entry_checks, lifecycle
+from portkey_migrate.moves.kinds import entry_checks, lifecycle
 from portkey_migrate.moves.readiness.blockers import blockers, refusal
 from portkey_migrate.moves.readiness.whole_plan import ends_k3s
 from portkey_migrate.moves.rollback import written
-from portkey_migrate.moves.triggers.triggers_rules_ahead import rules_ahead
+from portkey_migrate.moves.triggers.forward import rules_ahead
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.report.ending import Ending

@@ -15,7 +15,7 @@ from typing import Any
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
-from portkey_migrate.commands.report.drawing.report_escaping import shown
+from portkey_migrate.commands.report.drawing.pages import shown
 from portkey_migrate.commands.report.team.team_page import TeamPage
 
 _FOLDER = Path(__file__).parent / "templates"

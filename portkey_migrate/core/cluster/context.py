@@ -12,11 +12,10 @@ from datetime import datetime
 from functools import partial
 from typing import Any, TypeVar
 
-from portkey_migrate.core.cluster.cluster_operators import is_owned, own_pods
-from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, WORKLOADS, by_owner, is_pod_of, pod_labels
+from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, WORKLOADS, by_owner, is_owned, is_pod_of, own_pods, pod_labels
 from portkey_migrate.core.model import App, AppInventory, Change, Inventory, Node, NodeInventory, Observation, Plan, Ref, Side, Task, value_at
-from portkey_migrate.core.model.model_stand_ins import AppStandIn
 from portkey_migrate.core.model.plan import PlatformNames
+from portkey_migrate.core.model.relays import AppStandIn
 from portkey_migrate.core.model.results import CheckResult, unknown
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.ports import Clock, CommandResult, HttpReply, PortReply, Ports, System

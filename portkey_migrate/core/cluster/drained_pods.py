@@ -6,9 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any
 
-from portkey_migrate.core.cluster.cluster_relay_names import ENTRANCE_LABEL, is_relay
 from portkey_migrate.core.cluster.context import is_finished, is_ready
-from portkey_migrate.core.cluster.names import is_copy_pod
+from portkey_migrate.core.cluster.names import ENTRANCE_LABEL, is_copy_pod, is_relay
 from portkey_migrate.core.model import App, value_at
 
 _STATIC = "kubernetes.io/config.mirror"

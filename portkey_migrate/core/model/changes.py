@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
+
+from portkey_migrate.core.model.kind_names import kind_name_of
 
 #: Field path to JSON value. A path is kubectl's jsonpath without braces: `spec.replicas`,
 #: `metadata.annotations.argocd\.argoproj\.io/refresh` (a dot inside a key is escaped). Lists are one value.
@@ -142,3 +144,28 @@ class Change:
         if matches(observed.object, self.after):
             return "after"
         return "before" if matches(observed.object, self.before) else "elsewhere"
+
+
+# ---- The identity of an object within a cluster.
+
+
+class ObjectKey(NamedTuple):
+    """Identifies an object within a cluster. As text it is `KIND/namespace/name`, as in a recorded inventory."""
+
+    kind: str  # as `model.kind_name` gives it
+    namespace: str  # "" for a cluster-wide object
+    name: str
+
+    @classmethod
+    def of(cls, manifest: Mapping[str, Any]) -> ObjectKey:
+        return cls(kind_name_of(manifest), str(manifest["metadata"].get("namespace") or ""), str(manifest["metadata"]["name"]))
+
+    @classmethod
+    def parse(cls, text: str) -> ObjectKey:
+        return cls(*text.split("/", 2))
+
+    def ref(self, side: str) -> Ref:
+        return Ref(side, *self)
+
+    def __str__(self) -> str:
+        return "/".join(self)

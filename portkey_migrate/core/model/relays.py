@@ -1,11 +1,13 @@
-"""A relay stands for a workload on the cluster on which it does not run (docs/traffic.md)."""
+"""Relays and stand-ins, as inventories and checks hold them (docs/traffic.md)."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from portkey_migrate.core.model.changes import Side
+from portkey_migrate.core.model.changes import Ref, Side
+
+# ---- A relay stands for a workload on the cluster on which it does not run (docs/traffic.md).
 
 #: How users and callers reach a moved app. Earlier releases have rewritten its routes.
 BY_ROUTES, BY_RELAYS = "routes", "relays"
@@ -48,3 +50,22 @@ class Relay:
     def port_numbers(self) -> list[int]:
         """Each number once. A port can have two names."""
         return sorted({port.number for port in self.ports})
+
+
+# ---- What Talos needs of an app that is still `planned`, so that Pods there can call it (docs/traffic.md).
+
+
+@dataclass(frozen=True)
+class AppStandIn:
+    """The stand-in of one app, as K3s has the app now. It is never recorded."""
+
+    app: str
+    objects: tuple[Ref, ...] = ()  # on Talos: its NetworkPolicies, its Services, and the endpoints of those without a selector
+    relays: tuple[Relay, ...] = ()
+    is_complete: bool = False  # Talos has all of it, with the policies as they are now
+    outdated: tuple[Ref, ...] = ()  # the ReplicaSets of relays for other workloads, labels or ports, and the policies that K3s has deleted
+    problem: str = ""  # why the app cannot have one
+
+    @property
+    def namespaces(self) -> tuple[str, ...]:
+        return tuple(dict.fromkeys(ref.namespace for ref in self.objects))

@@ -17,7 +17,7 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Fie
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.relays import DEFAULT_IMAGE
-from portkey_migrate.core.plan import plan_windows, times
+from portkey_migrate.core.plan import times
 from portkey_migrate.core.plan.document import Undecided
 from portkey_migrate.core.plan.faults import did_you_mean
 
@@ -86,13 +86,12 @@ Text = Annotated[
     str, AfterValidator(_matches(r"(?s).*\S.*", "should not be empty")), AfterValidator(str.strip), Field(json_schema_extra={"pattern": r"\S"})
 ]
 Duration = Annotated[
-    float, BeforeValidator(times.seconds, json_schema_input_type=Annotated[str, Field(pattern=times.PATTERN, examples=["3m", "1h30m", "7d"])])
+    float,
+    BeforeValidator(times.seconds, json_schema_input_type=Annotated[str, Field(pattern=times.DURATION_PATTERN, examples=["3m", "1h30m", "7d"])]),
 ]
 OutageWindow = Annotated[
     Any,
-    BeforeValidator(
-        plan_windows.parse_window, json_schema_input_type=Annotated[str, Field(pattern=plan_windows.PATTERN, examples=["Sat 14:00-18:00"])]
-    ),
+    BeforeValidator(times.parse_window, json_schema_input_type=Annotated[str, Field(pattern=times.WINDOW_PATTERN, examples=["Sat 14:00-18:00"])]),
 ]
 _COMMAND = "should be a list of words such as [helm, version]; no shell reads it"
 

@@ -6,9 +6,12 @@ import gc
 import hashlib
 import itertools
 from collections.abc import Collection
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+
+from pydantic import ValidationError
 
 from portkey_migrate.core.errors import NoPlan, PlanInvalid
 from portkey_migrate.core.model import (
@@ -26,11 +29,13 @@ from portkey_migrate.core.model import (
     Selector,
     Task,
     aliases,
+    value_at,
 )
 from portkey_migrate.core.model.plan import DatabaseSettings
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, MOVE, ROLLING, Commands
 from portkey_migrate.core.model.ways import VolumeSettings
-from portkey_migrate.core.plan import commands, document, home, plan_subject_names, rules
+from portkey_migrate.core.plan import commands, document, home, rules
+from portkey_migrate.core.plan import names as plan_names
 from portkey_migrate.core.plan.document import KEY, Document, Loc
 from portkey_migrate.core.plan.entries import (  # fmt: skip
     MESSAGE_KINDS,
@@ -44,6 +49,7 @@ from portkey_migrate.core.plan.entries import (  # fmt: skip
     MigrationFile,
     NodeEntry,
     PhaseFile,
+    SelectorEntry,
     SourceEntry,
     TargetEntry,
     phase_file,
@@ -115,12 +121,10 @@ class _Loader:
         self._products(migration, migration_document)
         self._machines(migration, migration_document)
         self._channels(migration, migration_document)
-        known = plan_subject_names.by_kind(migration_document, apps_document, phase_documents, ("task", *self.names.others))
+        known = plan_names.by_kind(migration_document, apps_document, phase_documents, ("task", *self.names.others))
         order = Order(self.names, known, [name for name, _ in phase_documents])
         entry = migration.all_at_once if migration is not None else None
-        if entry is not None or plan_subject_names.mapping(
-            migration_document.value, "all-at-once"
-        ):  # also if it has a fault, which is reported already
+        if entry is not None or plan_names.mapping(migration_document.value, "all-at-once"):  # also if it has a fault, which is reported already
             self.strategy = AllAtOnce(entry.outage, entry.exports, entry.window) if entry is not None else AllAtOnce(0.0, "")
         made_phases = [self._phase(n, name, doc, file, order) for n, (name, doc, file) in enumerate(files)]
         made_apps = self._apps(apps, apps_document, order)
@@ -438,3 +442,23 @@ def _where(doc: Document, loc: Loc) -> str:
 def _cluster(entry: SourceEntry | TargetEntry) -> Cluster:
     products, vms = {role: getattr(entry, role) for role in PRODUCTS}, entry.vms if isinstance(entry, SourceEntry) else {}
     return Cluster(entry.kind, "" if entry.uid == "pending" else entry.uid, entry.facts(), products, vms, entry.names())
+
+
+# ---- Reads from a plan that cannot be loaded yet, because it has undecided values, only what selects objects. `migrate lint` reports its faults.
+
+
+def draft_app(name: str, entry: Any) -> App:
+    """An app with only `select`, `members` and the objects of `leave-behind`."""
+    listed, selectors = value_at(entry, "select"), []
+    for selector in listed if isinstance(listed, list) else ():
+        with suppress(ValidationError):
+            valid = SelectorEntry.model_validate(selector)
+            selectors.append(Selector(valid.namespace, valid.labels, tuple(valid.names)))
+    objects = tuple(text for text in texts_at(entry, "leave-behind") if not text.startswith("/"))
+    return App(name, "", texts_at(entry, "members"), 0, 0, select=tuple(selectors), objects_left_behind=objects)
+
+
+def texts_at(values: Any, path: str) -> tuple[str, ...]:
+    """The items of a list; none if the value is no list."""
+    found = value_at(values, path)
+    return tuple(map(str, found)) if isinstance(found, list) else ()

@@ -1,9 +1,16 @@
-"""The names that a plan may use. The session passes them, from the registries."""
+"""The names in a plan: those that it may use, and those of its subjects."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from portkey_migrate.core.plan import document, home
+from portkey_migrate.core.plan.document import Document
+
+# ---- The names that a plan may use. The session passes them, from the registries.
 
 
 @dataclass(frozen=True)
@@ -31,3 +38,41 @@ class Names:
 
     def states_of(self, kind: str, *, new: bool = False) -> tuple[str, ...]:
         return self.states.get("new-node" if new else kind, ())
+
+
+# ---- The names of the subjects of a plan, from its raw data. So invalid entries are included, and shell completion needs no validation.
+
+
+def by_kind(migration: Document, apps: Document, phases: Sequence[tuple[str, Document]], kinds: Iterable[str]) -> dict[str, dict[str, bool]]:
+    """Kind → name → whether it is a new machine. Subjects other than phases, nodes and apps are declared where a phase names them."""
+    found = {
+        "phase": dict.fromkeys((name for name, _ in phases), False),
+        "node": {name: isinstance(node, dict) and node.get("new") is not None for name, node in mapping(migration.value, "nodes").items()},
+        "app": dict.fromkeys(mapping(apps.value, "apps"), False),
+    }
+    items = [item for _, phase in phases for item in _items(phase)]
+    return found | {kind: {item[kind]: False for item in items if isinstance(item.get(kind), str)} for kind in kinds if kind not in found}
+
+
+def read_subject_names(folder: Path, kinds: Iterable[str]) -> list[str]:
+    """Each subject of the plan in `folder`, as `KIND/NAME`."""
+    phases = folder / "phases"
+    migration, apps = (_read(home.shared_file(phases, name)) for name in home.SHARED)
+    found = by_kind(migration, apps, [(path.stem, _read(path)) for path in home.phase_files(phases)], kinds)
+    return [f"{kind}/{name}" for kind, names in found.items() for name in names]
+
+
+def mapping(value: Any, key: str) -> dict[str, Any]:
+    """The mapping under a key of raw data; empty if something else is there."""
+    inner = value.get(key) if isinstance(value, dict) else None
+    return inner if isinstance(inner, dict) else {}
+
+
+def _items(phase: Document) -> list[dict[str, Any]]:
+    rows = phase.value.get("do") if isinstance(phase.value, dict) else None
+    listed = [item for row in (rows if isinstance(rows, list) else ()) for item in (row if isinstance(row, list) else [row])]
+    return [item for item in listed if isinstance(item, dict)]
+
+
+def _read(path: Path) -> Document:
+    return document.read(path.name, document.first_bytes(path)) if path.is_file() else Document(path.name)

@@ -6,18 +6,22 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
-from portkey_migrate.apps.storage import cloudnative_pg_progress, postgres
-from portkey_migrate.core.cluster.cluster_operators import POSTGRES_CLUSTER
-from portkey_migrate.core.cluster.cluster_relay_names import RELAY_LABEL, relay_name
+from portkey_migrate.apps.storage import postgres
+from portkey_migrate.apps.workloads.scaling import Suspend
+from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side
+from portkey_migrate.core.cluster.names import RELAY_LABEL, relay_name
+from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
+from portkey_migrate.core.items import Check, Item, Undo, step_of, undo
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side
 from portkey_migrate.core.model.relays import OTHER_SIDE
-from portkey_migrate.core.model.results import CheckResult, ok
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.model.results import CheckResult, block, first_problem, ok
+from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.data.cloudnative_pg.room import trial_pod
 from portkey_migrate.data.cloudnative_pg.system import ADMISSION, DONE, PROMOTION, RELEASE, REPLICA, SHUTDOWN, ref_of
 from portkey_migrate.traffic.relays.objects import to_service
-from portkey_migrate.traffic.relays.steps import MakeToService
+from portkey_migrate.traffic.relays.policies import admit_relay
+from portkey_migrate.traffic.relays.steps import MakeRelay, MakeRelaySecret, MakeToService
 
 
 @dataclass(frozen=True)
@@ -129,7 +133,7 @@ class Follow(OfCluster):
         return "it was filled before" if self._was_filled(context) and postgres.is_fenced(context.get(self.on("target")).object) else ""
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        return cloudnative_pg_progress.follows(context, self.on(self.side))
+        return postgres.follows(context, self.on(self.side))
 
 
 @dataclass(frozen=True)
@@ -165,7 +169,7 @@ class StopWrites(OfCluster):
         receiver = self.on(OTHER_SIDE[self.side])
         if self._was_filled(context) and not postgres.is_replica(context.get(receiver).object):
             return ok("K3s was promoted before")
-        return cloudnative_pg_progress.is_complete(context, receiver)
+        return postgres.is_complete(context, receiver)
 
 
 @dataclass(frozen=True)
@@ -200,7 +204,7 @@ class AdmitClients(OfCluster):
     action: ClassVar[str] = ADMISSION
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        return cloudnative_pg_progress.admits_clients(context, self.on(self.side))
+        return postgres.admits_clients(context, self.on(self.side))
 
 
 @dataclass(frozen=True)
@@ -213,3 +217,94 @@ class ReleaseServices(OfCluster):
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return MakeFollowerService.kind in {name.partition(":")[0] for name in recorded_changes}
+
+
+# ---- What the recipes do for the clusters of CloudNativePG. A rollback does the same as the move, in the other direction.
+
+
+def links(inventory: AppInventory) -> list[Step]:
+    """A relay on each side, through which a replica there reaches the primary on the other."""
+    steps: list[Step] = []
+    for link in (cluster.link for cluster in inventory.replicated):
+        for side in OTHER_SIDE.values():
+            steps += [*admit_relay(side, link), MakeSenderService(OTHER_SIDE[side], link)]
+            steps += [MakeRelaySecret(side, link), MakeRelay(side, link), MakeFollowerService(side, link)]
+    return steps
+
+
+def remove(inventory: AppInventory) -> list[Item]:
+    """In a rollback to `planned`, before the clusters on Talos are deleted."""
+    return [*(ReleaseServices("target", cluster.namespace, cluster.name) for cluster in inventory.replicated), *undo(links(inventory))]
+
+
+def follow(inventory: AppInventory, side: Side) -> list[Item]:
+    """While the app runs on the other side."""
+    return [Follow(side, cluster.namespace, cluster.name, relay_name(cluster.link.name), cluster.tries_room) for cluster in inventory.replicated]
+
+
+def check_replicas(inventory: AppInventory) -> list[Item]:
+    """Directly before the downtime of the move."""
+    return [Check("replicas-follow")] if inventory.replicated else []
+
+
+def around_stop(inventory: AppInventory, side: Side, stop: Sequence[Item]) -> list[Item]:
+    """`stop` stops the members of the app. Each cluster hands over its last transaction before its Pods end."""
+    items: list[Item] = []
+    for item in stop:
+        place = _cluster_of(item)
+        items += [StopWrites(side, *place), item, EndInstances(side, *place)] if place else [item]
+    return items
+
+
+def around_start(start: Sequence[Item]) -> list[Item]:
+    """`start` starts the members of the app on Talos. Each cluster admits clients as soon as it runs."""
+    items: list[Item] = []
+    for item in start:
+        place = _cluster_of(item)
+        items += [item, AdmitClients("target", *place)] if place else [item]
+    return items
+
+
+def _cluster_of(item: Item) -> tuple[str, str] | None:
+    """The namespace and the name of the cluster that an item starts or stops."""
+    step = step_of(item) if isinstance(item, (Step, Undo)) else None
+    return (step.namespace, step.member) if isinstance(step, Suspend) and step.workload == POSTGRES_CLUSTER else None
+
+
+def promote(inventory: AppInventory, side: Side) -> list[Item]:
+    """After the fence was opened, before the members start. On K3s, a cluster that was not replaced may write again."""
+    places = [(side, cluster.namespace, cluster.name) for cluster in inventory.replicated]
+    if side == "target":
+        return [Promote(*place, refuses_clients=True) for place in places]
+    return [*undo(StopWrites(*place) for place in places), *(Promote(*place) for place in places)]
+
+
+# ---- Checks of the clusters of CloudNativePG, whose replicas carry their data to the other side.
+
+_CASE = "test_operators.py::test_rollback_empties_k3s_only_while_talos_has_the_database"
+_FACTS = "facts/databases#cloudnativepg"
+
+
+def _sides(context: Context) -> tuple[str, str]:
+    """The side that sends, and the side that receives."""
+    return ("target", "source") if context.rolling_back else ("source", "target")
+
+
+@check(real_case=_CASE, timeout=20.0, sources=_FACTS)
+def only_the_sender_takes_writes(context: Context) -> CheckResult:
+    """Before a cluster of CloudNativePG is emptied: it has no Pod that takes writes, and the one on the other side has."""
+    (sender, receiver), results = _sides(context), []
+    for cluster in inventory_of(context).replicated:
+        if context.pods(cluster.ref(receiver)):
+            return block(f"{cluster.ref(receiver)} is running, so it may have newer data than the {sender}")
+        results.append(postgres.takes_writes(context, cluster.ref(sender)))
+    return first_problem(results, ok("the app has no cluster of CloudNativePG"))
+
+
+@check(real_case=_CASE, timeout=30.0, sources=_FACTS)
+def replicas_follow(context: Context) -> CheckResult:
+    """Each replica of CloudNativePG is connected and close behind, so that the downtime does not wait for it."""
+    sender, receiver = _sides(context)
+    clusters = (cluster for cluster in inventory_of(context).replicated if postgres.is_replica(context.get(cluster.ref(receiver)).object))
+    sending = (cluster for cluster in clusters if not postgres.is_fenced(context.get(cluster.ref(sender)).object))
+    return first_problem((postgres.follows(context, cluster.ref(receiver)) for cluster in sending), ok("no replica has to follow"))

@@ -24,8 +24,8 @@ from typing import Any
 from portkey_migrate.apps.storage import postgres
 from portkey_migrate.apps.storage.helper_pods import HelperPods, part
 from portkey_migrate.apps.storage.postgres import CONTAINER, FOLLOWS, OF_CLUSTER, PAUSED, REFUSES_CLIENTS, SYSTEM, Object
-from portkey_migrate.core.cluster.cluster_operators import POSTGRES_CLUSTER, REPLICA_LABEL, is_owned
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER, REPLICA_LABEL, is_owned
 from portkey_migrate.core.errors import Conflict, SendRefused, Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, matches, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE

@@ -22,12 +22,12 @@ from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.apps.storage.helper_pods import COPY_PORT, HelperPods, part, why_it_failed
 from portkey_migrate.core.cluster.context import is_finished
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY, MADE_BY_FIELD, MARK_FIELD, lineage_of
-from portkey_migrate.core.cluster.own_pods import COPY, DEFAULT_IMAGES
+from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, DEFAULT_IMAGES
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.ports import Clock, System
-from portkey_migrate.data.copy import copy_pods, volumes_copy_by_hand
+from portkey_migrate.data.copy import copy_pods
 from portkey_migrate.data.copy.copy_pods import CONTAINER, REQUEST_FIELD
 from portkey_migrate.data.copy.volume_copy import program_files
 
@@ -137,9 +137,9 @@ class Copies(HelperPods):
             for ref in copy.helpers(change.ref.kind):
                 names.setdefault((ref.system, ref.kind.lower()), []).append(ref.name)
             return [[*kubectl[side], "delete", kind, *of_kind, "--ignore-not-found"] for (side, kind), of_kind in names.items()]
-        image, has_earlier_fence = change.sent_only.get("image", DEFAULT_IMAGES[COPY]), HAS_EARLIER_FENCE in change.sent_only
+        image, has_earlier_fence = change.sent_only.get("image", DEFAULT_IMAGES[COPY_IMAGE]), HAS_EARLIER_FENCE in change.sent_only
         sender, receiver = kubectl[copy.sender], kubectl[copy.receiver]
-        return list(volumes_copy_by_hand.commands(copy.helper, copy.claim, image, sender, receiver, has_earlier_fence=has_earlier_fence))
+        return list(copy_pods.commands_by_hand(copy.helper, copy.claim, image, sender, receiver, has_earlier_fence=has_earlier_fence))
 
     def send(self, change: Change, observed: Observation, token: str) -> str:
         copy = Pass.of(change.ref)

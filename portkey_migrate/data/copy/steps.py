@@ -7,18 +7,16 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.images import images_of_app
-from portkey_migrate.apps.storage.helper_pods import CANNOT_START, HAS_CRASHED, OUT_OF_MEMORY, PATIENCE
-from portkey_migrate.apps.storage.volumes_volume_place import may_be_anywhere, node_of_app, place_of_app
+from portkey_migrate.apps.storage.helper_pods import CANNOT_START, HAS_CRASHED, OUT_OF_MEMORY, PATIENCE, may_be_anywhere, node_of_app, place_of_app
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
-from portkey_migrate.core.cluster.own_pods import COPY, helper_image
+from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.cluster.pod_problems import explain
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, flatten, value_at
 from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import Step
-from portkey_migrate.core.text import listed
-from portkey_migrate.core.text_durations import duration
+from portkey_migrate.core.text import duration, listed
 from portkey_migrate.data.copy import copy_pods
 from portkey_migrate.data.copy.copies import (
     AGAIN,
@@ -107,7 +105,7 @@ class CopyVolume(Step):
     def sent_only(self, context: Context) -> Fields:
         """The request to the sender, what the Pods need, and by side what decides on which node they run."""
         sent: dict[str, Any] = {
-            "image": helper_image(context, COPY),
+            "image": helper_image(context, COPY_IMAGE),
             "source": node_of_app(context, "source", self.namespace, self.claim) or self._earlier_node(context),
         }
         if self._pass.sides()[0] == "source" and context.app is not None and context.app.keep_replaced_in:
@@ -431,3 +429,16 @@ def _figures(line: Mapping[str, Any]) -> Iterator[str]:
 
 def _mib(number: int) -> str:
     return f"{number / _MIB:.1f} MiB"
+
+
+# ---- Creates a claim for an app that Talos has already.
+
+
+@dataclass(frozen=True)
+class MakeMissingClaim(MakeEmptyClaim):
+    """Creates an empty claim unless the app has one of this name. A copy into that one keeps the files that it replaces."""
+
+    kind: ClassVar[str] = "missing-claim"
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {} if observed.object is not None else super().desired(observed, context)

@@ -8,14 +8,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from portkey_migrate.core import text_plurals
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model import Database
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import listed
+from portkey_migrate.core.text import count, listed
 from portkey_migrate.data.databases.servers import SYSTEM, place_of, pod_of
 
 COUNTED = "rows-are-counted"
@@ -81,7 +80,7 @@ def rows_are_counted(context: Context) -> CheckResult:
     named = context.app.count if context.app is not None else {}
     if missing := [f"{one.file} of {one.member} has no line with {one.text}" for what, one in named.items() if not rows[what]]:
         return block("; ".join(missing), "correct `count` in phases/apps.yaml", cluster="source")
-    counted = f"{sum(rows.values())} rows in {text_plurals.count(len(rows), 'table')}" if inventory_of(context).databases else _numbers(rows)
+    counted = f"{sum(rows.values())} rows in {count(len(rows), 'table')}" if inventory_of(context).databases else _numbers(rows)
     return ok(counted, value=sum(rows.values()), rows=rows, cluster="source")
 
 
@@ -116,7 +115,7 @@ def database_is_complete(context: Context) -> CheckResult:
         return warn(f"these have fewer rows than they had on the source: {listed(differences, _SHOWN)}", **values)
     tables = [table for table in before if table not in named]
     rows_now, rows_before = (sum(rows[table] for table in tables) for rows in (now, before))
-    parts = [f"{rows_now:,} rows in {text_plurals.count(len(tables), 'table')} (before: {rows_before:,})"] if tables else []
+    parts = [f"{rows_now:,} rows in {count(len(tables), 'table')} (before: {rows_before:,})"] if tables else []
     return ok(f"complete: {listed([*parts, *(f'{now[what]} {what}' for what in before if what in named)], _SHOWN) or 'no table'}", **values)
 
 

@@ -7,13 +7,12 @@ from urllib.parse import urlsplit
 from portkey_migrate.apps.network.route_addresses import host_names
 from portkey_migrate.apps.network.routes import ANY_HOST, covers
 from portkey_migrate.apps.nodes.k3s_servers import address_of as machine_address
-from portkey_migrate.core import text_durations, text_plurals
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import EXPORTED, AppInventory, Ref, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn
-from portkey_migrate.core.text import listed, shell_line
+from portkey_migrate.core.text import MINUTE, as_in_a_plan, count, duration, listed, shell_line
 from portkey_migrate.data.downtime import estimate
 from portkey_migrate.data.exports.repository import EXPORTS, OBJECTS
 
@@ -77,9 +76,7 @@ def everything_is_exported(context: Context) -> CheckResult:
     objects = k3s_objects_are_exported(context)
     if not objects.passes:
         return objects
-    return _warning_about_key(context) or ok(
-        f"{text_plurals.count(len(context.plan.apps), 'app')} and the objects of K3s are exported", cluster="source"
-    )
+    return _warning_about_key(context) or ok(f"{count(len(context.plan.apps), 'app')} and the objects of K3s are exported", cluster="source")
 
 
 @check(scenario="downtime-too-long", reads=("source",), sources="facts/simplifications#durations")
@@ -94,14 +91,14 @@ def downtime_is_within_limit(context: Context) -> CheckResult:
     total = sum(part.seconds for part in parts)
     longest = ", ".join(f"{part.what} {_about(part.seconds)}" for part in parts[:3])
     values = {"value": round(total), "threshold": round(limit), "cluster": "source"}
-    text = f"expected downtime: about {_about(total)}, limit {text_durations.as_in_a_plan(limit)}. The longest parts: {longest}"
+    text = f"expected downtime: about {_about(total)}, limit {as_in_a_plan(limit)}. The longest parts: {longest}"
     if total > limit:
         return block(text, "phases/migration.yaml: all-at-once: outage", **values)
     return ok(text, **values, **{FOR_THE_QUESTION: f"E{text[1:]}."})
 
 
 def _about(seconds: float) -> str:
-    return text_durations.duration(max(round(seconds / text_durations.MINUTE), 1) * text_durations.MINUTE)
+    return duration(max(round(seconds / MINUTE), 1) * MINUTE)
 
 
 @check(scenario="talos-still-runs", reads=("source",), sources="facts/k3s#the-last-server")

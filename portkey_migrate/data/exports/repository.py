@@ -22,7 +22,7 @@ from typing import Any, Final
 
 from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, PATIENCE, PAUSE, HelperPods, part, why_it_failed
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
-from portkey_migrate.core.cluster.own_pods import DEFAULT_IMAGES, EXPORT
+from portkey_migrate.core.cluster.own_pods import DEFAULT_IMAGES, EXPORT_IMAGE
 from portkey_migrate.core.errors import NoReply, SendRefused, UnknownName, Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
 from portkey_migrate.core.ports import Clock, RunCommand, System
@@ -249,7 +249,7 @@ class Exports(HelperPods):
         claim, place = job.trial_claim.name if job.what == TRIAL else job.claim, dict(sent.get("place") or {})
         container = {
             "name": "restic",
-            "image": sent.get("image") or DEFAULT_IMAGES[EXPORT],
+            "image": sent.get("image") or DEFAULT_IMAGES[EXPORT_IMAGE],
             "command": job.command(sent.get("snapshot", "")),
             "env": [{"name": "RESTIC_PROGRESS_FPS", "value": "1"}],  # otherwise 60 lines a second fill the log
             "envFrom": [{"secretRef": {"name": job.helper}}],

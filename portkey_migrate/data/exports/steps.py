@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.storage.volumes_volume_place import may_be_anywhere, node_of_app, place_of_app
+from portkey_migrate.apps.storage.helper_pods import may_be_anywhere, node_of_app, place_of_app
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
-from portkey_migrate.core.cluster.own_pods import EXPORT, helper_image
+from portkey_migrate.core.cluster.own_pods import EXPORT_IMAGE, helper_image
 from portkey_migrate.core.cluster.pod_problems import explain
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
@@ -98,7 +98,7 @@ class BackUpVolume(_Job):
         place = node_of_app(context, "source", self.namespace, self.claim)
         if not place and earlier is not None and not may_be_anywhere(context, self.namespace, self.claim):
             place = earlier.sent_only.get("place", {})
-        return {"place": place, "image": helper_image(context, EXPORT)}
+        return {"place": place, "image": helper_image(context, EXPORT_IMAGE)}
 
     def _result(self, line: Mapping[str, Any]) -> CheckResult:
         if line.get("message_type") != "summary" or not line.get("snapshot_id"):
@@ -126,7 +126,7 @@ class TryRestore(_Job):
     copy: str
 
     def sent_only(self, context: Context) -> Fields:
-        return {"snapshot": snapshot_of(context, self._job), "image": helper_image(context, EXPORT)}
+        return {"snapshot": snapshot_of(context, self._job), "image": helper_image(context, EXPORT_IMAGE)}
 
     def _result(self, line: Mapping[str, Any]) -> CheckResult:
         if line.get("message_type") != "summary":

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import product
 from typing import Any
 
-from portkey_migrate.apps.apps_neighbours import neighbours
+from portkey_migrate.apps.fence_policy import neighbours
 from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.apps.storage.volsync import mover_of
 from portkey_migrate.core.checks import SAME_VOLUME, WITH_DATA, check

@@ -5,20 +5,22 @@ They are in a Namespace of their own, and are removed after the test.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.storage.helper_pods import why_it_failed
-from portkey_migrate.core.cluster.cluster_pod_resources import with_requests
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
-from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image
+from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image, with_requests
 from portkey_migrate.core.cluster.pod_problems import explain
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten, value_at
+from portkey_migrate.core.items import Item, Recipe, undo
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task, flatten, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.model.tasks import CopiedObjects
+from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import shell_line
 
@@ -185,3 +187,54 @@ class RemoveTestObject(Step):
 
 def object_names(storage_class: str = "") -> tuple[str, ...]:
     return tuple(_objects("", storage_class))
+
+
+# ---- Tasks that test the storage of Talos. Everything is removed afterwards.
+#
+# `storage-carries-a-write` writes to a new volume, restores a snapshot of it, and reads it. `storage-keeps-a-write` needs no snapshots: it writes to
+# a new volume of each storage, and reads it from a second Pod.
+
+
+def _test_storage(task: Task, inventory: CopiedObjects | None) -> Recipe:
+    tests = [item for storage_class in _classes(inventory) for item in _test(storage_class)]
+    return {"done": [MakeNamespace(NAMESPACE), *tests, RemoveTestObject()]}
+
+
+def _undo_test(task: Task, inventory: CopiedObjects | None) -> Recipe:
+    classes = _classes(inventory)
+    objects = [MakeTestObject(name, storage_class) for storage_class in classes for name in object_names(storage_class)]
+    policies = [policy for storage_class in classes for policy in _policies(storage_class)]
+    return {"todo": [*policies, *undo([MakeNamespace(NAMESPACE), *objects])]}
+
+
+def _classes(inventory: CopiedObjects | None) -> Sequence[str]:
+    """The names of the StorageClasses. "": the default one, with a snapshot."""
+    return [name.rpartition("/")[2] for name in inventory.objects] if inventory else [""]
+
+
+def _test(storage_class: str) -> list[Item]:
+    names = object_names(storage_class)
+    written, writer, *others = (MakeTestObject(name, storage_class) for name in names)
+    first, *later = _policies(storage_class)  # a claim may get its volume only when its Pod starts
+    return [written, writer, first, *others, *later, *(RemoveTestObject(name, storage_class) for name in reversed(names))]
+
+
+def _policies(storage_class: str) -> list[DeleteVolumeWithClaim]:
+    return [DeleteVolumeWithClaim(name) for name in object_names(storage_class) if name.startswith(("written", "restored"))]
+
+
+STORAGE_TEST_TASKS = tuple(
+    Method(
+        name,
+        _test_storage,
+        _undo_test,
+        rollback_seconds=0.0,
+        outage_states=(),
+        words={"moves": moves, "back": "removes what the test has created"},
+        kind="task",
+    )
+    for name, moves in (
+        ("storage-carries-a-write", "writes to a new volume, restores a snapshot of it, and reads it"),
+        (KEEPS_A_WRITE, "writes to a new volume of each storage, and reads it from another Pod"),
+    )
+)

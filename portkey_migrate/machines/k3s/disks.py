@@ -1,12 +1,21 @@
-"""Checks of the disk with K3s, which a VM keeps."""
+"""The disks with K3s, which converted VMs keep until a task destroys them."""
 
 from __future__ import annotations
 
+from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.model import Ref
+from portkey_migrate.core.items import Check, Confirm, Recipe
+from portkey_migrate.core.model import Ref, Task
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
+from portkey_migrate.core.model.tasks import FREE_K3S_DISKS, CopiedObjects
+from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.machines.proxmox.devices import DeleteK3sEfiDisk
+from portkey_migrate.machines.proxmox.snapshots import DropOldSnapshot
+from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
+
+# ---- Checks of the disk with K3s, which a VM keeps.
 
 
 @check(scenario="k3s-disk-deleted", reads=("proxmox",), sources="facts/proxmox#detached-disks")
@@ -37,3 +46,39 @@ def k3s_disk_is_detached(context: Context) -> CheckResult:
         fix = shell_line(["qm", "set", str(node.vm), "--delete", device])
         return block(f"VM {node.vm} has the disk with K3s again, as {device}", fix, value=device, threshold="none", cluster="proxmox")
     return ok(f"{machine.volume} is detached", cluster="proxmox")
+
+
+# ---- Task `free-k3s-disks`: destroys the disks of the converted machines. Afterwards nothing can return to K3s.
+#
+# So it also removes the objects on Talos that only a rollback needs.
+
+
+def _free_disks(task: Task, temporary: CopiedObjects | None) -> Recipe:
+    """Proxmox does not delete a disk while a snapshot of its VM uses it. `migrate` keeps at most two snapshots of each VM."""
+    return {
+        "done": [
+            Check("everything-has-moved"),
+            Check("no-name-ends-with-k3s"),
+            Check("only-own-snapshots-hold-k3s-disks"),
+            Confirm("The disks of K3s are destroyed. After that, no machine and no app can be rolled back to K3s.", typed=True),
+            *(DropOldSnapshot(vm) for vm in task.vms for _ in range(2)),
+            *(delete(node) for node in task.nodes for delete in (DeleteK3sDisk, DeleteK3sEfiDisk)),
+            *(RemoveTemporary(*text.split("/", 2)) for text in (temporary.objects if temporary is not None else ())),
+        ]
+    }
+
+
+def _undo_freeing(task: Task, temporary: CopiedObjects | None) -> Recipe:
+    """A destroyed disk cannot be restored."""
+    return {"todo": []}
+
+
+FREE_DISKS_TASK = Method(
+    FREE_K3S_DISKS,
+    _free_disks,
+    _undo_freeing,
+    rollback_seconds=0.0,
+    outage_states=(),
+    words={"moves": "destroys the disks with K3s", "back": "not possible", "data": "the K3s disks"},
+    kind="task",
+)

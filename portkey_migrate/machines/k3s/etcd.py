@@ -7,12 +7,11 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from portkey_migrate.apps.nodes.k3s_servers import ETCD, REMOVE, is_removed, is_voter, labels_of
-from portkey_migrate.core import text_plurals
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.model import NodeInventory, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
-from portkey_migrate.core.text_durations import age
+from portkey_migrate.core.text import age, count
 
 SNAPSHOT_LIMIT = timedelta(hours=24)
 _NODES = Ref("source", "Node", "", "")
@@ -60,7 +59,7 @@ def k3s_member_is_removed(context: Context) -> CheckResult:
     values = {"value": len(others) - len(sick), "threshold": len(others), "cluster": "source"}
     if sick:
         return not_yet(f"these members of K3s' etcd do not vote: {', '.join(sick)}", _NODES, "the other etcd members to vote", **values)
-    return ok(f"{name} is no longer a member; {text_plurals.count(len(others), 'member votes', 'members vote')}", **values)
+    return ok(f"{name} is no longer a member; {count(len(others), 'member votes', 'members vote')}", **values)
 
 
 @check(scenario="member-not-removed", reads=("source",), sources="facts/k3s#removing-a-server, facts/etcd#removing-a-member")
@@ -136,7 +135,7 @@ def _has(context: Context, size: int) -> CheckResult:
     values = {"value": len(members) - len(sick), "threshold": size, "cluster": "source"}
     if len(members) != size or sick:
         why = f"; not working: {', '.join(sick)}" if sick else ""
-        return block(f"K3s' etcd has {text_plurals.count(len(members), 'member')}, not {size}{why}", "kubectl get nodes", **values)
+        return block(f"K3s' etcd has {count(len(members), 'member')}, not {size}{why}", "kubectl get nodes", **values)
     return ok(f"{size} of {size} members vote: {', '.join(sorted(members))}", **values)
 
 

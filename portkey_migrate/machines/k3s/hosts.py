@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from ipaddress import ip_address
 from typing import ClassVar
+from urllib.parse import urlsplit
 
 from portkey_migrate.apps.nodes.k3s_servers import machine_of, ready_servers, service_of
+from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Change, Fields, Observation, Ref
-from portkey_migrate.core.model.results import CheckResult, not_yet, ok
+from portkey_migrate.core.model import STOPPED_NODE, Change, Fields, Node, Observation, Ref, value_at
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import shell_line, shell_word
 
 SYSTEM = "hosts"
 
@@ -181,3 +185,152 @@ class CopyK3sEtcdSnapshot(K3sEtcdSnapshot):
     kind: ClassVar[str] = "copy-k3s-etcd-snapshot"
     timeout: ClassVar[float] = 1200.0
     object_kind: ClassVar[str] = "SnapshotCopy"
+
+
+# ---- Checks that a machine can leave K3s, start Talos, and come back. They run before anything on it stops.
+#
+# As entry checks they look at one machine. A task that stops all apps runs them for every machine of the plan.
+
+_TIMEOUT = 30.0  # seconds
+#: Prints `bios`, or `uefi` and the value of SecureBoot (facts/k3s#firmware).
+_FIRMWARE = "if [ -d /sys/firmware/efi ]; then echo uefi $(od -An -tu1 -j4 /sys/firmware/efi/efivars/SecureBoot-* 2>/dev/null); else echo bios; fi"
+#: Prints three lines: the architecture, `sse4_2` if the processor has it, and the model of a board.
+_BOARD = (
+    "uname -m; echo $(grep -owm1 sse4_2 /proc/cpuinfo); "
+    r"echo $(grep -ash . /sys/firmware/devicetree/base/model | tr -d '\0'; grep -sh Raspberry /sys/class/dmi/id/product_name)"
+)
+_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
+_BY_HAND = (
+    "install Talos by hand, with the board's image from factory.talos.dev on a new card or disk (docs/machines.md, Boards). Then, in a new folder:",
+    "migrate init --target-context NAME",
+)
+
+
+def _of_machines(context: Context, look: Callable[[Context, Node], CheckResult]) -> CheckResult:
+    """The result for the node of the context, or the first failure among the machines of the plan that still run K3s."""
+    if context.node is not None:
+        return look(context, context.node) if context.node.new is None else ok("the machine is new", cluster="source")
+    if context.plan is None:
+        return unknown("the machine is not known here", cluster="source")
+    nodes = [node for node in context.plan.nodes.values() if node.new is None and not context.reached(f"node/{node.name}", "removed")]
+    failures = (result for node in nodes if not (result := look(context, node)).passes)
+    return next(failures, ok(f"machines checked: {len(nodes)}", cluster="source"))
+
+
+@check(
+    scenario="host-without-root",
+    reads=("source", "hosts"),
+    sources="facts/k3s#commands-on-a-machine, facts/k3s#options-of-the-service",
+)
+def k3s_service_can_be_controlled(context: Context) -> CheckResult:
+    """Commands run as root on the machine, one systemd unit runs K3s, and a server can be told where to join again."""
+    return _of_machines(context, _service)
+
+
+def _service(context: Context, node: Node) -> CheckResult:
+    access = context.ask("hosts", "reachable", machine=machine_of(context, node.name), timeout=_TIMEOUT)
+    if not access["reachable"]:
+        return block(f"{node.name} does not run commands as root: {access['reason']}", access["fix"], cluster="source")
+    service, machine = service_of(context, node.name), context.machine
+    if service["fixed_server"] and machine is not None and machine.etcd and machine.other_servers and node.method != STOPPED_NODE:
+        return block(
+            f"after a rollback, {node.name} could join only the server that {service['fixed_server']} names",
+            f"set `server:` in {service['config_file']} instead; K3s needs no restart",
+            cluster="source",
+        )
+    return ok(f"{service['unit']} runs K3s, with its data in {service['data_dir']}", cluster="source", unit=service["unit"])
+
+
+@check(scenario="kubeconfig-names-the-machine", reads=("source",), sources="facts/k3s#the-address-of-the-api-server")
+def k3s_api_is_elsewhere(context: Context) -> CheckResult:
+    """The kubeconfig of K3s does not lead to the machine that is switched off, unless K3s ends with it."""
+    node, machine = context.node, context.machine
+    if node is None or machine is None:
+        return unknown("the machine is not known here", cluster="source")
+    if not machine.server or machine.is_last_server or node.method == STOPPED_NODE:
+        return ok("no API server is switched off that is still needed", cluster="source")
+    api = context.ask("source", "addresses")
+    own = value_at(context.get(Ref("source", "Node", "", node.name)).object, "status.addresses") or ()
+    others = ready_servers(context, without=node.name)
+    # With the server that is converted last, the kubeconfig has to be changed only once.
+    order = [name for name in (context.plan.nodes if context.plan is not None else ()) if name in others]
+    address = others[order[-1]] if order else machine.other_servers[-1]
+    url = f"https://{f'[{address}]' if ':' in address else address}:{urlsplit(api['server']).port or 6443}"
+    fix = f"set `server: {url}` in the kubeconfig of context {api['context']}"
+    if {api["host"], *api["addresses"]} & {entry["address"] for entry in own}:
+        return block(f"K3s is reached at {api['server']}, which is {node.name} and will be switched off", fix, cluster="source")
+    if any(ip_address(resolved).is_loopback for resolved in api["addresses"]):
+        return warn(f"K3s is reached at {api['server']}; that must not be {node.name}, or a tunnel to it", fix, cluster="source")
+    return ok(f"K3s is reached at {api['server']}", cluster="source")
+
+
+@check(
+    scenario="vm-protected",
+    reads=("proxmox",),
+    sources="facts/proxmox#protection, facts/proxmox#high-availability, facts/proxmox#passed-through-devices",
+)
+def vm_can_be_changed(context: Context) -> CheckResult:
+    """Proxmox lets the token detach and attach the disks of the VM, and shuts it down without cutting its power."""
+    return _of_machines(context, _vm)
+
+
+def _vm(context: Context, node: Node) -> CheckResult:
+    vm = context.ask("proxmox", "vm", vm=node.vm) if node.vm else {}
+    if not vm:  # `vm-is-the-machine` reports one that is missing
+        return ok("the machine is not a VM of Proxmox", cluster="proxmox")
+    # A rollback changes disks only if the K3s disk was detached, and everything else is about the system with K3s.
+    if vm["protected"] and (not context.rolling_back or f"detach-disk:{node.vm}" in context.changes):
+        return block(f"VM {node.vm} is protected, so no disk can be detached", f"qm set {shell_word(node.vm)} --protection 0", cluster="proxmox")
+    if context.rolling_back:
+        return ok(f"VM {node.vm} can get its K3s disk back", cluster="proxmox")
+    if vm["under_ha"]:
+        why = f"VM {node.vm} is managed by HA, which cuts its power if a shutdown takes too long"
+        return block(why, shell_line(["ha-manager", "remove", f"vm:{node.vm}"]), cluster="proxmox")
+    if not vm["volume"] or vm["volume"].startswith("/"):
+        why = f"VM {node.vm} does not start from a volume of a Proxmox storage, so a rollback could not attach its K3s disk again"
+        return block(why, f"remove `vm:` of {node.name} from the plan, and convert it as a machine without Proxmox", cluster="proxmox")
+    return ok(f"VM {node.vm} is neither protected nor managed by HA", cluster="proxmox")
+
+
+@check(scenario="firmware-changed", reads=("hosts", "proxmox"), sources="facts/k3s#firmware, facts/talos#architectures, facts/proxmox#uefi")
+def machine_firmware_fits(context: Context) -> CheckResult:
+    """The processor and the firmware of the machine start the Talos ISO, and K3s again after a rollback."""
+    return _of_machines(context, _firmware)
+
+
+def _firmware(context: Context, node: Node) -> CheckResult:
+    if (machine := machine_of(context, node.name)).endswith("@"):
+        return block(f"K3s has no node {node.name}", "correct `nodes` in phases/migration.yaml", cluster="source")
+    printed = context.ask("hosts", "output", machine=machine, line=f"{_FIRMWARE}; {_BOARD}")["stdout"]
+    started, processor, sse4, board, *_ = f"{printed}\n\n\n\n".splitlines()
+    firmware, *secure_boot = started.split() or [""]
+    if firmware not in ("bios", "uefi") or not processor:
+        return unknown(f"the firmware of {node.name} cannot be read", "migrate doctor", cluster="source")
+    if refusal := _refusal_of_board(node, processor, board, firmware, has_sse4=bool(sse4)):
+        return refusal
+    vm = context.ask("proxmox", "vm", vm=node.vm) if node.vm else {}
+    if vm and vm["firmware"] != firmware:
+        why = f"{node.name} was started with {firmware.upper()}, and its next start would be with {vm['firmware'].upper()}, which cannot start K3s"
+        return block(why, f"qm set {shell_word(node.vm)} --bios {shell_word('ovmf' if firmware == 'uefi' else 'seabios')}", cluster="proxmox")
+    if not vm and secure_boot == ["1"] and "secureboot" not in node.machine.installer:
+        return block(
+            f"Secure Boot is on in the firmware of {node.name}, so the Talos ISO would not start",
+            "turn it off, or name an installer with Secure Boot in the plan and enroll its keys",
+            cluster="source",
+        )
+    return ok(f"{node.name} is {_ARCHITECTURES[processor]}, and starts with {firmware.upper()}", cluster="source", value=firmware)
+
+
+def _refusal_of_board(node: Node, processor: str, board: str, firmware: str, *, has_sse4: bool) -> CheckResult | None:
+    """The UEFI of a board can be on the disk that Talos erases. A VM gets the processor of its host."""
+    architecture, is_board = _ARCHITECTURES.get(processor), board not in ("", "linux,dummy-virt")  # the model of QEMU
+    if processor.startswith(("arm", "aarch")) and (is_board or firmware != "uefi"):
+        return block(f"{node.name} ({board or 'no UEFI'}, {processor}) cannot be installed from the Talos ISO", _BY_HAND, cluster="source")
+    if architecture is None or (architecture == "amd64" and not has_sse4 and not node.vm):
+        why = f"Talos needs arm64 or x86-64-v2, and {node.name} is {processor}{' without SSE4.2' if architecture else ''}"
+        return block(why, f"remove {node.name} from phases/, and use another machine", cluster="source")
+    for key, image in (("iso", node.machine.iso if node.vm else ""), ("installer", "" if node.config else node.machine.installer)):
+        if other := next((name for name in _ARCHITECTURES.values() if name in image and architecture not in image), ""):
+            fix = f"set for {node.name} in phases/migration.yaml: {key}: {image.replace(other, architecture)}"
+            return block(f"{node.name} is {architecture}, and {image} is for {other}", fix, cluster="source")
+    return None

@@ -8,7 +8,9 @@ from typing import ClassVar
 from portkey_migrate.apps.nodes.k3s_servers import machine_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import KURED_LOCK, UPDATE_TIMERS, is_kured
-from portkey_migrate.core.model import Fields, Observation, Ref, escape_key
+from portkey_migrate.core.items import Recipe, undo
+from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_key
+from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.machines.k3s.hosts import HostStep
 
@@ -55,3 +57,29 @@ class StopUpdates(HostStep):
 def stop_updates(node: str) -> list[StopUpdates]:
     """One step for each timer that can exist."""
     return [StopUpdates(node, timer) for timer in UPDATE_TIMERS]
+
+
+# ---- Task `pause-k3s-reboots`: no machine of K3s reboots by itself. While etcd has two members, one reboot stops K3s.
+
+
+def _steps(task: Task) -> list[Step]:
+    return [LockKured(), *(step for node in task.nodes for step in stop_updates(node))]
+
+
+def _pause_reboots(task: Task, inventory: None) -> Recipe:
+    return {"done": _steps(task)}
+
+
+def _resume_reboots(task: Task, inventory: None) -> Recipe:
+    return {"todo": undo(_steps(task))}
+
+
+PAUSE_REBOOTS_TASK = Method(
+    "pause-k3s-reboots",
+    _pause_reboots,
+    _resume_reboots,
+    rollback_seconds=0.0,
+    outage_states=(),
+    words={"moves": "stops kured and automatic updates on the machines of K3s", "back": "starts them again", "data": "none"},
+    kind="task",
+)

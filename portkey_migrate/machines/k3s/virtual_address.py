@@ -5,12 +5,15 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
+from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.model import Change, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, not_yet
-from portkey_migrate.machines.talos.discovery import control_plane_addresses
+from portkey_migrate.core.model.answers import CLOSED
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
+from portkey_migrate.core.model.talos_settings import taken_over_address
+from portkey_migrate.machines.talos.discovery import control_plane_addresses, running_control_planes
 from portkey_migrate.machines.talos.steps import TalosStep
-from portkey_migrate.systems.talos.talos_virtual_address import VIRTUAL_ADDRESS
+from portkey_migrate.systems.talos.network import VIRTUAL_ADDRESS
 
 
 @dataclass(frozen=True)
@@ -52,3 +55,53 @@ class TakeOverK3sAddress(TalosStep):
         if pod["metadata"].get("annotations", {}).get("talos.dev/secrets-version") != wanted:
             return "it has not restarted yet"
         return str(context.ask("target", "identity-at", address=self.machine)["problem"])
+
+
+# ---- Checks of the takeover of the virtual address that the API server of K3s had.
+
+_CASE = "test_all_at_once.py::test_one_machine_moves_in_one_evening_and_no_write_is_lost"
+_SOURCES = "facts/talos#a-second-virtual-address"
+_API_PORT = 6443
+_NOT_ASKED = "the plan does not ask Talos to take over the address of K3s"
+_OR_NOT = "or remove `takes-over-vip` from phases/migration.yaml"
+
+
+@check(real_case=_CASE, when="moving", reads=("talos",), sources=_SOURCES)
+def k3s_address_is_free(context: Context) -> CheckResult:
+    """K3s has ended, and nothing but Talos answers at the virtual address that its API server had."""
+    if not (address := taken_over_address(context.plan)):
+        return skip(_NOT_ASKED)
+    if "source" in context.sides:
+        return block(f"K3s still answers, and two clusters must not have {address}", f"switch K3s off, {_OR_NOT}", cluster="source")
+    if any(context.exists(Ref("talos", VIRTUAL_ADDRESS, machine, address)) for machine in running_control_planes(context)):
+        return ok(f"Talos has begun to take over {address}", cluster="talos")
+    if context.try_port(address, _API_PORT, "", 3.0, 0.0).connection != CLOSED:
+        return block(f"something answers at {address}:{_API_PORT}", f"switch off what has this address, {_OR_NOT}", cluster="source")
+    return ok(f"nothing answers at {address}:{_API_PORT}", cluster="source")
+
+
+@check(real_case="test_talos_installation.py::test_running_machine_gets_a_second_virtual_address", reads=("talos",), sources=_SOURCES)
+def talos_accepts_k3s_address(context: Context) -> CheckResult:
+    """Each control plane accepts its configuration with the virtual address of K3s, in a dry run and without a restart."""
+    if not (address := taken_over_address(context.plan)):
+        return skip(_NOT_ASKED)
+    if not (machines := running_control_planes(context)):
+        return block("Talos reports no control plane", _OR_NOT.removeprefix("or "), cluster="target")
+    for machine in machines:
+        if reason := context.ask("talos", "try-virtual-address", address=machine, virtual=address)["refusal"]:
+            return block(f"{machine} refuses the address {address}: {reason}", f"correct its configuration, {_OR_NOT}", cluster="talos")
+    if len(machines) > 1 and (alone := [machine for machine in machines if len(context.ask("talos", "discovered", address=machine)["names"]) <= 1]):
+        why = f"discovery has found no other machine on {', '.join(alone)}, so apps can be down for a minute while an API server restarts"
+        return warn(why, f"let the machines reach Talos' discovery service, {_OR_NOT}", cluster="talos")
+    return ok(f"{address} is valid for {', '.join(machines)}", cluster="talos")
+
+
+@check(real_case=_CASE, when="moving", reads=("target",), timeout=180.0, sources=_SOURCES)
+def talos_answers_at_k3s_address(context: Context) -> CheckResult:
+    """The API server of Talos answers at the virtual address that K3s had, with a certificate for it."""
+    if not (address := taken_over_address(context.plan)):
+        return skip(_NOT_ASKED)
+    answer = context.ask("target", "identity-at", address=address)
+    if not answer["is_this_cluster"]:
+        return not_yet(f"{address}: {answer['problem']}", None, "the API server to answer", cluster="target", **{RETRY_AFTER: 1.0})
+    return ok(f"Talos answers at {address}", cluster="target")

@@ -1,20 +1,23 @@
-"""The EFI disk of a VM with UEFI, which holds its boot entries and the keys of Secure Boot (facts/proxmox#uefi).
-
-K3s keeps its own, because the firmware deletes the entry of a disk that is missing. Talos gets a new one without keys, because its ISO is not
-signed with Microsoft's.
-"""
+"""Devices that only some VMs have: an EFI disk, and USB devices."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Fields, NodeInventory, Observation, Ref
+from portkey_migrate.core.model import Change, Fields, NodeInventory, Observation, Ref
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.steps import Step
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk, VmStep
-from portkey_migrate.systems.proxmox.vm_configuration import EFI_DISK
+from portkey_migrate.systems.proxmox.vm_configuration import EFI_DISK, free_key
+
+# ---- The EFI disk of a VM with UEFI, which holds its boot entries and the keys of Secure Boot (facts/proxmox#uefi).
+#
+# K3s keeps its own, because the firmware deletes the entry of a disk that is missing. Talos gets a new one without keys, because its ISO is not
+# signed with Microsoft's.
 
 
 @dataclass(frozen=True)
@@ -66,3 +69,38 @@ def replace_efi_disk(vm: int, machine: NodeInventory) -> list[Step]:
 def _has_that_of_k3s(observed: Observation, context: Context) -> bool:
     volume = (observed.object or {}).get("config", {}).get(EFI_DISK, "").partition(",")[0]
     return context.machine is not None and bool(volume) and volume == context.machine.efi_volume
+
+
+# ---- USB devices that an app needs, such as a Zigbee stick. Proxmox gives a VM the device that a resource mapping names, while it is plugged in.
+
+
+@dataclass(frozen=True)
+class MapUsbDevice(Step):
+    """Gives the VM of a node a USB device by the name of its resource mapping."""
+
+    kind: ClassVar[str] = "map-usb-device"
+    node: str
+    mapping: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}:{self.node}/{self.mapping}"
+
+    def ref(self, context: Context) -> Ref:
+        node = context.plan.nodes.get(self.node) if context.plan is not None else None
+        if node is None or not node.vm:
+            raise Blocked(f"{self.node} is not a VM of Proxmox", hint="migrate lint")
+        return Ref("proxmox", "VMConfig", "", str(node.vm))
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        """It changes nothing of the VM but a USB device, for which the token has to be allowed to use the mapping."""
+        return [("use", Ref("proxmox", "UsbMapping", "", self.mapping))]
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        config = (observed.object or {}).get("config", {})
+        if any(f"mapping={self.mapping}" in str(value).split(",") for key, value in config.items() if key.startswith("usb")):
+            return {}
+        return {f"config.{free_key(config, 'usb')}": f"mapping={self.mapping}"}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return ok(f"VM {change.ref.name} is changed") if change.compare(context.get(change.ref)) == "after" else not_yet("the VM is not changed yet")

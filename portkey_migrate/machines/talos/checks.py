@@ -7,19 +7,21 @@ from contextlib import suppress
 from dataclasses import asdict
 from typing import Any
 
-from portkey_migrate.core import text_plurals
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.model import Node, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.model.talos_settings import minor, plan_problems
-from portkey_migrate.core.text import listed, shell_line
+from portkey_migrate.core.text import count, listed, shell_line
 from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,
+    CONTROL_PLANE_LABEL,
     address_of,
     control_plane_addresses,
+    control_plane_nodes,
     control_planes,
+    data_on,
     disks_to_erase,
     first_control_plane,
     hardware_of,
@@ -28,8 +30,6 @@ from portkey_migrate.machines.talos.discovery import (
     talosctl_line,
     waits_for_bootstrap,
 )
-from portkey_migrate.machines.talos.nodes_talos_etcd_members import CONTROL_PLANE_LABEL, control_plane_nodes
-from portkey_migrate.machines.talos.nodes_talos_local_data import data_on
 from portkey_migrate.systems.talos.api import state_of
 from portkey_migrate.systems.talos.configuration import Setup
 
@@ -294,7 +294,7 @@ def control_planes_accept_pods(context: Context) -> CheckResult:
     refusing = sorted(one["metadata"]["name"] for one in nodes if any(taint["key"] == CONTROL_PLANE_LABEL for taint in one["spec"].get("taints", ())))
     values: dict[str, Any] = {"value": len(nodes) - len(refusing), "threshold": len(nodes), "cluster": "target"}
     if not refusing:
-        return ok(f"{text_plurals.count(len(nodes), 'control plane accepts', 'control planes accept')} Pods", **values)
+        return ok(f"{count(len(nodes), 'control plane accepts', 'control planes accept')} Pods", **values)
     own = context.plan is not None and all(name in context.plan.nodes and context.plan.nodes[name].config for name in refusing)
     if own:
         return warn(f"your own machine configuration keeps Pods away from {', '.join(refusing)}", **values)
@@ -351,9 +351,7 @@ def talos_etcd_has_3_of_3(context: Context) -> CheckResult:
     values = {"value": len(members) - len(missing), "threshold": _ETCD_SIZE, "cluster": "talos"}
     if len(members) != _ETCD_SIZE or missing:
         why = f"; not working: {', '.join(missing)}" if missing else ""
-        return block(
-            f"the etcd of Talos has {text_plurals.count(len(members), 'member')}, not {_ETCD_SIZE}{why}", _list_members(context, answering), **values
-        )
+        return block(f"the etcd of Talos has {count(len(members), 'member')}, not {_ETCD_SIZE}{why}", _list_members(context, answering), **values)
     return ok(f"{_ETCD_SIZE} of {_ETCD_SIZE} members answer: {', '.join(sorted(members))}", **values)
 
 

@@ -1,20 +1,53 @@
-"""Finds the Talos machines of the plan. After the bootstrap, the new cluster knows them; before it, only the plan and the journal do."""
+"""Finds the Talos machines of the plan, their members of etcd, and the data on their disks."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from typing import Any
 
 from portkey_migrate.apps.nodes import k3s_servers
+from portkey_migrate.apps.nodes.k3s_servers import labels_of
+from portkey_migrate.apps.nodes.machine_data import HOST_PATHS, MachineData
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.model import Node, NodeInventory, Ref
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.machines.talos.nodes_talos_etcd_members import control_plane_nodes
 from portkey_migrate.systems.k3s import hardware
 from portkey_migrate.systems.talos import install_disk, network
+
+# ---- Finds a machine's member of Talos' etcd when the machine itself does not answer (facts/talos#removing-a-member).
+
+CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane"
+
+
+def member_at(context: Context, name: str, address: str, control_planes: Sequence[str]) -> dict[str, str] | None:
+    """{member, through}: its id, and the control plane that has listed it. None: it is no member, or there is no other control plane.
+
+    Raises `Unreachable` if there are others and none of them answers.
+    """
+    failed: Unreachable | None = None
+    for other in (other for other in control_planes if other != address):
+        try:
+            members: Sequence[Mapping[str, Any]] = context.ask("talos", "members", address=other)["members"]
+        except Unreachable as error:
+            failed = error
+            continue
+        # A member that was added and has not started yet has no name.
+        found = next((member for member in members if member["name"] == name or address in member["addresses"]), None)
+        return {"member": found["id"], "through": other} if found is not None else None
+    if failed is not None:
+        raise Unreachable(f"neither {name} nor another control plane lists the members of Talos' etcd", why=failed.why) from failed
+    return None
+
+
+def control_plane_nodes(context: Context) -> list[Mapping[str, Any]]:
+    return [node for node in context.list("target", "Node") if CONTROL_PLANE_LABEL in labels_of(node)]
+
+
+# ---- Finds the Talos machines of the plan. After the bootstrap, the new cluster knows them; before it, only the plan and the journal do.
 
 CONTROL_PLANE = "controlplane"
 
@@ -137,3 +170,19 @@ def control_plane_addresses(context: Context) -> dict[str, str]:
 def running_control_planes(context: Context) -> list[str]:
     """The addresses of the cluster's control planes, also of those that the plan does not name."""
     return sorted(filter(None, control_plane_addresses(context).values()))
+
+
+# ---- Finds the data that the new cluster keeps on the disk of one of its machines.
+
+#: Talos writes the certificates and settings of its control plane there, in memory (facts/talos#folders-on-the-disk).
+_OF_TALOS = "/system/"
+
+
+def data_on(context: Context, machine: str) -> list[str]:
+    """What the objects of the new cluster say, in words for the operator. Raises `Unreachable` if they cannot be read.
+
+    A folder that Pods mount directly counts on every machine, because they can have run there earlier.
+    """
+    found = MachineData(context, side="target", also=machine).on_machines()
+    here = (data for data in found if (not data.name.startswith(_OF_TALOS) if data.key == HOST_PATHS else machine in data.machines))
+    return sorted({data.what for data in here})

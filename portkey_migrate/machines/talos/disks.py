@@ -1,12 +1,29 @@
-"""How much of a disk Talos leaves for volumes and images (facts/talos#room-on-the-disk)."""
+"""The disk with Talos: whether it has room for the data, and whether a rollback may destroy it."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+import shlex
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import Any
 
-from portkey_migrate.core.model import value_at
+from portkey_migrate.apps.nodes.k3s_servers import machine_of
+from portkey_migrate.apps.nodes.machine_data import MachineData, only_node
+from portkey_migrate.apps.nodes.placement import quantity
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import LOCAL_PATH
+from portkey_migrate.core.errors import Blocked, MigrateError
+from portkey_migrate.core.model import AppInventory, Plan, Ref, Volume, value_at
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.core.text import listed
+from portkey_migrate.data.exports.repository import EXPORTS
+from portkey_migrate.machines.talos.discovery import data_on, hardware_of
+from portkey_migrate.machines.talos.installation import k3s_machines
+from portkey_migrate.systems.talos.documents import documents_of
+
+# ---- How much of a disk Talos leaves for volumes and images (facts/talos#room-on-the-disk).
 
 GIB = 2**30
 _SYSTEM = 6 * GIB  # the partitions before EPHEMERAL, the images of Kubernetes, etcd and logs
@@ -28,3 +45,89 @@ def image_bytes(nodes: Iterable[Mapping[str, Any]], pods: Iterable[Mapping[str, 
     used = {status.get("imageID") for pod in pods for status in value_at(pod, "status.containerStatuses") or ()}
     images = (image for node in nodes for image in value_at(node, "status.images") or ())
     return _UNPACKED * sum({name: int(image.get("sizeBytes") or 0) for image in images for name in image.get("names") or () if name in used}.values())
+
+
+# ---- Compares the disks for Talos with the data that has to move to them.
+
+
+@check(real_case="../moves/test_fit_of_talos.py::test_small_disk_blocks", reads=("source", "hosts"), sources="facts/talos#room-on-the-disk")
+def talos_disks_have_room(context: Context) -> CheckResult:
+    """The disks for Talos hold the images, and the volumes that are copied from the machines of K3s. A size that was not measured only warns."""
+    plan = context.plan
+    if plan is None:
+        return unknown("the plan is not known here")
+    if context.node is not None and context.node.new is not None:
+        return skip("a new machine takes nothing from K3s")
+    exported = {backup["of"]: backup["bytes"] for backup in context.ask(EXPORTS, "sizes")["backups"]} if context.subject.startswith("task/") else {}
+    sizes = {volume: exported.get(f"{volume.namespace}.{volume.claim}") or _used_bytes(context, volume) for volume in _volumes(context, plan)}
+    measured = [size for size in sizes.values() if size is not None]
+    data = sum(quantity(volume.size) if size is None else size for volume, size in sizes.items())
+    images, disks = image_bytes(context.list("source", "Node"), context.list("source", "Pod")), _disks(context, plan)
+    rooms = [room_on(size) for size in disks.values() if size] or [0]
+    room = ", ".join(f"{max(room_on(size), 0) // GIB:.0f} GiB on {name}" for name, size in disks.items() if size)
+    found = f"the volumes take {math.ceil(data / GIB)} GiB and the images {math.ceil(images / GIB)} GiB. Talos has room for {room}"
+    fix = f"a disk of {disk_for(data + images)} GiB holds all: set `disk` of a VM, or `install-disk`, in phases/migration.yaml"
+    documents = (document for node in plan.nodes.values() for document in documents_of(node, plan))
+    has_more = any(value_at(document, key) for document in documents for key in ("provisioning", "discovery", "machine.disks"))
+    if min(rooms) <= 0 or sum(measured) + images > sum(rooms) or max(measured, default=0) > max(rooms):
+        if unread := [name for name, size in disks.items() if not size]:
+            return unknown(f"it is not known which disk Talos gets on {', '.join(unread)}", f"migrate preflight node {unread[0]}")
+        return warn(f"{found}, without the volumes that your patches configure", fix) if has_more else block(found, fix)
+    if data and data + images > min(rooms):
+        doubt = "Kubernetes places a volume without regard to room" if len(measured) == len(sizes) else "Volumes that were not measured count as full"
+        return warn(f"{found}. {doubt}", fix)
+    return ok(found)
+
+
+def _volumes(context: Context, plan: Plan) -> Iterator[Volume]:
+    """Those that still have to move from the disks of K3s to those of Talos."""
+    for app in (f"app/{name}" for name, entry in plan.apps.items() if entry.copies and not context.reached(f"app/{name}", "routed")):
+        on_machines = context.remembered("volumes on machines", lambda: {data.volume for data in MachineData(context).on_machines()})
+        with suppress(Blocked):  # `plan-can-finish` names an app that is refused
+            inventory = context.expected(app)
+            for volume in inventory.copied if isinstance(inventory, AppInventory) else ():
+                if (volume.folder or volume.volume in on_machines) and volume.target_class in ("", LOCAL_PATH, "longhorn"):
+                    yield volume
+
+
+def _used_bytes(context: Context, volume: Volume) -> int | None:
+    """Of a folder on one machine, which the size of its claim does not limit. None: it is no such folder, or it has too many files to wait for."""
+    found = context.get(Ref("source", "PersistentVolume", "", volume.volume)).object or {}
+    node, folder = volume.node or only_node(found), volume.folder or value_at(found, "spec.local.path") or value_at(found, "spec.hostPath.path")
+    if not node or not folder or (machine := machine_of(context, node)).endswith("@"):
+        return None
+    words = context.ask("hosts", "output", machine=machine, line=f"timeout 20 du -skH -- {shlex.quote(folder)} || true")["stdout"].split()
+    return int(words[0]) * 1024 if words and words[0].isdecimal() else None
+
+
+def _disks(context: Context, plan: Plan) -> dict[str, float]:
+    """The size of the disk of each machine that Talos has or gets; 0: it is not known."""
+    joined = context.list("target", "Node") if context.has_target else ()
+    disks = {node["metadata"]["name"]: quantity(value_at(node, "status.capacity.ephemeral-storage")) for node in joined}
+    read = {} if all(node.vm for node in plan.nodes.values()) else {node.name: hardware for node, _, hardware in k3s_machines(context, plan)}
+    for name, node in plan.nodes.items():
+        erased = (read.get(name) or hardware_of(context, node)).erased_disks
+        disks[name] = node.machine.disk * GIB if node.vm else min((disk.size for disk in erased), default=disks.get(name, 0))
+    return disks
+
+
+# ---- Check of the disk with Talos, before the rollback of its machine decides whether to destroy it.
+
+_SHOWN = 8
+
+
+@check(blocks=False, scenario="data-on-talos-disk", reads=("target",), sources="facts/kubernetes#data-on-a-nodes-disk", needs_target=False)
+def talos_disk_has_no_data(context: Context) -> CheckResult:
+    """No volume of the new cluster, and no folder that its Pods mount, is on the machine's disk. Only then does a rollback destroy that disk."""
+    if context.node is None:
+        return unknown("only a node has a machine", cluster="target")
+    name = context.node.name
+    if not context.has_target or f"apply-config:{name}" not in context.changes:
+        return ok(f"no Pod of the new cluster has run on {name}", cluster="target")
+    try:
+        found = data_on(context, name)
+    except MigrateError:  # a rollback has to end without the new cluster
+        return warn(f"the new cluster cannot be read, so the Talos disk of {name} may have the only copy of some volumes", cluster="target")
+    if found:
+        return warn(f"the Talos disk of {name} may have the only copy of {listed(found, _SHOWN)}", value=len(found), threshold=0, cluster="target")
+    return ok(f"the Talos disk of {name} has no volume", value=0, threshold=0, cluster="target")

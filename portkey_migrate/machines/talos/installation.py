@@ -5,14 +5,19 @@ For a task, they check every machine of the plan that is still a node of K3s.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
+from typing import Any
 
+from portkey_migrate.apps.fence_policy import TEMPLATES
 from portkey_migrate.apps.nodes import k3s_servers
+from portkey_migrate.apps.nodes.k3s_servers import service_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
-from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
+from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn, worst_of
@@ -20,7 +25,10 @@ from portkey_migrate.core.model.talos_settings import address_problems
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, survey
 from portkey_migrate.systems.k3s.hardware import TUNNELS
+from portkey_migrate.systems.k3s.k3s_service import read_mappings
+from portkey_migrate.systems.registry import REGISTRY, parse
 from portkey_migrate.systems.talos import install_disk, network
+from portkey_migrate.systems.talos.configuration import Installer, installer_of
 from portkey_migrate.systems.talos.documents import documents_in, documents_of, sets_time
 
 _CASES = "test_talos_installation.py"
@@ -211,3 +219,124 @@ def talos_gets_the_time(context: Context) -> CheckResult:
         return warn(f"{silent}; its configuration has other settings", cluster="talos")
     waiting = not_yet(f"{silent} (UDP port 123), and Talos would not start Kubernetes", waits_for="the time")
     return waiting.changed(fix="\n".join(_NAME_A_TIME_SERVER), values={RETRY_AFTER: 5.0, "cluster": "talos"})
+
+
+# ---- Checks of the image that installs Talos.
+
+_PLATFORM = re.compile(r"/([a-z]+)-installer\b")  # in the name of an image of factory.talos.dev
+
+
+@check(scenario="installer-of-another-platform", reads=("talos",), sources="facts/talos#platforms")
+def installer_fits_the_machine(context: Context) -> CheckResult:
+    """The installer of the plan is for the same platform as the image that the machine was started from."""
+    if context.node is None:
+        return unknown("only a node has a machine", cluster="talos")
+    if context.node.config:
+        return skip("your own machine configuration names the installer", cluster="talos")
+    name, address = context.node.name, address_of(context, context.node)
+    installer = context.node.machine.installer
+    wanted = _PLATFORM.search(installer)
+    if wanted is None:
+        return skip("the name of the installer contains no platform", value=installer, cluster="talos")
+    found = context.ask("talos", "platform", address=address)["platform"]
+    values = {"value": found, "threshold": wanted[1], "cluster": "talos"}
+    if found and found != wanted[1]:
+        fix = f"machines: {{installer: {installer.replace(f'{wanted[1]}-installer', f'{found}-installer')}}} # in phases/migration.yaml"
+        return block(f"{name} was started from an image for the platform {found}, and the installer of the plan is for {wanted[1]}", fix, **values)
+    return ok(f"both are for the platform {wanted[1]}", **values)
+
+
+@check(scenario="installer-missing", reads=(REGISTRY,), sources="facts/talos#the-installer-image")
+def installer_image_exists(context: Context) -> CheckResult:
+    """The registry has the installer image of the node (for a task: of all). It only warns if this computer cannot find that out."""
+    plan = context.plan
+    if plan is None:
+        return unknown("the plan's nodes are not known here", cluster=REGISTRY)
+    nodes = [context.node] if context.node is not None else plan.nodes.values()
+    results = [_look_for(installer, context) for installer in sorted({installer_of(node, plan) for node in nodes}) if installer.image]
+    return worst_of(results, skip("no machine configuration names an installer", cluster=REGISTRY))
+
+
+def _look_for(installer: Installer, context: Context) -> CheckResult:
+    image, fix = parse(installer.image), "correct `installer` in phases/migration.yaml, or `machine.install.image` in your own files"
+    values = {"value": installer.image, "cluster": REGISTRY}
+    if image is None:
+        return block(f"{installer.image} is no name of an image", fix, **values)
+    try:
+        exists = context.ask(REGISTRY, "has", image=image)["exists"]
+    except Unreachable as error:
+        return warn(f"it is not known whether the installer {installer.image} exists: {error.what}", **values)
+    if exists:
+        return ok(f"{image.host} has the installer", **values)
+    missing = f"{image.host} does not have the installer {installer.image}"
+    if installer.has_own_access:
+        return warn(f"{missing}, unless the machine finds it with its own mirror or credentials", fix, **values)
+    return block(missing, fix, **values)
+
+
+# ---- Compares K3s' registries.yaml with the operator's files for Talos. Both contain passwords, so a result names only hosts.
+
+_MIRROR = "RegistryMirrorConfig"
+_KINDS = {"auth": "RegistryAuthConfig", "tls": "RegistryTLSConfig"}
+_OF_TALOS = ("ghcr.io", "registry.k8s.io")  # have the kubelet, etcd and the control plane
+#: By the kind of Talos' document and the host of the registry: the hosts of its mirrors.
+_Settings = dict[tuple[str, str], list[str]]
+
+
+@check(real_case="test_host_settings.py::test_registries", reads=("hosts", "source"), sources="facts/k3s#registries")
+def talos_gets_the_registries(context: Context) -> CheckResult:
+    """Your patches give Talos each mirror, login and certificate of K3s' registries.yaml that an image in use needs."""
+
+    def judge(plan: Plan, node: Node, address: str, _hardware: Hardware) -> Iterator[CheckResult]:
+        file, machine = service_of(context, node.name)["registries_file"], f"{node.name}@{address}"
+        found = read_mappings(lambda line: context.ask("hosts", "output", machine=machine, line=line)["stdout"], node.name, file)
+        old, new = _settings(found.get(file)), _of_talos(documents_of(node, plan))
+        for host in _hosts_in_use(context, installer_of(node, plan).image) if old else ():
+            asked = [host, *(_lookup(new, _MIRROR, host) or _lookup(old, _MIRROR, host) or ())]
+            for kind, name in [(_MIRROR, host), *((kind, name) for name in asked for kind in _KINDS.values())]:
+                if _lookup(old, kind, name) is not None and _lookup(new, kind, name) is None:
+                    fix = f"add it to a file in `patches` of the plan (docs/machines.md#registries), or remove from {file} what no image needs"
+                    yield block(f"{node.name} needs a {kind} named {name}", fix)
+            for name in asked:
+                if name.partition(":")[0] in ("localhost", "127.0.0.1", *addresses_of_k3s(context, plan)):
+                    yield warn(f"the registry {name} is on K3s, and Talos cannot pull from it while that is stopped")
+        yield ok(f"Talos lacks nothing of {file}")
+
+    return each_machine(context, judge)
+
+
+def _hosts_in_use(context: Context, installer: str) -> list[str]:
+    specs = [pod_spec(kind, workload) for kind in TEMPLATES for workload in context.list("source", kind)]
+    specs += [pod["spec"] for pod in context.list("source", "Pod")]
+    names = {installer, *(container.get("image", "") for spec in specs for container in containers_of(spec))}
+    return sorted({*_OF_TALOS, *(_host(image.host) for image in map(parse, names) if image)})
+
+
+def _host(url: object) -> str:
+    """With its port, without a login, and with one name for Docker Hub."""
+    return re.sub(r"^(.*@|\w+://)?((registry-1|index)\.(?=docker\.io))?|/.*", "", str(url))
+
+
+def _lookup(settings: _Settings, kind: str, host: str) -> list[str] | None:
+    return settings.get((kind, host), settings.get((kind, "*")))
+
+
+def _entries(registries: Any, *keys: str) -> Iterator[tuple[str, Mapping[str, Any]]]:
+    for section in (value_at(registries, key) for key in keys):
+        if isinstance(section, dict):
+            yield from ((_host(name), entry) for name, entry in section.items() if isinstance(entry, dict))
+
+
+def _settings(registries: Any) -> _Settings:
+    """Of registries.yaml, or of Talos' `machine.registries`, which spells two keys differently."""
+    mirrors = {name: entry.get("endpoint") or entry.get("endpoints") for name, entry in _entries(registries, "mirrors")}
+    found: _Settings = {(_MIRROR, name): [*map(_host, urls)] for name, urls in mirrors.items() if urls}
+    return found | {(kind, name): [] for name, entry in _entries(registries, "configs", "config") for key, kind in _KINDS.items() if entry.get(key)}
+
+
+def _of_talos(documents: Sequence[Mapping[str, Any]]) -> _Settings:
+    found: _Settings = {}
+    for document in documents:
+        mirrors = [_host(value_at(endpoint, "url")) for endpoint in document.get("endpoints") or ()]
+        found |= {(str(document.get("kind")), _host(document.get("name"))): mirrors, **_settings(value_at(document, "machine.registries"))}
+    return found

@@ -12,8 +12,10 @@ from typing import ClassVar
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
-from portkey_migrate.core.model import Change, Fields, Node, Observation, Ref
+from portkey_migrate.core.items import Check, Recipe, undo
+from portkey_migrate.core.model import Change, Fields, Node, Observation, Plan, Ref, Task
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
+from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,
@@ -23,11 +25,11 @@ from portkey_migrate.machines.talos.discovery import (
     first_control_plane,
     hardware_of,
     mac_of,
+    member_at,
     prefixed_address,
     running_control_planes,
     waits_for_bootstrap,
 )
-from portkey_migrate.machines.talos.nodes_talos_etcd_members import member_at
 from portkey_migrate.systems.talos.api import state_of
 from portkey_migrate.systems.talos.configuration import Setup
 
@@ -286,3 +288,56 @@ class TalosEtcdSnapshot(TalosStep):
         if context.plan is None or not context.plan.etcd_snapshots:
             raise Blocked("the plan names no folder for snapshots of etcd", why="etcd-snapshots: ~/etcd-snapshots", hint="migrate lint")
         return Ref("talos", "EtcdSnapshot", first_control_plane(context).namespace, f"talos-{context.key}.db")
+
+
+# ---- Task `bootstrap-etcd`: creates the new cluster on the first control plane that has Talos. From then on, commands connect to it.
+
+#: The name of the method, by which a plan has such a task.
+BOOTSTRAP = "bootstrap-etcd"
+
+
+def task_of(plan: Plan) -> str:
+    """The name of the task that creates the target. "": the plan has none, so the target exists."""
+    return next((task.name for task in plan.tasks.values() if task.method == BOOTSTRAP), "")
+
+
+def has_lost_all_machines(plan: Plan, context: Context) -> bool:
+    """Whether the plan has created the target, and no machine has Talos any more."""
+    task = task_of(plan)
+    return bool(task) and context.reached(f"task/{task}", "done") and not any(context.reached(f"node/{node}", "installed") for node in plan.nodes)
+
+
+def bootstrap_items(task: Task, inventory: None) -> Recipe:
+    return {
+        "done": [
+            Check("talosctl-has-the-machines-version"),
+            Check("talos-runs-from-its-disk"),
+            Check("talos-secrets-are-backed-up"),
+            Bootstrap(),
+            Check("talos-is-bootstrapped"),
+            FetchKubeconfig(),
+            Check("target-api-answers"),
+            PinTarget(),
+        ]
+    }
+
+
+def undo_bootstrap(task: Task, inventory: None) -> Recipe:
+    """The etcd cluster ends with its machine. Until then, a repeated task finds it and continues with it."""
+    return {"todo": undo([FetchKubeconfig(), PinTarget()])}
+
+
+BOOTSTRAP_TASK = Method(
+    BOOTSTRAP,
+    bootstrap_items,
+    undo_bootstrap,
+    rollback_seconds=0.0,
+    outage_states=(),
+    words={
+        "moves": "creates the etcd cluster of Talos, and connects migrate to the new cluster",
+        "back": "the new cluster is no longer used, but runs until its machine is rolled back",
+        "data": "none",
+    },
+    kind="task",
+    rollback_checks=("target-is-unused",),
+)

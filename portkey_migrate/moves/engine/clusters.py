@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import builtins
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, Usage, WrongCluster
-from portkey_migrate.core.model import Plan
-from portkey_migrate.core.ports import Ports, System
+from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, SendRefused, UnknownName, Usage, WrongCluster
+from portkey_migrate.core.model import Change, Observation, Plan, Ref
+from portkey_migrate.core.ports import Clock, Ports, System
 from portkey_migrate.journal.rows import Pin
-from portkey_migrate.moves import kinds_init, registry
+from portkey_migrate.moves import kinds, registry
 from portkey_migrate.moves.triggers.without_steps import Reset
 
 if TYPE_CHECKING:
-    from portkey_migrate.moves.engine.engine_events import EventHandler
+    from portkey_migrate.moves.engine.hooks import EventHandler
 
 SIDES = {"source": "Old cluster", "target": "New cluster"}
 Identity = Mapping[str, tuple[str, str]]  # side → uid of kube-system, SHA-256 of the CA
@@ -121,7 +122,7 @@ class Clusters:
     def _reset_check_results(self) -> None:
         """Resets phases and the tasks that only checked something: their results are from other clusters."""
         for subject in self.journal.subjects():
-            kind = kinds_init.by_name(subject.kind)
+            kind = kinds.by_name(subject.kind)
             life = kind.lifecycle(subject.method)
             if subject.state != life.first and kind.depends_on_clusters(subject.method):
                 Reset(life, subject, life.first, self.journal).fire()
@@ -130,3 +131,49 @@ class Clusters:
 def _describe(context: str, server: str, version: str, *, verified: bool) -> str:
     """`k3s-home, https://192.168.0.10:6443 (K3s v1.33.1)`."""
     return f"{context}, {server} ({version}{'' if verified else ', TLS not verified'})"
+
+
+# ---- Lets the task that creates the new cluster also pin it, with a step like any other. So the pins have the interface of a system
+# (`ports.System`).
+
+_CONFLICT = 409
+
+
+class Pins:
+    """An object for each pinned cluster, with the name `source` or `target`."""
+
+    def __init__(self, journal: Any, clock: Clock, created: Callable[[], Mapping[str, Any]]) -> None:
+        """`created`: asks the cluster that `migrate` has created for its identity."""
+        self._journal, self._clock, self._created = journal, clock, created
+
+    def read(self, ref: Ref) -> Observation:
+        pin = self._journal.pins().get(ref.name)
+        return Observation(None) if pin is None else Observation({"uid": pin.uid, "ca": pin.ca_sha256}, pin.uid, pin.uid)
+
+    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
+        return [{"metadata": {"name": role}, "uid": pin.uid} for role, pin in self._journal.pins().items()], ""
+
+    def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
+        """Only this command changes pins."""
+        self._clock.sleep(timeout)
+
+    def send(self, change: Change, seen: Observation, token: str) -> str:
+        match change.call:
+            case "create":
+                values: dict[str, Any] = {**(change.after or {}), **change.sent_only}
+                self._journal.pin(change.ref.name, values.pop("uid"), values.pop("ca"), self._journal.who, **values)
+                return str((change.after or {})["uid"])
+            case "delete":
+                self._journal.unpin(change.ref.name)
+                return ""
+            case _:
+                raise SendRefused(_CONFLICT, "Conflict", f"another cluster is pinned as the {change.ref.name}; see: migrate pin")
+
+    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
+        """`created` → {uid, ca, context, server, version, verified} of the cluster that `migrate` has created."""
+        if question != "created":
+            raise UnknownName(f"unknown question for the pins: {question!r}")
+        return self._created()
+
+    def manual_commands(self, change: Change) -> builtins.list[builtins.list[str]]:
+        return [["migrate", "pin"]]

@@ -18,7 +18,7 @@ from portkey_migrate.moves.engine.waiting import RETRY_INTERVAL, check_until
 if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
     from portkey_migrate.journal.rows import Subject
-    from portkey_migrate.moves.engine.engine_events import EventHandler
+    from portkey_migrate.moves.engine.hooks import EventHandler
     from portkey_migrate.moves.engine.subjects import Subjects
 
 

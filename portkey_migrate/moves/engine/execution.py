@@ -4,25 +4,114 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
+from datetime import datetime
+from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import ExternalChange, NotVerified, OutcomeUnknown, Refused, Unreachable, Usage  # fmt: skip
+from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.recipes import Method
+from portkey_migrate.data.downtime import seconds_until_rollback
 from portkey_migrate.journal.rows import Subject, Transition
-from portkey_migrate.moves import kinds_init
-from portkey_migrate.moves.engine.engine_events import EventHandler
-from portkey_migrate.moves.engine.engine_move_hooks import MoveHooks
-from portkey_migrate.moves.engine.engine_outage_events import OutageEvents
+from portkey_migrate.moves import kinds
+from portkey_migrate.moves.engine.hooks import EventHandler, Hooks, OutageEvents
+from portkey_migrate.moves.engine.questions import fill_in
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transition_runner import TransitionRunner
-from portkey_migrate.moves.rollback import engine_ownership, runbook
-from portkey_migrate.moves.rollback.engine_ended_target import target_has_ended
-from portkey_migrate.moves.rollback.rows import rollback_rows
+from portkey_migrate.moves.rollback import runbook, undos
+from portkey_migrate.moves.rollback.rows import is_switchover, rollback_rows
 from portkey_migrate.moves.rollback.waivers import RollbackNeeds
-from portkey_migrate.moves.rollback.without_talos import COMPLETES
+from portkey_migrate.moves.rollback.without_talos import COMPLETES, target_has_ended
 from portkey_migrate.moves.triggers.preconditions import Preconditions
 from portkey_migrate.systems.local import log
+from portkey_migrate.traffic.stand_ins.steps import is_stand_in
+
+if TYPE_CHECKING:
+    from portkey_migrate.core.recipes import Method
+    from portkey_migrate.journal.rows import Row, Subject, Transition
+    from portkey_migrate.moves.engine.subjects import Subjects
+    from portkey_migrate.moves.triggers.preconditions import Preconditions
+
+# ---- The hooks of a subject's transition: its runbook, its questions to the operator, and its outage limit.
+
+_CONTINUE = " Continue?"
+
+
+class OutageLimit:
+    """When an automatic rollback has to begin, so that the app is not down for longer than the limit in the plan.
+
+    `seconds_left` runs before each wait of an outage, where every query adds downtime. So most is read once, at the start.
+    """
+
+    def __init__(self, subjects: Subjects, subject: Subject, method: Method, transition: Transition) -> None:
+        self._journal, self._clock, self._subject, self._transition = subjects.journal, subjects.ports.clock, subject, transition
+        limit = subjects.entry(subject).outage
+        self._until_rollback = seconds_until_rollback(limit, method.rollback_seconds)
+        self._switchovers = [row.n for row in self._journal.rows(transition.id) if is_switchover(row)]
+        self._down_since: datetime | None = None
+
+    def seconds_left(self) -> float | None:
+        """None: the app is not down, or its switchover was attempted."""
+        if self._down_since is None:
+            open_ = (one.down_from for one in self._journal.transitions(self._subject.id) if one.down_from and not one.down_to)
+            self._down_since = next(open_, None)
+        if self._down_since is None or any(self._journal.row(self._transition.id, n).attempt for n in self._switchovers):
+            return None
+        return self._until_rollback - (self._clock.now() - self._down_since).total_seconds()
+
+
+@dataclass
+class MoveHooks(Hooks):
+    """The hooks for one transition of a subject."""
+
+    preconditions: Preconditions = field(kw_only=True)
+    subject: Subject = field(kw_only=True)
+    method: Method = field(kw_only=True)
+    transition: Transition = field(kw_only=True)
+    write_runbook: Callable[[], None] = field(kw_only=True)
+    over_limit_at_start: dict[str, bool] = field(kw_only=True)  # by subject: whether its outage was too long when this command began
+
+    def __post_init__(self) -> None:
+        self._has_runbook = False
+        subjects = self.preconditions.subjects
+        has_limit = bool(subjects.entry(self.subject).outage) and self.has_outage and self.transition.direction == "forward"
+        applies = has_limit and not subjects.switchover_attempted(self.subject)
+        self._limit = OutageLimit(subjects, self.subject, self.method, self.transition) if applies else None
+        # Decided once per command. If the limit is exceeded only later, the move is rolled back.
+        if self._limit is not None and self.subject.id not in self.over_limit_at_start:
+            left = self._limit.seconds_left()
+            self.over_limit_at_start[self.subject.id] = left is not None and left <= 0
+
+    def before_attempt_is_sent(self, row: Row) -> None:
+        """A rollback adds nothing to the runbook. Stand-ins are added with the next step, because there can be thousands."""
+        if not self._has_runbook or not (self.transition.direction == "back" or is_stand_in(row.item)):
+            self.write_runbook()
+        self._has_runbook = True
+
+    def before_confirmation(self) -> None:
+        self.preconditions.refuse_while_others_unfinished(self.subject)
+        self.preconditions.refuse_outage(self.subject, self.method, next(iter(self.method.outage_states), ""))
+
+    def question(self, text: str) -> str:
+        journal = self.preconditions.subjects.journal
+        question = fill_in(text, journal.transitions(self.subject.id), self.method, [row.result for row in journal.rows(self.transition.id)])
+        facts = question.removesuffix(_CONTINUE)
+        return " ".join([facts, *self._statements_of_checks()]) + question.removeprefix(facts)
+
+    def _statements_of_checks(self) -> list[str]:
+        """They are read from the journal, because a check can have run in an earlier command, while K3s still answered."""
+        if self.transition.direction != "forward":
+            return []
+        journal = self.preconditions.subjects.journal
+        results = [*(record.result for record in journal.entry_checks(self.subject.id)), *(row.result for row in journal.rows(self.transition.id))]
+        return list(dict.fromkeys(str(result.values[FOR_THE_QUESTION]) for result in results if result and FOR_THE_QUESTION in result.values))
+
+    def seconds_until_rollback(self) -> float | None:
+        """None also if the outage was too long before the command began: the operator knows it, so the command continues without a rollback."""
+        return self._limit.seconds_left() if self._limit is not None and not self.over_limit_at_start[self.subject.id] else None
+
+
+# ---- What every trigger with steps uses to act: it runs the recorded rows, and keeps the rollback runbook current.
 
 #: The errors with which a step ends its transition.
 STEP_FAILURES = (NotVerified, ExternalChange, OutcomeUnknown, Refused, Unreachable, Usage)
@@ -40,7 +129,7 @@ class Execution:
 
     def rollback_needs(self, subject: Subject) -> RollbackNeeds | None:
         """None for a machine, whose rollback does not depend on the cluster that it leaves."""
-        if kinds_init.by_name(subject.kind).changes_machines:
+        if kinds.by_name(subject.kind).changes_machines:
             return None
         latest = next(reversed(self.subjects.journal.transitions(subject.id)), None)
         return RollbackNeeds(self.preconditions, subject, self.subjects.context(subject, latest))
@@ -81,7 +170,7 @@ class Execution:
 
     def _leaves_out_target(self, transition: Transition, subject: Subject, context: Context) -> bool:
         """Whether a rollback only cleans up after a cluster that has ended. One that returns an app to K3s never leaves out a row by itself."""
-        if transition.direction != "back" or kinds_init.by_name(subject.kind).changes_machines:
+        if transition.direction != "back" or kinds.by_name(subject.kind).changes_machines:
             return False
         if transition.why == COMPLETES:
             return not context.has_target or target_has_ended(context)
@@ -102,6 +191,6 @@ class Execution:
         rows, _ = rollback_rows(method, self.subjects.entry(subject), self.subjects.inventory(subject), to_state, started_rows, others, stand_ins)
         changes = {row.name: row.change for _, row in started_rows if row.change is not None}
         command = f"migrate rollback {subject.id}" + (f" --to {to_state}" if to_state == life.first else "")
-        written = [engine_ownership.row_for_runbook(self.subjects.journal, row) for row in rows]
+        written = [undos.row_for_runbook(self.subjects.journal, row) for row in rows]
         page = runbook.text(subject.id, to_state, command, written, changes, self.subjects.connect()[0], self.subjects.journal.world)
         self.subjects.journal.write_runbook(subject.id, page)

@@ -1,14 +1,21 @@
-"""Called by the transition runner while it runs the rows of a transition: for the runbook, the questions to the operator, and the outage limit."""
+"""How the engine tells others what it does: hooks and events."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol
+from datetime import datetime
+from typing import TYPE_CHECKING, Any, Protocol
+
+from portkey_migrate.core.ports import Clock
+from portkey_migrate.journal import outages
+from portkey_migrate.journal.rows import Row, Transition
 
 if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
     from portkey_migrate.journal.rows import Row, Transition
+
+# ---- Called by the transition runner while it runs the rows of a transition: for the runbook, the questions to the operator, and the outage limit.
 
 
 class StoresCopies(Protocol):
@@ -38,3 +45,54 @@ class Hooks:
     def seconds_until_rollback(self) -> float | None:
         """The seconds until an automatic rollback has to begin. None: none will."""
         return None
+
+
+# ---- Events tell the screen, the log and the notifications what the engine does.
+
+EventHandler = Callable[[Mapping[str, Any]], None]
+
+
+# ---- Adds the length of the current outage to the progress events of a move.
+
+
+class OutageEvents:
+    """Passes events on. Between `down` and `up` it adds the seconds since the start of the outage, and its limit.
+
+    It reads the journal only once, because a query makes an outage longer.
+    """
+
+    def __init__(self, say: EventHandler, clock: Clock, transitions: Sequence[Transition], budget: float) -> None:
+        """`transitions`: all transitions of the subject, because an outage may have begun in an earlier command."""
+        self._say, self._clock, self._budget = say, clock, budget
+        newest = next(reversed(outages.outages(transitions)), None)
+        self._since: datetime | None = newest.since if newest is not None and newest.until is None else None
+
+    def __call__(self, event: Mapping[str, Any]) -> None:
+        kind = event.get("event")
+        if kind == "down":
+            self._since = self._clock.now()
+        elif kind == "up":
+            self._since = None
+        if self._since is not None:
+            event = {**event, "down": (self._clock.now() - self._since).total_seconds(), "since": self._since, "budget": self._budget}
+        self._say(event)
+
+
+def resumed_event(transition: Transition, rows: Sequence[Row]) -> dict[str, Any]:
+    """The event for a resumed move: who began it, how far it was, and the step that was interrupted."""
+    current = next((row for row in rows if row.done_at is None), None)
+    was_attempted = current is not None and current.attempt > 0
+    return {
+        "event": "resumed",
+        "subject": transition.subject,
+        "who": transition.who,
+        "leaves": transition.leaves,
+        "reaches": transition.reaches,
+        "begun": transition.begun,
+        "step": current.n if current is not None else len(rows),
+        "of": len(rows),
+        "name": current.name if current is not None else "",
+        "sent": current.sent_at if current is not None and was_attempted else None,
+        "reply": current.reply if current is not None else "",
+        "attempt": current.attempt if current is not None else 0,
+    }

@@ -15,17 +15,16 @@ from portkey_migrate.core.model import Need, Task
 from portkey_migrate.core.model.results import block
 from portkey_migrate.core.model.tasks import OwnCommand
 from portkey_migrate.core.text import listed
-from portkey_migrate.moves import kinds_init
+from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine import questions
 from portkey_migrate.moves.engine.entry_checks import fix_comment
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.engine.unfinished import unfinished
-from portkey_migrate.moves.rollback.engine_ended_target import target_has_ended
 from portkey_migrate.moves.rollback.question import lost_writes_warning, question_about_all
 from portkey_migrate.moves.rollback.rows import states_to_roll_back_to
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips
 from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF
-from portkey_migrate.moves.rollback.without_talos import COMPLETES
+from portkey_migrate.moves.rollback.without_talos import COMPLETES, target_has_ended
 from portkey_migrate.moves.state_machines.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
 from portkey_migrate.moves.triggers.phase import AdvancePhase, RollBackPhase
 
@@ -91,14 +90,14 @@ class Phases:
             lines += self._return_apps(self._started_subjects())
             if "target" in self.subjects.connect()[1]:
                 return _waiting_for_talos("all", lines, "Tasks and nodes")
-            machines = [subject for subject in self._started_subjects() if kinds_init.by_name(subject.kind).changes_machines]
+            machines = [subject for subject in self._started_subjects() if kinds.by_name(subject.kind).changes_machines]
             returned = self._roll_back_completely(machines, f"all {TALOS_IS_OFF}")
             if self._lacks_talos():
                 return _waiting_for_talos("all", [*lines, *returned], "Tasks")
             lines = returned  # the cluster has ended with its machines, so no app waits for it
         lines += self._roll_back_completely(self._started_subjects(), "all")
         for subject in reversed(self.journal.subjects()):
-            lines += self.rollback(subject.id).lines if not kinds_init.by_name(subject.kind).has_steps else ()
+            lines += self.rollback(subject.id).lines if not kinds.by_name(subject.kind).has_steps else ()
         return Outcome("all", "", lines=tuple(lines))
 
     def _lacks_talos(self) -> bool:
@@ -190,7 +189,7 @@ class Phases:
         commands = self._own_commands(todo)
         if any("{target}" in word for command in commands for word in command.words):
             self.subjects.connect()[0]["target"]  # raises `NoTarget` before the operator is asked
-        questions.confirm(commands, "advance", self.journal, self.subjects.ports.operator, self.transitions.say)
+        questions.confirm_commands(commands, "advance", self.journal, self.subjects.ports.operator, self.transitions.say)
         if self._state(phase.id) == PENDING:
             self._enter(phase, OPEN)
         return self._renew_results() if any(self._needs_fresh_results(self.subjects.find(item.subject)) for item in todo) else []
@@ -198,7 +197,7 @@ class Phases:
     def _needs_fresh_results(self, subject: Subject) -> bool:
         """Whether snapshots must not be too old: before a machine is converted, and before an app with data is prepared."""
         return (
-            kinds_init.by_name(subject.kind).changes_machines
+            kinds.by_name(subject.kind).changes_machines
             or self.subjects.method(subject).renews_results
             or (self._has_not_begun(subject.id) and self.subjects.method(subject).guarantee.data not in ("none", "unknown"))
         )
@@ -210,7 +209,7 @@ class Phases:
         if len(todo) == 1:
             return [self.transitions.advance(todo[0].subject, limit=todo[0].to)]
         at_once = self.plan.at_once["prepare" if all(self._has_not_begun(item.subject) for item in todo) else "cutover"]
-        if any(kinds_init.by_name(self.subjects.find(item.subject).kind).changes_machines for item in todo):
+        if any(kinds.by_name(self.subjects.find(item.subject).kind).changes_machines for item in todo):
             at_once = 1  # etcd may lose its quorum if two machines leave it at the same time
         out: list[Outcome] = []
         for n in range(0, len(todo), at_once):
@@ -250,9 +249,7 @@ class Phases:
 
     def _started_subjects(self) -> list[Subject]:
         """Apps and tasks with something to undo, the latest first."""
-        started = [
-            subject for subject in self.journal.subjects() if kinds_init.by_name(subject.kind).has_steps and self.subjects.recorded_method(subject)
-        ]
+        started = [subject for subject in self.journal.subjects() if kinds.by_name(subject.kind).has_steps and self.subjects.recorded_method(subject)]
         started = [subject for subject in started if subject.state not in self.subjects.full_lifecycle(subject).one_way]
         return sorted(started, key=lambda subject: self.journal.transitions(subject.id)[-1].id, reverse=True)
 

@@ -10,7 +10,7 @@ from portkey_migrate.core.items import Check, Confirm, Question
 from portkey_migrate.core.model import Change, products, split_path
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.moves.engine.engine_estimates import fill_in
+from portkey_migrate.moves.engine.questions import fill_in
 from portkey_migrate.traffic.stand_ins.discovery import with_stand_ins
 
 if TYPE_CHECKING:

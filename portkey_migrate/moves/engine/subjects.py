@@ -20,10 +20,10 @@ from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import NOWHERE
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.journal.rows import Row, Subject, Transition, recorded_method
-from portkey_migrate.moves import kinds_init, methods, registry, stored_items
+from portkey_migrate.moves import kinds, methods, registry, stored_items
 from portkey_migrate.moves.engine.shared_steps import SharedSteps
-from portkey_migrate.moves.kinds_node import last_server
-from portkey_migrate.moves.readiness.engine_planned_calls import calls_of
+from portkey_migrate.moves.kinds import last_server
+from portkey_migrate.moves.readiness.permissions import calls_of
 from portkey_migrate.moves.rollback.copies_back import target_has_writes
 from portkey_migrate.moves.rollback.rows import step_without_undo, switchover_attempted
 from portkey_migrate.moves.rollback.stored_recipes import RollbackRecipe, decode
@@ -69,7 +69,7 @@ class Subjects:
     def recorded_method(self, subject: Subject) -> str:
         """The method that the subject was begun with. "" if it was not begun."""
         newest = next(reversed(self.journal.transitions(subject.id)), None)
-        return recorded_method(newest, at_first=newest is not None and subject.state == kinds_init.lifecycle(subject.kind, newest.method).first)
+        return recorded_method(newest, at_first=newest is not None and subject.state == kinds.lifecycle(subject.kind, newest.method).first)
 
     def strategy(self, subject: Subject) -> str:
         """The effective strategy, also of a subject that does not come from `find`."""
@@ -114,12 +114,12 @@ class Subjects:
 
     def full_lifecycle(self, subject: Subject) -> Lifecycle:
         """The lifecycle with every state of the kind, also those that the subject's method skips."""
-        return kinds_init.lifecycle(subject.kind, subject.method, self.strategy(subject))
+        return kinds.lifecycle(subject.kind, subject.method, self.strategy(subject))
 
     def lifecycle(self, subject: Subject) -> Lifecycle:
         """The lifecycle with the states of the subject's method."""
         method = self.method(subject)
-        return self.full_lifecycle(subject).of([*kinds_init.typical_recipe(method, self.entry(subject))], method.outage_states)
+        return self.full_lifecycle(subject).of([*kinds.typical_recipe(method, self.entry(subject))], method.outage_states)
 
     def reached(self, id_: str, state: str) -> bool:
         subject = self.find(id_)
@@ -137,12 +137,12 @@ class Subjects:
     def entry(self, subject: Subject) -> Entry:
         """What the plan says about the subject. If it is no longer in the plan: what its transitions recorded."""
         recorded, text = self._recorded(subject), self._recorded_text(subject)
-        entry = kinds_init.by_name(subject.kind).entry(self.plan, subject.name, subject.method, recorded, text)
+        entry = kinds.by_name(subject.kind).entry(self.plan, subject.name, subject.method, recorded, text)
         return replace(entry, strategy=self.strategy(subject)) if isinstance(entry, App) else entry
 
     def inventory(self, subject: Subject) -> Inventory | None:
         """The objects of the subject, as its latest transition recorded them."""
-        return kinds_init.by_name(subject.kind).restore(self._recorded(subject))
+        return kinds.by_name(subject.kind).restore(self._recorded(subject))
 
     def _inventory_of(self, id_: str) -> Inventory | None:
         subject = self.find(id_)
@@ -223,7 +223,7 @@ class Subjects:
 
     def context(self, subject: Subject, transition: Transition | None = None) -> Context:
         """What checks and steps can read. `transition`: the transition that continues, with its recorded inventory."""
-        method, kind, entry = methods.method_for(subject.method, self.strategy(subject)), kinds_init.by_name(subject.kind), self.entry(subject)
+        method, kind, entry = methods.method_for(subject.method, self.strategy(subject)), kinds.by_name(subject.kind), self.entry(subject)
         systems, identity = self.connect() if method is None or method.connects else ({}, {})
         started_rows = self.started_rows(subject, self.full_lifecycle(subject).first)
         context = self.new_context(

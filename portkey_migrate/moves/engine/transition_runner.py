@@ -34,13 +34,11 @@ from portkey_migrate.core.model.tasks import OwnCommand
 from portkey_migrate.core.steps import Step
 from portkey_migrate.moves import registry, stored_items
 from portkey_migrate.moves.engine import questions
-from portkey_migrate.moves.engine.engine_events import EventHandler
+from portkey_migrate.moves.engine.hooks import EventHandler
 from portkey_migrate.moves.engine.waiting import POLL_INTERVAL, RETRY_INTERVAL, repeat_until_final
-from portkey_migrate.moves.rollback import engine_ownership
-from portkey_migrate.moves.rollback.engine_deleted_objects import result_if_deleted
-from portkey_migrate.moves.rollback.engine_ended_target import ends_with_target
-from portkey_migrate.moves.rollback.engine_silent_target import SilentTarget
-from portkey_migrate.moves.rollback.without_talos import is_postponed
+from portkey_migrate.moves.rollback import undos
+from portkey_migrate.moves.rollback.undos import result_if_deleted
+from portkey_migrate.moves.rollback.without_talos import SilentTarget, ends_with_target, is_postponed
 from portkey_migrate.systems.local import log
 
 if TYPE_CHECKING:
@@ -96,7 +94,7 @@ class TransitionRunner:
         rows = self._rows_to_run()
         last_sent = max((row.n for row in rows if row.attempt), default=-1)
         command = f"{'advance' if self.transition.direction == 'forward' else 'rollback'} {self.transition.subject}"
-        questions.confirm(_commands(rows), command, self.journal, self.operator, self.say)
+        questions.confirm_commands(_commands(rows), command, self.journal, self.operator, self.say)
         self._wait_for_unanswered_requests(rows)
         for row in rows:
             if is_postponed(row):
@@ -185,7 +183,7 @@ class TransitionRunner:
             self.context.results = {**self.context.results, row.name: result}
             self._remember(item, applied)
             if isinstance(item, Step) and result.passes:
-                engine_ownership.record_created_uids(self.journal, row, self.context)
+                undos.record_created_uids(self.journal, row, self.context)
         elif isinstance(item, Check):
             check = registry.check_by_id(item.check)
             result = self._wait_for(row, lambda: check.run(self.context), item.timeout or check.timeout)
@@ -354,7 +352,7 @@ class TransitionRunner:
                     continue
                 sending = self._change_against(unanswered, row, change, seen)
                 if sending is change:
-                    kept = engine_ownership.kept_result(change, "it was replaced, and ours is gone") if change.replaced(seen) else None
+                    kept = undos.kept_result(change, "it was replaced, and ours is gone") if change.replaced(seen) else None
                     return AppliedChange(row, change, kept)
             self._raise_after_deadline(row, f"{change.ref} is not changed yet", deadline)
             left = self._check_before_send(row, item, change)
@@ -382,7 +380,7 @@ class TransitionRunner:
         if isinstance(item, Step) and (users := self._other_users(item, change.ref)):
             return AppliedChange(row, change, ok(f"the move of {users[0]} has made this change meanwhile"))
         if isinstance(item, Undo) and (item.only_if or item.step.stays_if_changed):
-            return AppliedChange(row, change, engine_ownership.kept_result(change, "it was changed outside of `migrate`"))
+            return AppliedChange(row, change, undos.kept_result(change, "it was changed outside of `migrate`"))
         raise _external_change(row, change, seen)
 
     def _raise_after_deadline(self, row: Row, problem: str, deadline: float) -> None:
@@ -422,7 +420,7 @@ class TransitionRunner:
             return row.change or self._make_change(item, seen)
         assert row.change is not None  # noqa: S101 (the row of an undo is created with its change)
         if row.change.call == "delete":
-            return engine_ownership.delete_with_uid(self.journal, row, row.change, seen)
+            return undos.delete_with_uid(self.journal, row, row.change, seen)
         if item.step.undoes_any_value and seen.object is not None and row.change.compare(seen) == "elsewhere":
             return replace(row.change, before=seen.fields(list(row.change.after or ())))
         undo = item.step.undo_to_send(row.change, seen, self.context)
@@ -490,7 +488,7 @@ class TransitionRunner:
                     {"event": "check", "subject": self.transition.subject, "name": id_, "verdict": result.verdict, "why": result.message, "took": 0.0}
                 )
                 raise NotVerified(f"{row.name}: {id_}: {result.message}", row=row, name=row.name, result=result, check=id_)
-            return engine_ownership.kept_result(change, result.message, result.fix, check=id_)
+            return undos.kept_result(change, result.message, result.fix, check=id_)
         return None
 
     # ---- a create request without a reply may land after a read did not find the object ----

@@ -14,18 +14,16 @@ from typing import Any, Literal, NoReturn
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, NeedsOperator, Refused, RolledBack, Unreachable, Usage  # fmt: skip
 from portkey_migrate.data.copy import copies
-from portkey_migrate.journal.journal_leftovers import leftovers
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
-from portkey_migrate.moves.engine.engine_events import EventHandler
-from portkey_migrate.moves.engine.engine_outage_events import resumed_event
+from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves.engine.execution import Execution
+from portkey_migrate.moves.engine.hooks import EventHandler, resumed_event
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.copies_back import copy_back, lacks_room_to_keep, replication_back
-from portkey_migrate.moves.rollback.engine_ended_target import target_has_ended
 from portkey_migrate.moves.rollback.rows import place_of_data, states_to_roll_back_to, staying_steps
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
 from portkey_migrate.moves.rollback.waivers import OVERWRITE, TALOS_IS_OFF, WITHOUT_COPY, RollbackNeeds, Waiver, before_talos_returns
-from portkey_migrate.moves.rollback.without_talos import COMPLETES, needs_talos, rows_to_complete
+from portkey_migrate.moves.rollback.without_talos import COMPLETES, needs_talos, rows_to_complete, target_has_ended
 from portkey_migrate.moves.triggers.back import Abort, Complete, Continue, ResumeRollback, Rollback, Waive
 from portkey_migrate.moves.triggers.forward import Advance, Resume
 from portkey_migrate.moves.triggers.preconditions import Preconditions

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.core.errors import UnfinishedMove
 from portkey_migrate.journal import outages
-from portkey_migrate.moves import kinds_init
+from portkey_migrate.moves import kinds
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.queries import Queries
@@ -54,7 +54,7 @@ def unfinished(subjects: Subjects) -> list[Unfinished]:
     out = []
     for subject in journal.subjects():
         transition = transitions.get(subject.id)
-        is_between_gates = kinds_init.by_name(subject.kind).has_steps and not subjects.full_lifecycle(subject).rests(subject.state)
+        is_between_gates = kinds.by_name(subject.kind).has_steps and not subjects.full_lifecycle(subject).rests(subject.state)
         if not is_between_gates and (transition is None or not _changed_something(journal, transition)):
             continue
         newest = next(reversed(outages.outages(journal.transitions(subject.id))), None)

@@ -8,12 +8,10 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
-from portkey_migrate.apps.storage.helper_pods import why_it_failed
-from portkey_migrate.apps.storage.volumes_volume_place import node_of_app
-from portkey_migrate.core.cluster.cluster_pod_resources import OF_A_HELPER
+from portkey_migrate.apps.storage.helper_pods import node_of_app, why_it_failed
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
-from portkey_migrate.core.cluster.own_pods import COPY, helper_image
+from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, OF_A_HELPER, helper_image
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten, value_at
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, not_yet, ok, warn
@@ -116,7 +114,7 @@ class DiscardKeptFiles(Step):
     def sent_only(self, context: Context) -> Fields:
         container = {
             "name": "discard",
-            "image": helper_image(context, COPY),
+            "image": helper_image(context, COPY_IMAGE),
             "command": ["python3", "-c", _DISCARD, self.folder],
             "resources": OF_A_HELPER,
             "volumeMounts": [{"name": "volume", "mountPath": "/volume"}],

@@ -6,23 +6,121 @@ clusters (`catch_up.py`): the steps in the downtime of one app, whose forecast i
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Protocol
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
-from portkey_migrate.core.cluster.names import has_annotations
-from portkey_migrate.core.errors import Refused, Unreachable
+from portkey_migrate.core import items
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import has_annotations, key_prefix
+from portkey_migrate.core.errors import MigrateError, Refused, Unreachable
+from portkey_migrate.core.model import Change, Observation, Ref, matches, unflatten
+from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import outages
-from portkey_migrate.moves import kinds_init
-from portkey_migrate.moves.lost_computer.engine_forecast import forecast
+from portkey_migrate.journal.for_restores import Expected, Forecast
+from portkey_migrate.moves import kinds, stored_items
+from portkey_migrate.moves.rollback.stored_recipes import row_names
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.journal.journal_forecasts import Expected
-    from portkey_migrate.journal.rows import Row, Transition
+    from portkey_migrate.journal.for_restores import Expected
+    from portkey_migrate.journal.rows import Row, Subject, Transition
     from portkey_migrate.moves.engine.subjects import Subjects
+
+# ---- Computes the changes that the next steps of an app will make, while their objects still have the original values. It only reads.
+
+
+class Ahead(NamedTuple):
+    """An item between the state of a subject and its next gate."""
+
+    state: str  # that its transition reaches
+    name: str
+    item: items.Item
+    row: Row | None  # None: its transition has not begun
+
+
+def items_ahead(subjects: Subjects, subject: Subject) -> Iterator[Ahead]:
+    """All rows of the unfinished transition forward, and the items of the later ones."""
+    life, open_, inventory = subjects.lifecycle(subject), subjects.journal.open_transition(subject.id), subjects.inventory(subject)
+    if inventory is None or (open_.direction == "back" if open_ is not None else subject.state == life.first):
+        return
+    state = subject.state
+    if open_ is not None:
+        yield from (Ahead(open_.reaches, row.name, stored_items.from_data(row.item), row) for row in subjects.journal.rows(open_.id))
+        state = open_.reaches
+    goal, recipe = life.next_gate(subject.state) or state, subjects.method(subject).forward(subjects.entry(subject), inventory)
+    for later in life.states[life.states.index(state) + 1 : life.states.index(goal) + 1]:
+        yield from (Ahead(later, name, item, None) for name, item in zip(row_names(recipe[later]), recipe[later], strict=True))
+
+
+def forecast(subjects: Subjects, subject: Subject, context: Context) -> Forecast:
+    """The changes that the next steps will make. For an app with a downtime of its own, they reach up to the next gate.
+
+    Any other forecast ends before the first step that needs a new copy anyway. So a preparation reads each object about once more.
+    """
+    life, journal = subjects.lifecycle(subject), subjects.journal
+    is_whole = subject.state != life.first and not subjects.method(subject).outage_task
+    newest, open_ = journal.transitions(subject.id)[-1], journal.open_transition(subject.id)
+    keys = {open_.reaches: open_.key} if open_ is not None else {}
+    next_id = journal.next_transition_id() - len(keys)
+    context = replace(context, changes=dict(context.changes), observations={}, rolling_back=False, _lists={}, _remembered={})
+    steps: dict[str, dict[str, Expected]] = {}
+    earlier: dict[Ref, list[Change]] = {}
+    for ahead in items_ahead(subjects, subject):
+        context.key = keys.setdefault(ahead.state, f"{key_prefix(journal.lineage)}-{next_id + len(keys)}")
+        if not isinstance(ahead.item, Step) or (ahead.row is not None and ahead.row.done_at is not None):
+            continue
+        if ahead.row is not None and ahead.row.change is not None:
+            earlier.setdefault(ahead.row.change.ref, []).append(ahead.row.change)  # it is about to be sent
+            context.changes = {**context.changes, ahead.name: ahead.row.change}
+            continue
+        try:
+            expected = _expected(ahead.item, context, earlier)
+        except Unreachable:
+            break  # each further step would wait for the same time-out
+        if not is_whole and (ahead.row is None or expected is None or not (expected.shows or expected.change.is_noop)):
+            break
+        if expected is not None:
+            steps.setdefault(ahead.state, {})[ahead.name] = expected
+            earlier.setdefault(expected.change.ref, []).append(expected.change)
+            context.changes = {**context.changes, ahead.name: expected.change}
+    return Forecast(newest.id, context.now(), steps)
+
+
+def _expected(step: Step, context: Context, earlier: Mapping[Ref, list[Change]]) -> Expected | None:
+    """None: it depends on what an earlier step will create. Other systems than the clusters are not read: their steps create what is missing."""
+    try:
+        ref = step.ref(context)
+        is_in_a_cluster = has_annotations(ref)
+        observed = step.observe(ref, context, attempted=False) if is_in_a_cluster else Observation(None)
+        if is_in_a_cluster and observed.object is None and ("create" not in step.verbs or ref in earlier):
+            return None
+        change = step.first_change(_after(observed, earlier.get(ref, [])), context)
+        undo = () if change.is_noop else step.rollback(change, context)
+    except Unreachable:
+        raise
+    except (MigrateError, LookupError, TypeError, ValueError, StopIteration):  # a step may rely on the steps before it
+        return None
+    return Expected(change, undo, context.key, shows=is_in_a_cluster and not change.is_noop and not matches(observed.object, change.after))
+
+
+def _after(observed: Observation, changes: list[Change]) -> Observation:
+    """The object as earlier steps will leave it."""
+    for change in changes if observed.object is not None else ():
+        observed = replace(observed, object=_merged(observed.object, unflatten(change.after or {})))
+    return observed
+
+
+def _merged(old: Any, patch: Any) -> Any:
+    if isinstance(old, Mapping) and isinstance(patch, Mapping):
+        return {**old, **{key: _merged(old.get(key), value) for key, value in patch.items()}}
+    return patch
+
+
+# ---- Decides when a copy of the journal is stored outside this computer (docs/decisions/0112).
 
 
 class CopyStore(Protocol):
@@ -68,7 +166,7 @@ class WriteAhead:
         subject = self.subjects.find(event["subject"])
         if self.subjects.full_lifecycle(subject).rests(subject.state):
             self._arrived.add(subject.id)
-            if event.get("direction") != "back" and kinds_init.by_name(subject.kind).has_steps and self.copies.is_set_up():
+            if event.get("direction") != "back" and kinds.by_name(subject.kind).has_steps and self.copies.is_set_up():
                 self.renew_forecasts([subject.id])
                 self.copies.store(subject.id)
 

@@ -9,7 +9,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App
 from portkey_migrate.core.model.results import block
 from portkey_migrate.journal.rows import CheckRecord, Subject
-from portkey_migrate.moves import kinds_init, registry
+from portkey_migrate.moves import kinds, registry
 from portkey_migrate.moves.engine.entry_checks import run_checks
 
 if TYPE_CHECKING:
@@ -59,5 +59,5 @@ def _before_common_stop(subjects: Subjects, app: Subject) -> list[CheckRecord]:
     if not method or not method.outage_task or app.state != (life := subjects.lifecycle(app)).prepared:
         return []
     context = subjects.context(app)
-    before_stop = kinds_init.entry_checks(method, life, method.outage_states[0], context)
+    before_stop = kinds.entry_checks(method, life, method.outage_states[0], context)
     return [record for record in run_checks(context, app.id, before_stop, lambda _: None) if not record.result.passes]

@@ -2,24 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
 from typing import NamedTuple
 
-from portkey_migrate.apps.apps_neighbours import TEMPLATES
+from portkey_migrate.apps.fence_policy import TEMPLATES
 from portkey_migrate.apps.network.route_addresses import GATEWAY, GATEWAY_CLASS
 from portkey_migrate.apps.network.routes import GATEWAY_ROUTES
 from portkey_migrate.apps.nodes.node_liveness import LEASE_NAMESPACE
-from portkey_migrate.apps.objects.checks_namespace import RUNS
+from portkey_migrate.apps.objects.namespace import RUNS
+from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.context import Context, PlannedCall
 from portkey_migrate.core.cluster.workloads import OPERATED
-from portkey_migrate.core.model import Node
+from portkey_migrate.core.errors import NoTarget
+from portkey_migrate.core.model import Entry, Node, Ref
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.core.model.tasks import ROLLING
-from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.data import checks_shares
+from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.data import writers
 from portkey_migrate.data.volumes import checks as volumes_checks
-from portkey_migrate.machines.proxmox.nodes_vm_privileges import missing, paths_of, privileges_for
+from portkey_migrate.machines.proxmox.checks import missing_privileges, paths_of, privileges_for
 
 SIDES = ("source", "target")
 # Kinds that checks and steps only read. Without these permissions, a move would stop halfway.
@@ -139,7 +143,7 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
         if rook := volumes_checks.rook_namespace(context):
             yield Permission("get", side, "ConfigMap", rook)
         if inventory.shares:
-            yield from (Permission("list", side, kind) for kind in checks_shares.READ)
+            yield from (Permission("list", side, kind) for kind in writers.READ)
     for namespace in inventory.namespaces:
         yield from (Permission("list", "source", kind, namespace) for kind in _OF_THE_SOURCE)
         yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it
@@ -187,7 +191,7 @@ def permissions_suffice(context: Context) -> CheckResult:
     if node := _changed_machine(context):
         privileges = _privileges(context)
         checked += len(privileges)
-        refused += [f"{privilege} in Proxmox" for privilege in missing(privileges, _granted(context, node, privileges))]
+        refused += [f"{privilege} in Proxmox" for privilege in missing_privileges(privileges, _granted(context, node, privileges))]
     values = {"value": checked - len(refused) - merged - len(optional), "threshold": checked, "cluster": "both"}
     if refused:
         return block(f"missing permissions: {'; '.join(refused)}", _FIX, **values)
@@ -226,3 +230,30 @@ def _granted(context: Context, node: Node, privileges: Iterable[str]) -> dict[st
     for path in paths_of(privileges):
         granted.update(context.ask("proxmox", "privileges", path=f"{path}/{own[path]}"))
     return granted
+
+
+# ---- The calls that a recipe can send. The check `permissions-suffice` and `migrate roles` ask for the permissions that they need.
+
+
+def calls_of(method: Method, entry: Entry, context: Context) -> list[PlannedCall]:
+    """All calls that the recipe may send, forward and in a rollback, and what the products of both clusters read."""
+    out = {}
+    for call in platforms.reads(context.inventory, context) if context.inventory is not None else ():
+        out[call.verb, call.ref.system, call.ref.kind, call.ref.namespace] = call
+    forward, back = (recipe(entry, context.subject_inventory) for recipe in (method.forward, method.back))
+    if method.before_target and not context.has_target:  # on a new cluster, `migrate` is its administrator
+        forward = {state: forward[state] for state in method.before_target}
+        out = {key: call for key, call in out.items() if call.ref.system != "target"}
+    for recipe in (forward, back):
+        for item in chain.from_iterable(recipe.values()):
+            for verb, ref in _possible_calls(item, context) if isinstance(item, Step) else ():
+                out[verb, ref.system, ref.kind, ref.namespace] = PlannedCall(verb, ref)
+    return list(out.values())
+
+
+def _possible_calls(step: Step, context: Context) -> Sequence[tuple[str, Ref]]:
+    """A step that reads Talos to know its calls has none before Talos exists. `migrate` will be the administrator of that cluster."""
+    try:
+        return step.possible_calls(context)
+    except NoTarget:
+        return ()

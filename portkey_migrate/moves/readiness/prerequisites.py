@@ -7,14 +7,13 @@ from typing import Any
 
 from portkey_migrate.apps.images import digest
 from portkey_migrate.apps.platform.argocd_checks import TOLERATED, objects
-from portkey_migrate.core import text_plurals
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import AUTOMATED
 from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
-from portkey_migrate.core.text import shell_word
+from portkey_migrate.core.text import count, shell_word
 from portkey_migrate.data.backups import KEEPS, keeps_enough
 
 _OPTIONS = "argocd.argoproj.io/sync-options"
@@ -159,7 +158,7 @@ def target_follows_an_allow_list(context: Context) -> CheckResult:
             _lines(f"argocd app set {shell_word(name)} --sync-policy none" for name in automated_apps),
             **values,
         )
-    return ok(f"automated sync is off for all apps of the plan ({text_plurals.count(len(applications), 'Application')} checked)", **values)
+    return ok(f"automated sync is off for all apps of the plan ({count(len(applications), 'Application')} checked)", **values)
 
 
 def _made_by(context: Context, set_: str, on_target: Mapping[str, Mapping[str, Any]]) -> frozenset[str]:

@@ -12,16 +12,17 @@ from portkey_migrate.apps.fence import Fence, always_fenced, close_fence, object
 from portkey_migrate.apps.objects.namespace import MakeNamespace, copy_secrets
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.platform.installation import downloads
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.cluster.names import FENCE
-from portkey_migrate.core.items import Check, Recipe, undo
-from portkey_migrate.core.model import App, AppInventory
+from portkey_migrate.core.items import Check, Confirm, Recipe, undo
+from portkey_migrate.core.model import App, AppInventory, Task
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
-from portkey_migrate.data import apps_installed
 from portkey_migrate.data import recipe as data_recipe
-from portkey_migrate.machines.proxmox.steps_usb import MapUsbDevice
+from portkey_migrate.data.exports.steps import ExportObjects
+from portkey_migrate.machines.proxmox.devices import MapUsbDevice
 from portkey_migrate.moves.recipes import arrival
 from portkey_migrate.moves.recipes.stop_and_start import (
     OUTAGE_STATES,
@@ -34,9 +35,75 @@ from portkey_migrate.moves.recipes.stop_and_start import (
     start_source,
     try_dumps,
 )
-from portkey_migrate.moves.recipes.tasks_all_at_once_tasks import BEGIN
-from portkey_migrate.traffic.addresses import apps_addresses
+from portkey_migrate.traffic.addresses import steps as addresses_steps
 from portkey_migrate.traffic.relays.policies import EXPORT_POLICY, admit_exports
+
+# ---- Tasks for a home in which everything moves at once: `begin-downtime` asks before all apps stop, `export-k3s` saves the objects of K3s.
+
+
+def _begin(task: Task, inventory: None) -> Recipe:
+    question = (  # `downtime-is-within-limit` adds for how long
+        "All apps stop now, and are not available until Talos runs. To go back: `migrate rollback all`, as long as each machine has its K3s disk."
+    )
+    # What would stop the first machine is found while all apps still run.
+    before = (
+        "exports-are-elsewhere",
+        "talosctl-has-the-machines-version",
+        "talos-configuration-is-valid",
+        "installer-image-exists",
+        "etcd-snapshot-is-fresh",
+        "k3s-service-can-be-controlled",
+        "vm-can-be-changed",
+        "machine-firmware-fits",
+    )
+    machines = ("talos-secrets-fit", "disk-for-talos-is-certain", "network-fits-talos", "talos-gets-the-registries", "talos-disks-have-room")
+    return {
+        "done": [
+            *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", *before, *machines)),
+            *downloads(task),
+            Check("names-lead-to-talos"),
+            Check("downtime-is-within-limit"),
+            Confirm(question, typed=True),
+            Check("plan-can-finish"),  # again, because the operator may answer much later
+        ]
+    }
+
+
+def _export(task: Task, inventory: None) -> Recipe:
+    return {"done": [Check("exports-are-elsewhere"), ExportObjects()]}
+
+
+def _back(task: Task, inventory: None) -> Recipe:
+    """What was exported stays."""
+    return {"todo": []}
+
+
+BEGIN = Method(
+    "begin-downtime",
+    _begin,
+    _back,
+    0.0,
+    ("done",),  # so that it is asked within the window of the plan
+    {"moves": "says how long the downtime will be, and asks", "back": "nothing to undo", "data": "none"},
+    kind="task",
+    renews_results=True,
+)
+EXPORT = Method(
+    "export-k3s",
+    _export,
+    _back,
+    0.0,
+    (),
+    {"moves": "saves the objects of K3s in the repository for exports", "back": "the export stays", "data": "none"},
+    kind="task",
+    needs_k3s=True,
+    expiry_checks=("k3s-objects-are-exported",),
+    expires_with_rollback=True,
+)
+ALL_AT_ONCE_TASKS = (BEGIN, EXPORT)
+
+
+# ---- The recipe of all methods for apps, in a home in which everything moves at once.
 
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
@@ -68,14 +135,14 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *prepare_fence("target", inventory, closed=True),
             *(Fence("target", namespace, on=True) for namespace in _fenced_for_calls(inventory)),
             *([] if inventory.installed else copy_secrets(inventory)),
-            *(apps_installed.create_claims(inventory) if inventory.installed else []),
+            *(data_recipe.create_missing_claims(inventory) if inventory.installed else []),
             *admit_exports("target", inventory),  # another app can have brought the policies of the namespace
             *data_recipe.restore(inventory),
             *([] if inventory.installed else target.gitops.create_app(inventory)),
             *data_recipe.mount_claims(inventory),
             *arrival.pin_images(inventory),
             *scale("target", inventory, up=False),
-            *apps_addresses.without_source(inventory),
+            *addresses_steps.without_source(inventory),
             *open_fence("target", inventory),
             *(Fence("target", namespace, on=False) for namespace in _fenced_for_calls(inventory)),
             *scale("target", inventory, up=True, switchover=True),

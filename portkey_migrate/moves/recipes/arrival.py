@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from portkey_migrate.apps.objects.copying import pins_images
-from portkey_migrate.apps.objects.steps_helm_fields import GiveToHelm
+from portkey_migrate.apps.images import PinImages, RestoreStrategy, UnpinImages
+from portkey_migrate.apps.objects.copying import GiveToHelm, pins_images
 from portkey_migrate.apps.platform import platforms
-from portkey_migrate.apps.steps_images import PinImages, RestoreStrategy, UnpinImages
 from portkey_migrate.apps.workloads.cron_jobs import CarryLastRun
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.cluster.names import ARGOCD

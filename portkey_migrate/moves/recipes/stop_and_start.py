@@ -10,20 +10,20 @@ from portkey_migrate.apps.fence import close_fence, open_fence, prepare_fence, r
 from portkey_migrate.apps.objects.namespace import MakeNamespace, copy_secrets, delete_namespace
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.platform.installation import SnapshotFiles
-from portkey_migrate.apps.storage.steps_volsync import SafetyBackup
+from portkey_migrate.apps.storage.volsync import SafetyBackup
 from portkey_migrate.apps.workloads.scaling import Scale, Suspend, scale
 from portkey_migrate.core.cluster.workloads import is_stateful_set
 from portkey_migrate.core.items import Check, Confirm, Item, Question, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory
-from portkey_migrate.core.text_durations import as_in_a_plan
-from portkey_migrate.data import apps_installed
+from portkey_migrate.core.recipes import APP_NEXT, Guarantee, Method
+from portkey_migrate.core.text import as_in_a_plan
 from portkey_migrate.data import recipe as data_recipe
-from portkey_migrate.data.cloudnative_pg import apps_replication
+from portkey_migrate.data.cloudnative_pg import replication
 from portkey_migrate.data.databases.dumps import DumpDatabase, TryDump
-from portkey_migrate.machines.proxmox.steps_usb import MapUsbDevice
+from portkey_migrate.machines.proxmox.devices import MapUsbDevice
 from portkey_migrate.moves.recipes import arrival
-from portkey_migrate.traffic import apps_callers
-from portkey_migrate.traffic.addresses import apps_addresses
+from portkey_migrate.traffic import recipe as traffic_recipe
+from portkey_migrate.traffic.addresses import steps as addresses_steps
 from portkey_migrate.traffic.recipe import traffic_of
 
 #: If an old Pod of the source is still running when its workload is started again, two Pods write to the data.
@@ -74,7 +74,7 @@ def _backups(inventory: AppInventory) -> list[Item]:
 
 
 def _confirm_downtime(app: App, inventory: AppInventory, note: str) -> Confirm:
-    """Each sentence is a line on the screen. `moves/engine/engine_estimates.py` replaces the braces when the operator is asked."""
+    """Each sentence is a line on the screen. `moves/engine/questions.py` replaces the braces when the operator is asked."""
     names = [f"{member.kind} {member.name}" for member in inventory.members]
     members = names[0] if len(names) == 1 else f"{len(names)} workloads"
     return Confirm(
@@ -95,16 +95,16 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "prepared": [
             *prepare_namespaces(inventory),
             *prepare_fence("source", inventory, closed=False),  # now, so that the downtime needs only a patch to close it
-            *apps_callers.before_objects(inventory),
-            *([*data_recipe.prepare_source(inventory), *apps_installed.create_claims(inventory)] if inventory.installed else _create(inventory)),
+            *traffic_recipe.before_objects(inventory),
+            *([*data_recipe.prepare_source(inventory), *data_recipe.create_missing_claims(inventory)] if inventory.installed else _create(inventory)),
             *scale("target", inventory, up=False),
-            *apps_addresses.prepare(inventory),
+            *addresses_steps.prepare(inventory),
             Check("node-selectors-match"),
             Check("target-admits-the-pods"),
             *(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
-            *apps_replication.links(inventory),
+            *replication.links(inventory),
             *traffic.prepare(stops=True),
-            *apps_callers.after_relays(inventory),
+            *traffic_recipe.after_relays(inventory),
             *([Check("target-ingress-answers")] if inventory.is_public else []),
             *data_recipe.copy(inventory, "source", "first"),
         ],
@@ -114,7 +114,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *platforms.check_paused(source, target),
             *back_up(inventory),
             *count_and_dump(app, inventory),
-            *apps_replication.follow(inventory, "target"),
+            *replication.follow(inventory, "target"),
             *data_recipe.copy(inventory, "source", "again"),
             *arrival.pin_images_again(inventory),
             *data_recipe.record_writer(inventory),
@@ -126,9 +126,9 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *arrival.compare_images(inventory),
             *([Check("rows-are-counted")] if is_counted else []),
             *data_recipe.check_downtime(inventory),
-            *apps_replication.check_replicas(inventory),
+            *replication.check_replicas(inventory),
             *close_fence("source", inventory),
-            *apps_replication.around_stop(inventory, "source", scale("source", inventory, up=False)),
+            *replication.around_stop(inventory, "source", scale("source", inventory, up=False)),
             *(traffic.after_stop() if switches_early else []),
             Check("source-is-quiet"),
             *([] if switches_early else traffic.after_stop()),
@@ -141,20 +141,20 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *traffic.before_start(),
             *arrival.carry_last_runs("target", inventory),
             *open_fence("target", inventory),
-            *apps_replication.promote(inventory, "target"),
-            *apps_replication.around_start(_start_target(inventory)),
+            *replication.promote(inventory, "target"),
+            *replication.around_start(_start_target(inventory)),
             *data_recipe.check_one_writer(inventory, "target"),
             *([Check("database-is-complete")] if is_counted else []),
             *([Check("app-answers-on-target")] if inventory.hosts else []),
         ],
         "routed": [
             *traffic.switch_over(),
-            *apps_addresses.to_target(inventory),
+            *addresses_steps.to_target(inventory),
             Check("app-answers-publicly" if inventory.is_public else "app-runs-on-target"),
         ],
         "protected": [
             *data_recipe.end_copies(inventory, "last"),
-            *apps_callers.after_move(inventory),
+            *traffic_recipe.after_move(inventory),
             *arrival.give_to_helm(inventory),
             *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
             *arrival.say_where_names_lead(inventory),
@@ -167,7 +167,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
                 else data_recipe.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])
             ),
             *data_recipe.check_one_writer(inventory, "target"),
-            *apps_callers.commit(inventory),
+            *traffic_recipe.commit_callers(inventory),
         ],
     }
 
@@ -178,12 +178,12 @@ def back(app: App, inventory: AppInventory) -> Recipe:
         "prepared": [
             *([] if inventory.installed else _pause_target_again(inventory)),
             *undo(release_fence(inventory)),
-            *apps_callers.before_rollback(inventory),
-            *apps_replication.follow(inventory, "source"),
+            *traffic_recipe.before_rollback(inventory),
+            *replication.follow(inventory, "source"),
             *data_recipe.copy(inventory, "target", "again"),
             *traffic.close(),
             *undo(open_fence("target", inventory)),
-            *apps_replication.around_stop(inventory, "target", undo(_start_target(inventory), required_checks=keeps_claims(inventory))),
+            *replication.around_stop(inventory, "target", undo(_start_target(inventory), required_checks=keeps_claims(inventory))),
             *(Check(check) for check in data_recipe.no_writer(inventory, "target")),
             *data_recipe.hand_over(inventory, "target"),
             *data_recipe.stop_copies(inventory, "again", "last"),
@@ -192,11 +192,11 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *by_hand(app, "k3s"),
             *arrival.carry_last_runs("source", inventory),
             *traffic.before_start_on_source(),
-            *apps_replication.promote(inventory, "source"),
+            *replication.promote(inventory, "source"),
             *start_source(inventory),
             *data_recipe.check_one_writer(inventory, "source"),
             *traffic.switch_back(),
-            *apps_addresses.to_source(inventory),
+            *addresses_steps.to_source(inventory),
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *(undo(target.gitops.create_backup(inventory)) if inventory.backups else []),
             *undo(try_dumps(inventory)),
@@ -210,16 +210,16 @@ def back(app: App, inventory: AppInventory) -> Recipe:
         "planned": [
             *data_recipe.stop_copies(inventory, "first"),  # also if Talos has ended
             *data_recipe.end_copies(inventory, "first"),
-            *undo(apps_callers.after_relays(inventory)),
+            *undo(traffic_recipe.after_relays(inventory)),
             *traffic.remove(stops=True),
-            *apps_replication.remove(inventory),
-            *apps_addresses.remove(inventory),
+            *replication.remove(inventory),
+            *addresses_steps.remove(inventory),
             *undo(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
             *([*data_recipe.delete_claims(inventory), *data_recipe.release_source(inventory)] if inventory.installed else _delete(inventory)),
             *undo(prepare_fence("source", inventory, closed=False)),
             *([] if inventory.installed else undo(target.gitops.pause(inventory))),
-            *apps_callers.after_objects(inventory),
+            *traffic_recipe.after_objects(inventory),
             *delete_namespaces(inventory),
         ],
     }
@@ -279,3 +279,52 @@ def delete_namespaces(inventory: AppInventory) -> list[Item]:
     deletions = [item for namespace in namespaces for item in delete_namespace(namespace)]
     # The fence of an earlier release is the quota that also closes the namespace.
     return [*fence, *deletions] if inventory.own_name else [*deletions, *fence]
+
+
+# ---- The methods that stop an app on K3s before it starts on Talos. They have one recipe, and differ in what they guarantee about the app's data.
+
+
+def _method(name: str, guarantee: Guarantee, seconds: float, *, moves: str, rollback: str) -> Method:
+    words = {"moves": moves, "back": rollback}
+    return Method(name, forward, back, seconds, OUTAGE_STATES, words, guarantee=guarantee, rollback_checks=SOURCE_HAS_ENDED, next=APP_NEXT)
+
+
+STOPPING_METHODS = (
+    _method(
+        "copy",
+        Guarantee(data="copied", writes="kept"),
+        180.0,
+        moves="The files are copied to new volumes on Talos: first while the app runs, then what has changed after it stopped. "
+        "Shares are mounted again.",
+        rollback="copies what was written on Talos back to K3s",
+    ),
+    _method(
+        "database",
+        Guarantee(data="same-volume", writes="kept"),
+        90.0,
+        moves="K3s and Talos use the same volumes, one after the other. The rows of the database are counted before and after. A dump is saved "
+        "before, and restored once as a test.",
+        rollback="keeps all writes (same volumes), about 1 minute 30 seconds of downtime",
+    ),
+    _method(
+        "handover",
+        Guarantee(data="same-volume", writes="kept"),
+        60.0,
+        moves="K3s and Talos use the same volume, one after the other. No data is copied.",
+        rollback="keeps all writes (same volume), about 1 minute of downtime",
+    ),
+    _method(
+        "shared",
+        Guarantee(data="same-files", writes="kept"),
+        60.0,
+        moves="K3s and Talos mount the same NFS or SMB shares, one after the other. Others may write there only if the plan says so.",
+        rollback="keeps all writes (same files), about 1 minute of downtime",
+    ),
+    _method(
+        "singleton",
+        Guarantee(data="none", writes="none"),
+        30.0,
+        moves="The app ends on K3s, and then starts on Talos. It never runs on both.",
+        rollback="no data to keep, about 30 seconds of downtime",
+    ),
+)

@@ -10,7 +10,7 @@ from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.data.volumes.checks_claims import claims_have_their_volumes, volume_in_use
+from portkey_migrate.data.volumes.claims import claims_have_their_volumes, volume_in_use
 
 
 @check(

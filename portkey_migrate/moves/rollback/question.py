@@ -10,14 +10,14 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING
 
-from portkey_migrate.apps.checks_images import containers
-from portkey_migrate.apps.images import digest
+from portkey_migrate.apps.images import containers, digest
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.journal import guard_file, outages
 from portkey_migrate.journal.rows import Row, Subject, Transition
-from portkey_migrate.moves.engine.engine_estimates import about, rounded
+from portkey_migrate.machines.talos.disks import talos_disk_has_no_data
+from portkey_migrate.moves.engine.questions import about, rounded
 from portkey_migrate.moves.rollback.rows import is_switchover
 
 if TYPE_CHECKING:
@@ -102,3 +102,15 @@ def question_about_all(subjects: Sequence[str], transitions: Sequence[Transition
         f"{warning} These are rolled back to K3s, one after the other: {', '.join(subjects)}. Their moves took {rounded(took)}, so expect about "
         "the same. Before each app with downtime, `migrate` asks again and says whether new data is kept. Continue?"
     ).lstrip()
+
+
+# ---- Finds the data that is lost if a rollback deletes the VM of a new node. Proxmox keeps no disk without its VM, so the operator has to agree.
+
+
+def data_lost_with_vm(context: Context) -> str:
+    """A clause that names the data and says how to save it; "" if the rollback of this subject deletes no VM, or one without data."""
+    node = context.node
+    if node is None or node.new is None:
+        return ""
+    result = talos_disk_has_no_data(context.refresh())
+    return "" if result.verdict == "ok" else f"{result.message}. To keep that, clone VM {node.vm} or back it up first"

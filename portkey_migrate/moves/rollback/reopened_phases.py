@@ -9,7 +9,7 @@ from portkey_migrate.moves.triggers.without_steps import Reopen, Reset
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.rows import Subject
-    from portkey_migrate.moves.engine.engine_events import EventHandler
+    from portkey_migrate.moves.engine.hooks import EventHandler
     from portkey_migrate.moves.engine.subjects import Subjects
 
 

@@ -12,11 +12,12 @@ from http import HTTPStatus
 from portkey_migrate.apps.nodes.machine_data import only_node, selects_node
 from portkey_migrate.apps.nodes.node_liveness import app_pods, nodes_of, recorded_nodes
 from portkey_migrate.apps.storage.postgres import lacks_data
-from portkey_migrate.core import items, text_plurals
+from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.errors import Refused, Unreachable
 from portkey_migrate.core.model import AppInventory, Host, Inventory, Ref, value_at
 from portkey_migrate.core.model.inventory import HTTP
+from portkey_migrate.core.text import count
 from portkey_migrate.journal.rows import NewRow, Row, Subject
 from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.rollback.copies_back import (
@@ -29,9 +30,8 @@ from portkey_migrate.moves.rollback.copies_back import (
     without_copies,
     without_returned_clusters,
 )
-from portkey_migrate.moves.rollback.engine_ended_target import target_has_ended
 from portkey_migrate.moves.rollback.question import data_loss_warning
-from portkey_migrate.moves.rollback.without_talos import is_postponed, needs_machine, needs_talos, postponed, waits_for_talos
+from portkey_migrate.moves.rollback.without_talos import is_postponed, needs_machine, needs_talos, postponed, target_has_ended, waits_for_talos
 from portkey_migrate.moves.triggers.preconditions import Preconditions
 
 TALOS_IS_OFF, WITHOUT_COPY, OVERWRITE = "--talos-is-off", "--without-copy", "--overwrite"
@@ -258,7 +258,7 @@ def before_talos_returns(subject: Subject, rows: Sequence[Row], inventory: Inven
     names = [row.name for row in rows if is_postponed(row)]
     if not names:
         return []
-    waiting = text_plurals.count(len(names), "step or check waits", "steps and checks wait")
+    waiting = count(len(names), "step or check waits", "steps and checks wait")
     lines = [f"{waiting} for Talos. As soon as it answers, run: migrate rollback {subject.id}"]
     if any(is_postponed(row) and stored_items.effect_of(stored_items.from_data(row.item)) == "stops:target" for row in rows):
         shares_data = isinstance(inventory, AppInventory) and bool(inventory.reused or inventory.shares)

@@ -1,27 +1,35 @@
-"""The rows of a rollback that wait until Talos runs again.
-
-A rollback without Talos records them in their places, with the effect `postponed`, and skips them. The next `migrate rollback` runs them as
-a transition of its own.
-"""
+"""The rows of a rollback for which Talos does not answer: for now, or for ever."""
 
 from __future__ import annotations
 
-from dataclasses import replace
+from collections.abc import Callable
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.errors import Refused, Unreachable, Usage
 from portkey_migrate.core.items import Check, Undo
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.effects import POSTPONED
+from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.copy import copies
 from portkey_migrate.journal.rows import NewRow, Row
+from portkey_migrate.machines.talos import steps as talos_steps
 from portkey_migrate.moves import registry, stored_items
+from portkey_migrate.moves.engine.waiting import repeat_until_final
 
 if TYPE_CHECKING:
+    from portkey_migrate.core.cluster.context import Context
+    from portkey_migrate.core.ports import OperatorPrompt
+    from portkey_migrate.core.steps import Step
     from portkey_migrate.journal.writer import Journal
+
+# ---- The rows of a rollback that wait until Talos runs again.
+#
+# A rollback without Talos records them in their places, with the effect `postponed`, and skips them. The next `migrate rollback` runs them as a
+# transition of its own.
 
 #: `Transition.why` of the rollback that runs them.
 COMPLETES = "completes the rollback that was made while Talos was off"
@@ -76,3 +84,56 @@ def _object(row: Row | NewRow, context: Context) -> Ref | None:
         if error.data.get("cluster") != "target":
             raise
         return Ref("target", "", "", "")  # only Talos knows its name
+
+
+# ---- Lets a machine leave a Talos cluster that does not answer, after the operator has typed the name of the plan.
+
+_SILENCE = 120.0  # seconds; etcd chooses a new leader and the virtual address moves in less
+
+
+@dataclass
+class SilentTarget:
+    """The decision for one run of a transition. A repeated command looks and asks again."""
+
+    context: Context
+    operator: OperatorPrompt
+    _is_given_up: bool = False
+
+    def skips(self, step: Step, on_wait: Callable[[CheckResult, float], None]) -> bool:
+        """Whether the rollback of a machine goes without this step. Raises an error if it would have to, and the operator does not agree."""
+        context, node, plan = self.context, self.context.node, self.context.plan
+        if not context.rolling_back or node is None or plan is None or step.ref(context).system not in ("target", "talos"):
+            return False
+        if self._is_given_up:
+            return True
+        if repeat_until_final(context, lambda: ok(str(context.ask("target", "version"))), _SILENCE, on_wait).passes:
+            return False
+        deleted = " Its VM is deleted, with its etcd data and its local volumes: clone the VM first if you need them."
+        disk = deleted if node.new is not None else " Its Talos disk is kept."
+        question = (
+            f"Warning: the new cluster has not answered for {_SILENCE / 60:.0f} minutes. {node.name} can leave without it: its Pods are not moved, "
+            f"and it stays a node and a member there, so the cluster may not work again without a restore of etcd.{disk}"
+        )
+        if not self.operator.can_answer(severe=True, name=plan.name):
+            command = f"migrate rollback {context.subject} --confirm {plan.name}"
+            raise Usage("the new cluster does not answer", why=f"{question} To agree: {command}", hint=command)
+        if not self.operator.confirm_typed(question, plan.name):
+            raise Refused("the new cluster does not answer, and the answer was no")
+        self._is_given_up = True
+        return True
+
+
+# ---- A new cluster whose machines were all rolled back. It will never answer again, so nothing is left to undo in it.
+
+
+def target_has_ended(context: Context) -> bool:
+    """Only a cluster that `migrate` has created can be known to have ended. A move of everything at once undoes nothing on Talos anyway."""
+    plan = context.plan
+    return plan is not None and plan.all_at_once is None and "target" not in context.identity and talos_steps.has_lost_all_machines(plan, context)
+
+
+def ends_with_target(row: Row, context: Context) -> bool:
+    """Whether a row needs Talos, or runs a command of the plan on it."""
+    item = stored_items.from_data(row.item)
+    commands = items.step_of(item).commands(row.change) if isinstance(item, (Step, Undo)) else ()
+    return any("{target}" in word for command in commands for word in command.words) or needs_talos(row, context)

@@ -11,14 +11,14 @@ from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError, Refused
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
-from portkey_migrate.moves import kinds_init, stored_items
+from portkey_migrate.moves import kinds, stored_items
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
 from portkey_migrate.moves.engine.waiting import check_until
-from portkey_migrate.moves.rollback.engine_deleted_machines import data_lost_with_vm
-from portkey_migrate.moves.rollback.engine_ended_target import target_has_ended
+from portkey_migrate.moves.rollback.question import data_lost_with_vm
 from portkey_migrate.moves.rollback.reopened_phases import reopen
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
 from portkey_migrate.moves.rollback.waivers import RollbackNeeds, Waiver
+from portkey_migrate.moves.rollback.without_talos import target_has_ended
 from portkey_migrate.moves.state_machines.lifecycle import RESUME_ROLLBACK
 from portkey_migrate.moves.state_machines.triggers import ABORT, COMPLETE, CONTINUE, ROLLBACK, WAIVE
 from portkey_migrate.moves.triggers.model import Model
@@ -138,7 +138,7 @@ class Rollback(_Back):
         if self.subjects.switchover_attempted(self.subject):
             if self.method.outage_states:
                 self.preconditions.ask_before_rollback(self.subject, self.method, self.dest, self._context, self._source_is_ready)
-        elif kinds_init.by_name(self.subject.kind).changes_machines:
+        elif kinds.by_name(self.subject.kind).changes_machines:
             self.preconditions.ask_before_rollback_of_machine(self.subject, self.method)
 
 

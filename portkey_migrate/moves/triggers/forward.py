@@ -14,13 +14,15 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError, Refused, Unreachable
 from portkey_migrate.core.model.tasks import ADOPTED
 from portkey_migrate.journal.rows import CheckRecord, NewRow, Row, Subject, Transition
-from portkey_migrate.moves import kinds_init, stored_items
+from portkey_migrate.moves import kinds, stored_items
 from portkey_migrate.moves.engine.entry_checks import checks_of, failure_of, run_check
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
+from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.rows import is_switchover
 from portkey_migrate.moves.rollback.stored_recipes import row_names
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, RESUME
 from portkey_migrate.moves.triggers.model import Model
+from portkey_migrate.moves.triggers.preconditions import Preconditions
 from portkey_migrate.traffic.stand_ins.discovery import with_stand_ins
 
 
@@ -48,7 +50,7 @@ class _Forward(Model):
         self.preconditions.refuse_outage(self.subject, self.method, self.dest)
 
     def applicable_checks(self) -> list[CheckDefinition]:
-        return kinds_init.entry_checks(self.method, self.life, self.dest, self.context)
+        return kinds.entry_checks(self.method, self.life, self.dest, self.context)
 
     @computed_once
     def _checks(self) -> tuple[dict[str, CheckDefinition], datetime]:
@@ -186,3 +188,27 @@ class Resume(_Forward):
     def no_guard_blocks(self) -> bool:
         self.check_records = [replace(record, transition=self.transition.id) for record in self.check_records]
         return super().no_guard_blocks()
+
+
+# ---- Runs the rules of a subject's next transition without firing its trigger, for `migrate preflight`.
+
+
+def rules_ahead(subjects: Subjects, subject: Subject) -> dict[str, MigrateError | None]:
+    """The refusal of each rule by its name, or None if it passes. Without the rules about questions, which depend on how `advance` is called."""
+    life = subjects.lifecycle(subject)
+    arrow = life.arrow(ADVANCE, subject.state, life.next(subject.state) or subject.state)
+    if arrow is None:
+        return {}
+    is_interrupted = subjects.journal.open_transition(subject.id) is not None
+    execution = Execution(subjects, Preconditions(subjects, lambda _: None), lambda _: None, lambda: False)
+    model = Advance(life, subject, arrow.dest, execution, _raise, arrow.dest)
+    results: dict[str, MigrateError | None] = {}
+    for rule in arrow.rules if not is_interrupted else ():  # an interrupted transition has passed them
+        if not rule.asks:
+            model.run_rule(rule)
+            results[rule.name] = model.refusals.pop() if model.refusals else None
+    return results
+
+
+def _raise(transition: Transition, subject: Subject, error: MigrateError) -> NoReturn:
+    raise error

@@ -7,25 +7,24 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import takewhile
 
-from portkey_migrate.core import text_durations
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, OutsideWindow, Refused, Usage
 from portkey_migrate.core.items import Confirm, Item, Question, Recipe
 from portkey_migrate.core.model import Inventory
 from portkey_migrate.core.model.tasks import ADOPTED, method_text
-from portkey_migrate.core.plan.plan_windows import next_opening
+from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.text import MINUTE, duration
 from portkey_migrate.journal.rows import Subject
-from portkey_migrate.moves import kinds_init, registry
-from portkey_migrate.moves.engine.engine_estimates import fill_in
-from portkey_migrate.moves.engine.engine_events import EventHandler
+from portkey_migrate.moves import kinds, registry
+from portkey_migrate.moves.engine.hooks import EventHandler
+from portkey_migrate.moves.engine.questions import fill_in
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.unfinished import unfinished
 from portkey_migrate.moves.engine.waiting import check_until
 from portkey_migrate.moves.rollback import written
-from portkey_migrate.moves.rollback.engine_deleted_machines import data_lost_with_vm
-from portkey_migrate.moves.rollback.engine_deleted_objects import deleted_objects
-from portkey_migrate.moves.rollback.question import data_loss_warning, lost_writes_warning, rollback_question
+from portkey_migrate.moves.rollback.question import data_loss_warning, data_lost_with_vm, lost_writes_warning, rollback_question
+from portkey_migrate.moves.rollback.undos import deleted_objects
 from portkey_migrate.moves.rollback.without_talos import rows_to_complete
 
 LEASE_TIMEOUT = 25.0  # seconds for a check that waits for a node to renew its Lease, which it does every 10 s
@@ -82,8 +81,8 @@ class Preconditions:
         begins_cutover = bool(goal) and not life.is_past_prepared(subject.state) and life.is_past_prepared(goal)
         if other_moves and not down and (other_moves[0].down_since or begins_cutover):
             raise other_moves[0].refusal_for(subject.id)
-        machine = next((move for move in other_moves if kinds_init.by_name(move.subject.kind).changes_machines), None)
-        if machine is not None and kinds_init.by_name(subject.kind).changes_machines:
+        machine = next((move for move in other_moves if kinds.by_name(move.subject.kind).changes_machines), None)
+        if machine is not None and kinds.by_name(subject.kind).changes_machines:
             raise Refused(
                 f"{machine.subject.id} is {machine.subject.state}, and machines are converted one after the other",
                 hint=f"migrate advance {machine.subject.id}",
@@ -104,7 +103,7 @@ class Preconditions:
         if self.subjects.soaks(subject) and subject.soak_until is not None:
             left = (subject.soak_until - self.subjects.ports.clock.now()).total_seconds()
             raise Refused(
-                f"{subject.id} soaks until {subject.soak_until:%Y-%m-%d %H:%M} UTC ({text_durations.duration(left, smallest=text_durations.MINUTE)} left)",
+                f"{subject.id} soaks until {subject.soak_until:%Y-%m-%d %H:%M} UTC ({duration(left, smallest=MINUTE)} left)",
                 hint="migrate status",
                 check="soak-is-over",
                 until=subject.soak_until,

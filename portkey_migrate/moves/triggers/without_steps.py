@@ -3,12 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass, field, replace
 from typing import TYPE_CHECKING, Literal
 
+from portkey_migrate.core.cluster.computed_once import computed_once
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Refused, Usage
-from portkey_migrate.moves.kinds_node import last_server
-from portkey_migrate.moves.state_machines.triggers import REOPEN, RESET, RESOLVE
+from portkey_migrate.core.model import App, AppInventory
+from portkey_migrate.core.model.inventory import NO_FENCE
+from portkey_migrate.core.model.tasks import ADOPTED, NOWHERE
+from portkey_migrate.journal.rows import CheckRecord, Statement, Subject
+from portkey_migrate.moves import registry
+from portkey_migrate.moves.by_hand import refuse_unless_gone
+from portkey_migrate.moves.engine import entry_checks
+from portkey_migrate.moves.engine.execution import Execution
+from portkey_migrate.moves.kinds import last_server
+from portkey_migrate.moves.rollback.stored_recipes import RollbackRecipe
+from portkey_migrate.moves.state_machines.triggers import ADOPT, FORGET, REOPEN, RESET, RESOLVE
 from portkey_migrate.moves.triggers.model import Model
 
 if TYPE_CHECKING:
@@ -59,3 +70,95 @@ class Resolve(Model):
 
     def commit(self) -> None:
         self.journal.resolve(self.row.transition, self.row.n, self.outcome, self.journal.who)
+
+
+# ---- The triggers that record what the operator has done without `migrate`. They check the clusters and change none.
+
+
+@dataclass
+class _ByHand(Model):
+    execution: Execution
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        self.subjects, self.preconditions = self.execution.subjects, self.execution.preconditions
+
+    def rollback_is_complete(self) -> None:
+        self.preconditions.refuse_incomplete_rollback(self.subject)
+
+    def statement(self) -> Statement:
+        """What the journal records in place of steps. `adopt` and `forget` each define it."""
+        raise NotImplementedError
+
+    def commit(self) -> None:
+        """The runbook of an unfinished move would undo what the operator has done."""
+        journal, statement = self.subjects.journal, self.statement()
+        journal.remove_runbook(self.subject.id)
+        journal.record_statement(self.subject.id, self.state, statement)
+        self.execution.say({"event": "state", "subject": self.subject.id, "state": self.state})
+
+
+@dataclass
+class Adopt(_ByHand):
+    """The app runs on Talos. From here on it has the method `adopted`, and the inventory that Talos has shown."""
+
+    trigger = ADOPT
+    _records: list[CheckRecord] = field(init=False, default_factory=list)
+
+    @computed_once
+    def _adopted(self) -> Subject:
+        return replace(self.subject, method=ADOPTED)
+
+    @computed_once
+    def _context(self) -> Context:
+        context = self.subjects.context(self._adopted)
+        context.subject_inventory = context.discover()
+        return context
+
+    def runs_only_on_talos(self) -> None:
+        context = self._context
+        self._records = entry_checks.run_checks(context, self.subject.id, [registry.check_by_id("talos-serves-the-app")], self.execution.say)
+        if (failure := entry_checks.failure_of(self.subject.id, self._records)) is not None:
+            failure.hint = f"migrate adopt {self.subject.id}"
+            raise failure
+
+    def operator_agrees(self) -> None:
+        facts = f"{self.subject.name} runs on Talos and is stopped on K3s. `migrate` has not compared its data, and will not copy it back."
+        inventory, warnings = self._context.inventory, []
+        if "source" in self._context.sides and inventory is not None and inventory.fence("source") == NO_FENCE:
+            warnings.append("No fence is possible on K3s, so make sure that neither GitOps nor a person starts it there again.")
+        if self.subjects.started_rows(self.subject, self.life.first):
+            warnings.append("The rest of its move is yours: on Talos, resume its GitOps, remove pinned digests from its images, and set up backups.")
+        question = " ".join((facts, *warnings, "Record the move?"))
+        self.preconditions.ask(question, f"migrate adopt {self.subject.id}")
+
+    def statement(self) -> Statement:
+        """What an unfinished move has created on Talos belongs to the running app now, so no rollback undoes it."""
+        self.subjects.journal.record_checks(self._records)
+        method, inventory = self.subjects.method(self._adopted), self._context.subject_inventory
+        assert inventory is not None  # noqa: S101 (the rule has read it)
+        recipe = RollbackRecipe.of(method, self.subjects.entry(self._adopted), inventory)
+        earlier = {row.name for _, row in self.subjects.started_rows(self.subject, self.life.first)}
+        skipped = {state: sorted({*names, *earlier}.difference(recipe.undone[state])) for state, names in recipe.skipped.items()}
+        return Statement(ADOPTED, asdict(inventory), asdict(method.guarantee), "target", replace(recipe, skipped=skipped).data())
+
+
+@dataclass
+class Forget(_ByHand):
+    """The app was deleted. It counts as done from here on, and nothing looks at it any more."""
+
+    trigger = FORGET
+
+    def is_gone(self) -> None:
+        app, recorded = self.subjects.entry(self.subject), self.subjects.inventory(self.subject)
+        assert isinstance(app, App)  # noqa: S101 (only the state machines of apps have this trigger)
+        if self.subject.id in self.subjects.plan.subjects() or self.subjects.recorded_method(self.subject):  # else nothing says what it was
+            inventory = recorded if isinstance(recorded, AppInventory) else None
+            refuse_unless_gone(app, inventory, self.subjects.phase_context(self.subject.id), is_on_talos=self.subject.serves == "target")
+
+    def operator_agrees(self) -> None:
+        question = f"{self.subject.name} will not be moved, rolled back or watched any more. None of its objects or data is deleted."
+        self.preconditions.ask(question, f"migrate forget {self.subject.id}", typed=True)
+
+    def statement(self) -> Statement:
+        return Statement(self.subject.method, serves=NOWHERE)

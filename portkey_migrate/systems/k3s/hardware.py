@@ -15,7 +15,28 @@ from typing import Any
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model.hardware import Disk, Hardware, Link, Route
-from portkey_migrate.systems.k3s import k3s_time_servers
+
+# ---- Reads where a K3s machine gets the time: from timesyncd, chrony, ntpd and its leases of DHCP (facts/k3s#time-servers).
+
+_FILES = (
+    "/etc/systemd/timesyncd.conf /etc/systemd/timesyncd.conf.d/*.conf /run/systemd/timesyncd.conf.d/*.conf "
+    "/etc/chrony.conf /etc/chrony.d/*.conf /etc/chrony/chrony.conf /etc/chrony/conf.d/*.conf /etc/chrony/sources.d/*.sources "
+    "/etc/ntp.conf /etc/ntpsec/ntp.conf /etc/openntpd/ntpd.conf "
+    "/run/chrony-dhcp/* /run/ntp.conf.dhcp /run/ntpsec/ntp.conf.dhcp /run/systemd/netif/state /run/NetworkManager/devices/*"
+)
+TIME_LINE = f"timedatectl show -p NTPSynchronized; timedatectl show-timesync -p ServerName; grep -shiE 'ntp|server|pool' {_FILES} || true"
+_SETTING = re.compile(r"(?:ServerName|NTP|FallbackNTP|dhcp4\.ntp_servers)\s*=([^#]*)|(?:servers?|pool)\s+(?:-[46]\s+)?([^\s#]+)")
+_REMOTE = re.compile(r"(?!127\.|localhost$)\w[\w.:-]*", re.ASCII)  # ntpd names the machine's own clocks 127.127.x.y
+
+
+def parse_time_servers(text: str) -> tuple[tuple[str, ...], bool]:
+    """The servers in the output of `LINE`, and whether the clock is synchronized. Pools come last, because Talos tries each address in turn."""
+    settings = filter(None, (_SETTING.match(line.lstrip("\ufeff \t")) for line in text.splitlines()))
+    names = dict.fromkeys(name for setting in settings for name in (setting[2] or setting[1]).split() if _REMOTE.fullmatch(name))
+    return tuple(sorted(names, key=lambda name: "pool" in name)), "NTPSynchronized=yes" in text
+
+
+# ---- Reads the disks and the network of a K3s machine, with programs that Debian, Ubuntu and Fedora have (facts/talos#the-old-system).
 
 Object = Mapping[str, Any]
 
@@ -44,7 +65,7 @@ def read(context: Context, machine: str) -> Hardware:
     except (ValueError, KeyError, TypeError) as error:
         raise Unreachable(f"the disks and the network of {machine.partition('@')[0]} cannot be read", why=f"lsblk, findmnt or ip: {error}") from None
     disks = tuple(replace(disk, has_k3s=disk.has_k3s or _has_data_dir(context, machine, disk)) for disk in found.disks)
-    servers, is_synchronized = k3s_time_servers.parse(context.ask("hosts", "output", machine=machine, line=k3s_time_servers.LINE)["stdout"])
+    servers, is_synchronized = parse_time_servers(context.ask("hosts", "output", machine=machine, line=TIME_LINE)["stdout"])
     return replace(found, disks=disks, time_servers=servers, is_synchronized=is_synchronized)
 
 

@@ -28,8 +28,7 @@ from urllib3.util import create_urllib3_context
 
 from portkey_migrate.core.errors import NoKubeconfig, Usage
 from portkey_migrate.core.ports import Clock
-from portkey_migrate.systems.local.credential_files import require_private
-from portkey_migrate.systems.local.local_kubeconfig_files import entries_of, files_of
+from portkey_migrate.systems.local.credential_files import entries_of, files_of, require_private
 
 RENEW_BEFORE = timedelta(minutes=5)  # credentials are renewed this long before they expire
 RENEW_INTERVAL = timedelta(seconds=30)  # the shortest time between two attempts, because a plugin can take seconds

@@ -16,10 +16,9 @@ from portkey_migrate.core.errors import Conflict, NoReply, NotServed, SendRefuse
 from portkey_migrate.core.model import Change, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.ports import Clock, Transport
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.systems.kube import drain, kube_unrecorded, kubectl_commands, operation, questions, relay, secret
-from portkey_migrate.systems.kube.catalog import Catalog, ServedKinds, discover, not_served_text
+from portkey_migrate.systems.kube import drain, kubectl_commands, operation, questions, relay, secret
+from portkey_migrate.systems.kube.catalog import NOT_LISTED, Catalog, Kind, ServedKinds, discover, kind_of, not_served_text
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, HttpClient, RequestFailed
-from portkey_migrate.systems.kube.kube_kinds import NOT_LISTED, Kind, kind_of
 from portkey_migrate.systems.settings import KubeContext
 
 READ, WRITE = 15.0, 60.0  # seconds without data; with a frozen etcd, the server replies with a 504 after 60
@@ -127,7 +126,7 @@ class Kube:
 
     def digest(self, kind: str, namespace: str, name: str, annotations: Sequence[str]) -> str:
         """Stands for the content of an object in a change that copies it."""
-        return kube_unrecorded.digest(self._key, self.raw(kind, namespace, name), annotations)
+        return secret.resource_digest(self._key, self.raw(kind, namespace, name), annotations)
 
     def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
         return questions.ask(self, question, **values)
@@ -264,7 +263,7 @@ class Kube:
         if recorded := fields.pop("copy-content", None):
             side, namespace, name = copy_of.split("/", 2)
             original = {**self._peers, self.side: self}[side].raw(change.ref.kind, namespace, name)
-            return {**kube_unrecorded.filled(self._key, recorded, original, f"{change.ref.kind} {copy_of}"), **fields}
+            return {**secret.filled_resource(self._key, recorded, original, f"{change.ref.kind} {copy_of}"), **fields}
         if change.ref.kind != "Secret":
             return fields
         if "new-authority" in fields or "certificate" in fields:

@@ -7,7 +7,7 @@ from typing import Any
 
 from portkey_migrate.core.cluster.names import LEASE
 from portkey_migrate.systems.kube import journal_secrets
-from portkey_migrate.systems.kube.kube_kinds import kind_of
+from portkey_migrate.systems.kube.catalog import kind_of
 
 NAME = "portkey-migrate"
 ALL_KINDS = "*"

@@ -11,8 +11,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.systems.kube.kube_kinds import NOT_LISTED, url
-from portkey_migrate.systems.kube.kube_masking import masked_text
+from portkey_migrate.systems.kube.catalog import NOT_LISTED, url
+from portkey_migrate.systems.kube.secret import masked_text
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.http_client import ApiReply

@@ -14,9 +14,8 @@ from portkey_migrate.core.errors import SendRefused, Unreachable
 from portkey_migrate.core.model import Change, Observation, value_at
 from portkey_migrate.core.model.kind_names import BARE_KINDS
 from portkey_migrate.systems.kube.api import Kube
-from portkey_migrate.systems.kube.catalog import ServedKinds
+from portkey_migrate.systems.kube.catalog import Kind, ServedKinds, kind_of
 from portkey_migrate.systems.kube.http_client import ApiReply
-from portkey_migrate.systems.kube.kube_kinds import Kind, kind_of
 from portkey_migrate.systems.kube.listings import PASSING, list_everything
 
 _KINDS = "/kinds"  # the key of the list of kinds; no API has this path

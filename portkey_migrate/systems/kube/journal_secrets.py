@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.core.cluster.names import JOURNAL_SECRET, OWN_NAMESPACE
 from portkey_migrate.core.errors import Conflict, NoReply, SendRefused
+from portkey_migrate.systems.kube.catalog import url
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, RequestFailed
-from portkey_migrate.systems.kube.kube_kinds import url
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.api import Kube

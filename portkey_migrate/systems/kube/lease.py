@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.core.cluster.names import LEASE, OWN_NAMESPACE
 from portkey_migrate.core.errors import Conflict, NoReply, SendRefused
+from portkey_migrate.systems.kube.catalog import url
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, RequestFailed
 from portkey_migrate.systems.kube.journal_secrets import parse_position, position_text
-from portkey_migrate.systems.kube.kube_kinds import url
 
 if TYPE_CHECKING:
     from portkey_migrate.core.ports import Clock

@@ -6,15 +6,14 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
-from portkey_migrate.core.cluster.cluster_pod_resources import OF_A_DRY_RUN, Resources, with_demanded_resources
+from portkey_migrate.core.cluster.own_pods import OF_A_DRY_RUN, Resources, with_demanded_resources
 from portkey_migrate.core.errors import UnknownName, Unreachable
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems.kube.catalog import url
 from portkey_migrate.systems.kube.container_log import for_display, log_end, log_records
 from portkey_migrate.systems.kube.http_client import RequestFailed
-from portkey_migrate.systems.kube.kube_contents import contents, kinds
-from portkey_migrate.systems.kube.kube_kinds import url
-from portkey_migrate.systems.kube.listings import all_objects
+from portkey_migrate.systems.kube.listings import all_objects, contents, kinds
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.reader import Reader

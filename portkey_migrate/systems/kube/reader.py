@@ -7,9 +7,8 @@ from typing import Any, Protocol
 
 from portkey_migrate.core.ports import Transport
 from portkey_migrate.systems.kube.access import Access
-from portkey_migrate.systems.kube.catalog import Catalog, Server
+from portkey_migrate.systems.kube.catalog import Catalog, Kind, Server
 from portkey_migrate.systems.kube.http_client import ApiReply, HttpClient
-from portkey_migrate.systems.kube.kube_kinds import Kind
 from portkey_migrate.systems.settings import KubeContext
 
 

@@ -10,9 +10,8 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.core.cluster.cluster_relay_names import RELAY_LABEL, RELAY_STATE_LABEL
 from portkey_migrate.core.cluster.context import is_finished
-from portkey_migrate.core.cluster.names import MARK, MARK_FIELD
+from portkey_migrate.core.cluster.names import MARK, MARK_FIELD, RELAY_LABEL, RELAY_STATE_LABEL
 from portkey_migrate.core.errors import Conflict
 from portkey_migrate.core.model import Change, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.model.relays import ACTIVE

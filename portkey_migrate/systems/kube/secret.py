@@ -9,10 +9,13 @@ import base64
 import binascii
 import hashlib
 import hmac
-from collections.abc import Mapping
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.core.errors import SendRefused
+from portkey_migrate.core.model import escape_key
 
 _PREFIX = "hmac:"
 #: `kubectl apply` stores the complete object in this annotation, with its values.
@@ -52,3 +55,77 @@ def _mac(key: bytes, value: str | None) -> str:
     except (binascii.Error, ValueError):
         raw = (value or "").encode()
     return _PREFIX + hmac.new(key, raw, hashlib.sha256).hexdigest()
+
+
+# ---- Replaces secrets in a text with `***`: the values of Secrets, and what looks like a credential.
+
+MASK = "***"
+_SHORTEST = 4  # characters; a shorter value such as `1` or `db` is only replaced where it is a whole word
+
+#: In this order: `Authorization: Bearer abc` needs the second pattern before the third.
+_CREDENTIALS = (
+    (re.compile(r"(://)[^\s/]*@"), rf"\1{MASK}@"),
+    (re.compile(r"(?i)\b(bearer|basic)\s+[^\s\"',;]+"), rf"\1 {MASK}"),
+    (
+        re.compile(
+            r"""(?ix) ( (?:password|passwd|passphrase|pwd|secret|token|api[_-]?key|access[_-]?key|private[_-]?key|credentials?|authorization|cookie)
+            [\w.-]* \\?["']? \s* [=:] \s* )
+            (?: (?P<quote>\\?["']) (?:(?!(?P=quote))(?:\\.|[^\\\n]))* (?P=quote) | (?:bearer|basic)\s+\S+ | \S+ )"""
+        ),
+        rf"\1{MASK}",
+    ),
+    (re.compile(r"\beyJ[\w-]{8,}\.[\w-]+(?:\.[\w-]*)?"), MASK),  # a JSON web token
+)
+
+
+def masked_text(text: str, secrets: Iterable[Mapping[str, Any]]) -> str:
+    """The text without the values of these Secrets, their lines and their base64 forms, and without obvious credentials."""
+    values = {form for secret in secrets for stored in (secret.get("data") or {}).values() for form in _forms(str(stored or "")) if form in text}
+    for value in sorted(values, key=lambda value: (-len(value), value)):  # a value can be a part of another one
+        text = text.replace(value, MASK) if len(value) >= _SHORTEST else re.sub(rf"(?<!\w){re.escape(value)}(?!\w)", MASK, text)
+    for pattern, replacement in _CREDENTIALS:
+        text = pattern.sub(replacement, text)
+    return text
+
+
+def _forms(stored: str) -> Iterator[str]:
+    """How a value can appear in a text. `stored`: its base64 form, as in the field `data` of a Secret."""
+    try:
+        raw = base64.b64decode(stored, validate=True)
+    except (binascii.Error, ValueError):
+        raw = stored.encode()
+    for value in {raw, raw.strip()} - {b""}:
+        for encoded in (base64.b64encode(value), base64.urlsafe_b64encode(value)):
+            yield encoded.decode()
+            if len(encoded.rstrip(b"=")) >= _SHORTEST:
+                yield encoded.rstrip(b"=").decode()
+    whole = raw.decode("utf-8", "replace").strip()
+    if whole:
+        yield whole
+    for line in whole.splitlines():  # a key or a configuration file: a log shows single lines or values of it
+        parts = [line.strip(), *re.findall(r"^\s*[\w.\"'-]+\s*[=:]\s*(.+)$", line), *re.findall(r"://[^\s/:]*:([^\s/]+)@", line)]
+        yield from (part for part in (part.strip(" \t\"',;") for part in parts) if len(part) >= _SHORTEST)
+
+
+# ---- Keeps the content of an unknown custom resource out of the journal, because it can hold secrets.
+#
+# A change has a digest of the content in its place. The content is read again when the change is sent.
+
+
+def resource_digest(key: bytes, original: Mapping[str, Any] | None, annotations: Sequence[str]) -> str:
+    """An HMAC of the content and of these annotations."""
+    text = json.dumps(_content(original or {}, annotations), sort_keys=True)
+    return f"hmac:{hmac.new(key, text.encode(), hashlib.sha256).hexdigest()}"
+
+
+def filled_resource(key: bytes, recorded: Mapping[str, Any], original: Mapping[str, Any] | None, copy_of: str) -> dict[str, Any]:
+    """The fields to send. `recorded`: {digest, annotations}. Raises `SendRefused` if the original has changed since it was read."""
+    if original is None or resource_digest(key, original, recorded["annotations"]) != recorded["digest"]:
+        raise SendRefused(0, "ObjectChanged", f"{copy_of} has changed since the change was recorded")
+    return _content(original, recorded["annotations"])
+
+
+def _content(original: Mapping[str, Any], annotations: Sequence[str]) -> dict[str, Any]:
+    values = (original.get("metadata") or {}).get("annotations") or {}
+    content = {escape_key(key): value for key, value in original.items() if key not in ("apiVersion", "kind", "metadata", "status")}
+    return content | {f"metadata.annotations.{escape_key(name)}": values.get(name) for name in annotations}

@@ -8,11 +8,14 @@ A command that keeps no log does not import `structlog`, which takes twelve time
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, MutableMapping
+from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
-from typing import Any, TextIO
+from dataclasses import dataclass, replace
+from pathlib import PurePath
+from typing import IO, Any, TextIO
+from urllib.parse import urlsplit
 
-from portkey_migrate.core.ports import Clock
+from portkey_migrate.core.ports import Attended, Clock, CommandResult, HttpReply, PortReply, Ports, RunAttended, Transport
 
 _loggers: list[Any] = []
 
@@ -91,3 +94,59 @@ def request(clock: Clock, system: str, **values: Any) -> Iterator[dict[str, Any]
         raise
     finally:
         write(clock, "request", system=system, **values, took=round(clock.monotonic() - began, 4))
+
+
+# ---- The ports for programs and for requests to apps, with a line in the log for each use.
+
+
+def logged(ports: Ports) -> Ports:
+    return replace(ports, run=LoggedRun(ports.run, ports.clock), transport=LoggedTransport(ports.transport, ports.clock))
+
+
+@dataclass(frozen=True)
+class LoggedRun:
+    """Logs only the name of a program. A command in the operator's settings can have a password among its arguments."""
+
+    run: RunAttended
+    clock: Clock
+
+    def __call__(
+        self, argv: Sequence[str], timeout: float, stdin: str | IO[bytes] = "", attended: Attended | None = None, stdout: IO[bytes] | None = None
+    ) -> CommandResult:
+        with request(self.clock, "command", program=PurePath(argv[0]).name) as logged_values:
+            result = self.run(argv, timeout, stdin, attended, stdout)
+            logged_values["status"] = result.code
+            return result
+
+
+@dataclass(frozen=True)
+class LoggedTransport:
+    """The clients of Kubernetes and Proxmox log their own requests, because they get only a connection from here."""
+
+    transport: Transport
+    clock: Clock
+
+    def connect(self, host: str, port: int, timeout: float) -> Any | None:
+        return self.transport.connect(host, port, timeout)
+
+    def resolve(self, host: str) -> Sequence[str]:
+        return self.transport.resolve(host)
+
+    def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443) -> HttpReply:
+        with request(self.clock, "http", method="GET", address=address, host=host, path=path.partition("?")[0]) as logged_values:
+            reply = self.transport.fetch(address, host, path, timeout, port)
+            logged_values["status"] = reply.status
+            return reply
+
+    def try_port(self, address: str, port: int, tls_name: str, timeout: float, listen: float) -> PortReply:
+        with request(self.clock, "tcp", address=address, port=port, host=tls_name) as logged_values:
+            reply = self.transport.try_port(address, port, tls_name, timeout, listen)
+            logged_values["status"] = reply.connection
+            return reply
+
+    def get(self, url: str, headers: Mapping[str, str], timeout: float) -> HttpReply:
+        parts = urlsplit(url)
+        with request(self.clock, "http", method="GET", host=parts.hostname, path=parts.path) as logged_values:
+            reply = self.transport.get(url, headers, timeout)
+            logged_values["status"] = reply.status
+            return reply

@@ -6,13 +6,42 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol
 
 from portkey_migrate.core.errors import UnknownName, Unreachable
-from portkey_migrate.systems.proxmox import proxmox_guest_agent
+from portkey_migrate.core.model import Ref
+from portkey_migrate.core.ports import TIMED_OUT, Clock
 from portkey_migrate.systems.proxmox import vm_configuration as configuration
-from portkey_migrate.systems.proxmox.http_client import DoesNotExist
+from portkey_migrate.systems.proxmox.http_client import DoesNotExist, HttpClient
 
 if TYPE_CHECKING:
     from portkey_migrate.core.ports import Clock
     from portkey_migrate.systems.proxmox.http_client import HttpClient
+
+# ---- Runs a command in a VM through the QEMU guest agent.
+#
+# The agent returns the id of a process, and the result has to be fetched (facts/proxmox#commands-in-a-vm).
+
+_POLL_INTERVAL = 0.5  # seconds
+
+
+def _run_through_agent(http: HttpClient, clock: Clock, vm: Mapping[str, Any], line: str, token: str, timeout: float) -> Mapping[str, Any]:
+    """{code, stdout, stderr}. Raises `NoReply` or `SendRefused` if the command could not be started."""
+    at = ("nodes", vm["node"], "qemu", str(vm["vmid"]), "agent")
+    ref = Ref("proxmox", "VM", "", str(vm["vmid"]))
+    pid = int(http.write("POST", ref, token, *at, "exec", command=["sh", "-c", line])["pid"])
+    ends = clock.monotonic() + timeout
+    while True:
+        status = http.get(f"the result of a command in VM {vm['vmid']}", *at, "exec-status", pid=pid)
+        if status.get("exited"):
+            break
+        if clock.monotonic() >= ends:
+            return {"code": TIMED_OUT, "stdout": "", "stderr": f"timed out after {timeout:.0f} s"}
+        clock.sleep(_POLL_INTERVAL)
+    if status.get("out-truncated"):
+        raise Unreachable(f"the output of a command in VM {vm['vmid']} is too long for the QEMU guest agent")
+    # Without an exit status, a signal has ended the process.
+    return {"code": int(status.get("exitcode", -9)), "stdout": str(status.get("out-data") or ""), "stderr": str(status.get("err-data") or "")}
+
+
+# ---- Questions to Proxmox that are not about one object.
 
 
 class Proxmox(Protocol):
@@ -106,7 +135,7 @@ def run(proxmox: Proxmox, *, vm: int | str, line: str, token: str, timeout: floa
     found = proxmox.vm(str(vm))
     if found is None:
         raise Unreachable(f"VM {vm} does not exist")
-    return proxmox_guest_agent.run(proxmox.http, proxmox.clock, found, line, token, timeout)
+    return _run_through_agent(proxmox.http, proxmox.clock, found, line, token, timeout)
 
 
 _QUESTIONS: Mapping[str, Callable[..., Mapping[str, Any]]] = {

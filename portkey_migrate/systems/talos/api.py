@@ -15,7 +15,8 @@ from portkey_migrate.core.errors import Conflict, NoReply, SendRefused, UnknownN
 from portkey_migrate.core.model import Change, Observation, Plan, Ref
 from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.core.ports import TIMED_OUT, Clock, RunCommand
-from portkey_migrate.systems.talos import talos_output, talos_virtual_address
+from portkey_migrate.systems.talos import network
+from portkey_migrate.systems.talos import talosctl as talos_talosctl
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
 from portkey_migrate.systems.talos.talosctl import SECRETS, WRITE, Talosctl
@@ -63,8 +64,8 @@ class Talos:
             uid = self._files.digest(_FILES[ref.kind])
         elif ref.kind == "EtcdSnapshot":
             uid = ref.name if (self._snapshots / ref.name).is_file() else ""
-        elif ref.kind == talos_virtual_address.VIRTUAL_ADDRESS:
-            uid = ref.namespace if talos_virtual_address.has_address(self._talosctl.running_configuration(ref.namespace), ref.name) else ""
+        elif ref.kind == network.VIRTUAL_ADDRESS:
+            uid = ref.namespace if network.has_address(self._talosctl.running_configuration(ref.namespace), ref.name) else ""
         elif ref.kind == "Etcd":
             uid = ref.namespace if self._talosctl.has_etcd_data(ref.namespace) else ""
         else:
@@ -137,9 +138,9 @@ class Talos:
             case "Machine", "patch":
                 configuration = self._talosctl.configuration(decode(Setup, change.sent_only["setup"]))
                 self._change(ref, ["apply-config", "--insecure", "--nodes", ref.namespace, "--file", "/dev/stdin"], configuration)
-            case talos_virtual_address.VIRTUAL_ADDRESS, "create":
+            case network.VIRTUAL_ADDRESS, "create":
                 self._change(
-                    ref, [*talos_virtual_address.PATCH, *access(ref.namespace)], self._talosctl.virtual_address_patch(ref.namespace, ref.name)
+                    ref, [*network.VIRTUAL_ADDRESS_PATCH, *access(ref.namespace)], self._talosctl.virtual_address_patch(ref.namespace, ref.name)
                 )
                 self._clock.sleep(_POLL_INTERVAL)  # Talos replies a moment before its certificates have a new version
             case "Etcd", "create":
@@ -174,7 +175,7 @@ class Talos:
         ran = self._talosctl.run(command, _SLOW.get(ref.kind, WRITE), stdin)
         if ran.code == 0:
             return ran.stdout
-        message = talos_output.error_line(ran)
+        message = talos_talosctl.error_line(ran)
         if ran.code in (TIMED_OUT, _KILLED) or any(sign in ran.stderr for sign in _IN_DOUBT):
             raise NoReply(f"{ref}: {message}")
         if any(sign in ran.stderr for sign in _AGAIN):

@@ -11,12 +11,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import ip_network
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.systems.talos import network
-from portkey_migrate.systems.talos.documents import documents_in, sets_time
+from portkey_migrate.systems.talos.documents import documents_in, documents_of, sets_time
 
 #: The name of the main card in the configuration. A link keeps it even if Linux gives it another name.
 _LINK = "net0"
@@ -159,3 +159,21 @@ def _document(kind: str, **values: Any) -> dict[str, Any]:
 
 def _yaml(documents: Sequence[Mapping[str, Any]]) -> str:
     return "".join(f"---\n{json.dumps(document)}\n" for document in documents)
+
+
+# ---- Finds the image from which a machine installs Talos, in the plan and in the operator's patches or configuration.
+
+_REGISTRY_SETTINGS = ("RegistryMirrorConfig", "RegistryAuthConfig")
+
+
+class Installer(NamedTuple):
+    image: str  # "": the operator's own configuration names none
+    has_own_access: bool  # the machine has a mirror or credentials, so it can find an image that this computer does not
+
+
+def installer_of(node: Node, plan: Plan) -> Installer:
+    documents = documents_of(node, plan)
+    planned = "" if node.config else node.machine.installer or default_installer(plan.target.facts.get("talos", ""))
+    named = [str(image) for document in documents if (image := value_at(document, "machine.install.image"))]
+    has_own_access = any(document.get("kind") in _REGISTRY_SETTINGS or value_at(document, "machine.registries") for document in documents)
+    return Installer([planned, *named][-1], has_own_access)

@@ -1,8 +1,9 @@
-"""The network that a machine gets on Talos: that of its old system, as far as cards with addresses and routes can express it."""
+"""The network of a Talos machine: its cards and its virtual addresses."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import json
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from ipaddress import ip_interface, ip_network
 from pathlib import Path
@@ -11,6 +12,8 @@ from typing import Any
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware, Link
 from portkey_migrate.systems.talos.documents import documents_in
+
+# ---- The network that a machine gets on Talos: that of its old system, as far as cards with addresses and routes can express it.
 
 _K3S_PODS = "10.42.0.0/16"
 _LINK_DOCUMENTS = ("LinkAliasConfig", "LinkConfig", "BondConfig", "BridgeConfig", "VLANConfig", "DHCPv4Config")
@@ -92,3 +95,27 @@ def _routes(link: Link, default: str, plan: Plan) -> Iterator[Mapping[str, str]]
                 yield {"gateway": route.gateway}
         elif route.gateway != default and ip_network(route.destination).network_address not in pods:
             yield {"destination": str(ip_network(route.destination)), "gateway": route.gateway}
+
+
+# ---- A further virtual address of a running control plane (facts/talos#a-second-virtual-address).
+
+VIRTUAL_ADDRESS = "VirtualAddress"
+_DOCUMENT = "Layer2VIPConfig"
+#: The arguments of `talosctl`, which reads the patch from its input. It fails if the change would need a restart.
+VIRTUAL_ADDRESS_PATCH = ("patch", "machineconfig", "--mode", "no-reboot", "--patch", "@/dev/stdin")
+
+
+def has_address(configuration: Sequence[Mapping[str, Any]], address: str) -> bool:
+    return any((document.get("kind"), document.get("name")) == (_DOCUMENT, address) for document in configuration)
+
+
+def link_of_first_address(configuration: Sequence[Mapping[str, Any]]) -> str:
+    """The link that has the cluster's own virtual address; "" if there is none. It can be an alias, which outlasts a new name of the card."""
+    return next((str(value_at(document, "link")) for document in configuration if document.get("kind") == _DOCUMENT), "")
+
+
+def virtual_address_patch(address: str, link: str) -> str:
+    """Talos appends to both lists of names, and adds a document with a new name."""
+    names = {"machine": {"certSANs": [address]}, "cluster": {"apiServer": {"certSANs": [address]}}}
+    documents = names, {"apiVersion": "v1alpha1", "kind": _DOCUMENT, "name": address, "link": link}
+    return "".join(f"---\n{json.dumps(document)}\n" for document in documents)

@@ -6,8 +6,10 @@ go through stdin and stdout. They are never arguments.
 
 from __future__ import annotations
 
+import json
+import re
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -21,10 +23,79 @@ from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.ports import NOT_FOUND, CommandResult, RunCommand
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.k3s.hardware import is_boot_medium, is_disk
-from portkey_migrate.systems.talos import talos_output, talos_virtual_address
+from portkey_migrate.systems.talos import network
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.documents import documents_in
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
+
+# ---- Reads what `talosctl` prints (facts/talos#output-of-talosctl).
+
+_TAG = re.compile(r"^\s*Tag:\s+(\S+)$", re.MULTILINE)
+_COLUMN = re.compile(r"\S+(?: \S+)*")
+_PROGRESS = ("WARNING", "generating PKI and tokens")
+_UNKNOWN_KEYS = "unknown keys found during decoding:"
+_COUNT = re.compile(r"\d+ errors? occurred:$")
+_REASON = re.compile(r"\s+(?:\* |(?=line \d+: ))(.+)")
+_KEY = re.compile(r"[\s-]*([\w./-]+):(?=\s|$)")
+_QUOTED_VALUE = re.compile(r"(!!\w+) `[^`]*`")
+_LONGEST = 600  # characters
+
+
+def parse_version(text: str) -> str:
+    """The version of `talosctl version --client`; "" if it is not there."""
+    found = _TAG.search(text)
+    return found[1] if found else ""
+
+
+def parse_resources(text: str) -> Iterator[Mapping[str, Any]]:
+    """The objects of `talosctl get -o json`: one after the other, not a list."""
+    decoder, at = json.JSONDecoder(), 0
+    while at < len(text):
+        if text[at].isspace():
+            at += 1
+            continue
+        found, at = decoder.raw_decode(text, at)
+        yield found
+
+
+def parse_table(text: str) -> list[dict[str, str]]:
+    """The rows of a table by column. A cell can be empty, so the cells begin where the names of the columns do."""
+    head, *rows = text.splitlines() or [""]
+    columns = [(found[0], found.start()) for found in _COLUMN.finditer(head)]
+    ends = [*(start for _, start in columns[1:]), None]
+    return [{name: row[start:end].strip() for (name, start), end in zip(columns, ends, strict=True)} for row in rows if row.strip()]
+
+
+def error_line(ran: CommandResult) -> str:
+    """The reason of a failed command, on one line and without values of the machine configuration, which can be secrets."""
+    lines = [line for line in ran.stderr.splitlines() if line.strip() and not line.startswith(_PROGRESS)]
+    if not lines:
+        return f"exit {ran.code}"
+    first, details = lines[0].strip(), lines[1:]
+    listed = [found[1] for line in details if (found := _REASON.match(line))]  # other lines are the usage of the command
+    reasons = [", ".join(_key_paths(details))] if first.endswith(_UNKNOWN_KEYS) else listed
+    reason = f"{_COUNT.sub('', first)} {'; '.join(reasons)}".strip() if reasons else first
+    return _QUOTED_VALUE.sub(r"\1 …", reason)[:_LONGEST]
+
+
+def _key_paths(lines: Sequence[str]) -> list[str]:
+    """The keys of a piece of YAML, such as `machine.install.disc`. What an unknown key contains is left out where it is on the same line."""
+    paths: list[str] = []
+    parents: list[tuple[int, str]] = []
+    value_below: int | None = None  # lines that are indented more than this continue a value
+    for line in lines:
+        indent = len(line) - len(line.lstrip())
+        found = _KEY.match(line)
+        if found is None or (value_below is not None and indent > value_below):
+            continue
+        parents = [*(parent for parent in parents if parent[0] < found.start(1)), (found.start(1), found[1])]
+        value_below = found.start(1) if line[found.end() :].strip() else None
+        path = ".".join(key for _, key in parents)
+        paths = [*(other for other in paths if not path.startswith(f"{other}.")), path]
+    return paths
+
+
+# ---- Runs `talosctl`, and reads machines with it.
 
 SECRETS, TALOSCONFIG = "secrets.yaml", "talosconfig"
 READ, WRITE = 15.0, 60.0  # seconds
@@ -59,7 +130,7 @@ class Talosctl:
             if ran.code == NOT_FOUND:
                 why = f"install talosctl {self.talos}: https://docs.siderolabs.com/talos/v1.12/getting-started/talosctl"
                 raise Usage(f"{self.words[0]} is not installed", why=why, hint="talosctl version --client")
-            self._version = talos_output.version(ran.stdout)
+            self._version = parse_version(ran.stdout)
         return self._version
 
     def access(self, address: str) -> list[str]:
@@ -84,7 +155,7 @@ class Talosctl:
         arguments = ["gen", "config", self._plan.name, f"https://{vip}:6443", "--with-secrets", str(self._files.file(SECRETS))]
         ran = self.run([*arguments, "--talos-version", self.talos, "--output-types", "talosconfig", "--output", "-"], WRITE)
         if ran.code:
-            raise Unreachable("the credentials for Talos cannot be made", why=talos_output.error_line(ran))
+            raise Unreachable("the credentials for Talos cannot be made", why=error_line(ran))
         with suppress(FileExistsError):  # another command has just made them
             self._files.create(TALOSCONFIG, ran.stdout)
 
@@ -100,7 +171,7 @@ class Talosctl:
         secrets = str(self._files.file(SECRETS)) if self._files.digest(SECRETS) else ""
         ran = self.run(setup.arguments(secrets), WRITE, setup.patch())
         if ran.code:
-            raise SendRefused(ran.code, "talosctl", talos_output.error_line(ran))
+            raise SendRefused(ran.code, "talosctl", error_line(ran))
         return ran.stdout
 
     def validate(self, setup: Setup) -> dict[str, Any]:
@@ -109,31 +180,28 @@ class Talosctl:
         except SendRefused as error:
             return {"valid": False, "reason": error.message}
         ran = self.run(["validate", "--config", "/dev/stdin", "--mode", "metal"], WRITE, configuration)
-        return {"valid": ran.code == 0, "reason": talos_output.error_line(ran) if ran.code else ""}
+        return {"valid": ran.code == 0, "reason": error_line(ran) if ran.code else ""}
 
     def running_configuration(self, address: str) -> list[Mapping[str, Any]]:
         """The documents that a machine runs with. They contain its secrets, so no error quotes them."""
         answer = self._read(["get", "machineconfig", "v1alpha1", *self.access(address), "--output", "json"], f"the configuration of {address}")
         try:
             return [
-                document
-                for found in talos_output.resources(answer)
-                for document in yaml.safe_load_all(str(found["spec"]))
-                if isinstance(document, dict)
+                document for found in parse_resources(answer) for document in yaml.safe_load_all(str(found["spec"])) if isinstance(document, dict)
             ]
         except (yaml.YAMLError, KeyError):
             raise Unreachable(f"the configuration of {address} cannot be read", why="talosctl has printed something else") from None
 
     def virtual_address_patch(self, address: str, virtual: str) -> str:
-        link = talos_virtual_address.link_of_first_address(self.running_configuration(address))
+        link = network.link_of_first_address(self.running_configuration(address))
         if not link:
             found = (resource["spec"] for resource in self._resources("addresses", address, self.access(address)))
             link = next((str(spec["linkName"]) for spec in found if str(spec.get("address")).startswith(f"{address}/")), "")
-        return talos_virtual_address.patch(virtual, link)
+        return network.virtual_address_patch(virtual, link)
 
     def try_virtual_address(self, address: str, virtual: str) -> dict[str, Any]:
-        ran = self.run([*talos_virtual_address.PATCH, "--dry-run", *self.access(address)], WRITE, self.virtual_address_patch(address, virtual))
-        return {"refusal": talos_output.error_line(ran) if ran.code and _PANIC_IN_DIFFERENCE not in ran.stderr else ""}
+        ran = self.run([*network.VIRTUAL_ADDRESS_PATCH, "--dry-run", *self.access(address)], WRITE, self.virtual_address_patch(address, virtual))
+        return {"refusal": error_line(ran) if ran.code and _PANIC_IN_DIFFERENCE not in ran.stderr else ""}
 
     def secrets_version(self, address: str) -> dict[str, Any]:
         found = self._resources("secretstatuses", address, self.access(address))
@@ -147,7 +215,7 @@ class Talosctl:
         for configured in (True, False):
             access = self.access(address) if configured else ["--insecure", "--nodes", address]
             ran = self.run(["get", "machinestatus", *access, "--output", "json"])
-            found = next(iter(talos_output.resources(ran.stdout)), None) if ran.code == 0 else None
+            found = next(iter(parse_resources(ran.stdout)), None) if ran.code == 0 else None
             if found is not None:
                 return {"stage": value_at(found, "spec.stage"), "ready": value_at(found, "spec.status.ready") is True, "configured": configured}
             errors.append(ran.stderr)
@@ -191,14 +259,14 @@ class Talosctl:
         return {"disk": next((str(value_at(one, "spec.diskID")) for one in found), "")}
 
     def members(self, address: str) -> dict[str, Any]:
-        rows = talos_output.table(self._read(["etcd", "members", *self.access(address)], f"the etcd members of {address}"))
+        rows = parse_table(self._read(["etcd", "members", *self.access(address)], f"the etcd members of {address}"))
         return {"members": [_member(row) for row in rows]}
 
     def discovered(self, address: str) -> dict[str, Any]:
         return {"names": [value_at(member, "spec.hostname") for member in self._resources("members", address, self.access(address))]}
 
     def etcd_service(self, address: str) -> dict[str, Any]:
-        rows = talos_output.table(self._read(["service", *self.access(address)], f"the services of {address}"))
+        rows = parse_table(self._read(["service", *self.access(address)], f"the services of {address}"))
         etcd = next((row for row in rows if row["SERVICE"] == "etcd"), {})
         return {"state": etcd.get("STATE", "unknown"), "event": etcd.get("LAST EVENT", "")}
 
@@ -206,19 +274,19 @@ class Talosctl:
         """`talosctl bootstrap` refuses a machine by the same folder. Unlike the members, it can be read while etcd restarts."""
         ran = self.run(["list", _ETCD_DATA, *self.access(address)])
         if ran.code and "no such file or directory" not in ran.stderr:
-            raise Unreachable(f"{_ETCD_DATA} on {address} cannot be read", why=talos_output.error_line(ran))
-        return any(one.get("NAME", "") not in ("", ".") for one in talos_output.table(ran.stdout))
+            raise Unreachable(f"{_ETCD_DATA} on {address} cannot be read", why=error_line(ran))
+        return any(one.get("NAME", "") not in ("", ".") for one in parse_table(ran.stdout))
 
     def _maintenance(self, kind: str, address: str) -> Sequence[Mapping[str, Any]]:
         return self._resources(kind, address, ["--insecure", "--nodes", address])
 
     def _resources(self, kind: str, address: str, access: Sequence[str]) -> Sequence[Mapping[str, Any]]:
-        return [*talos_output.resources(self._read(["get", kind, *access, "--output", "json"], f"{kind} of {address}"))]
+        return [*parse_resources(self._read(["get", kind, *access, "--output", "json"], f"{kind} of {address}"))]
 
     def _read(self, arguments: Sequence[str], what: str) -> str:
         ran = self.run(arguments)
         if ran.code:
-            raise Unreachable(f"{what} cannot be read", why=talos_output.error_line(ran))
+            raise Unreachable(f"{what} cannot be read", why=error_line(ran))
         return ran.stdout
 
 

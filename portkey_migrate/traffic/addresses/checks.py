@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from portkey_migrate.apps.network.apps_ingress_address import published_addresses
+from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec

@@ -9,12 +9,18 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
-from portkey_migrate.apps.network.apps_ingress_address import ADDRESS_POOL, POOL_BLOCKS, addresses, moving_address, service_of
-from portkey_migrate.apps.platform.steps_gitops import TRACKED_BY, PauseSync
+from portkey_migrate.apps.network.route_addresses import ADDRESS_POOL, POOL_BLOCKS, addresses, moving_address, service_of
+from portkey_migrate.apps.platform.argocd import TRACKED_BY, PauseSync
+from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.core.model.results import CheckResult, not_yet, ok
+from portkey_migrate.core.items import Check, Confirm, Recipe, undo
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, Task, escape_key, value_at
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, unknown
+from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS
+from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import count
+from portkey_migrate.traffic.answers.record import Comparison, Severity
 
 _IPS = f"metadata.annotations.{escape_key('lbipam.cilium.io/ips')}"
 
@@ -113,3 +119,70 @@ class TakeAddress(Step):
             return ok(f"Talos has {', '.join(found)}")
         waits_for = "Cilium on Talos to announce the address" if taken else "Cilium on Talos to release the address"
         return not_yet(f"Talos has {', '.join(found) or 'no address'}", Ref("target", "Service", change.ref.namespace, ""), waits_for)
+
+
+# ---- Checks of the address that users reach, while it moves from K3s to Talos.
+
+_SHOWN = 3
+
+
+@check(scenario="address-taken-twice", when="moving", reads=("source",), sources="facts/platform-components#one-address-on-two-clusters")
+def ingress_address_is_free(context: Context) -> CheckResult:
+    """K3s has released the address of its ingress, and nothing answers there."""
+    address = moving_address(context)
+    if address in addresses(context, "source"):
+        return not_yet(f"K3s still has {address}", waits_for="K3s to release the address")
+    reply = context.fetch(address, address, "/", 1.0)
+    return not_yet(f"{address} still answers", waits_for="K3s to release the address") if reply.status else ok(f"nothing answers at {address}")
+
+
+@check(
+    scenario="target-ingress-down", when="moving", reads=("target",), timeout=120.0, sources="facts/platform-components#one-address-on-two-clusters"
+)
+def apps_answer_at_the_ingress_address(context: Context) -> CheckResult:
+    """Each host that users have reached at the address of K3s' ingress answers there again."""
+    address, requests = moving_address(context), []
+    for subject in (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ())):
+        if isinstance(inventory := context.recorded(subject), AppInventory):
+            comparison = Comparison(context, inventory, subject, in_downtime=True)
+            places = [place for place in comparison.places if place.host is not None and inventory.address_of(place.host, "source") == address]
+            requests += [comparison.at_address(place, "target", address) for place in places]
+    if not requests:
+        return unknown(f"no app was reached at {address}", cluster="target")
+    # Weeks can have passed since the moves, so an app may answer otherwise by now.
+    found = [difference for reply in context.in_parallel([request.send for request in requests]) for difference in reply]
+    if down := [difference.text for difference in found if difference.severity == Severity.DOWN]:
+        return not_yet(f"at {address}: {'; '.join(down[:_SHOWN])}", waits_for="the apps to answer at the address", cluster="target")
+    return ok(f"{count(len(requests), 'host and path answers', 'hosts and paths answer')} at {address}", cluster="target")
+
+
+# ---- Task `move-ingress-address`: the address that DNS gives to users moves from K3s to Talos. No app is routed through K3s afterwards.
+
+
+def move_address(task: Task, inventory: None) -> Recipe:
+    return {
+        "done": [
+            Check("k3s-serves-nothing"),
+            Confirm("The address of the ingress moves from K3s to Talos. All apps are not available for some seconds. Continue?"),
+            PauseIngressSync(),
+            AddressPool(),
+            ReleaseAddress(),
+            TakeAddress(),
+            Check("apps-answer-at-the-ingress-address"),
+        ]
+    }
+
+
+def return_address(task: Task, inventory: None) -> Recipe:
+    return {"todo": undo([PauseIngressSync(), AddressPool(), ReleaseAddress(), TakeAddress()])}
+
+
+INGRESS_ADDRESS_TASK = Method(
+    MOVE_INGRESS_ADDRESS,
+    move_address,
+    return_address,
+    rollback_seconds=0.0,
+    outage_states=(),
+    words={"moves": "the address that users reach moves to Talos", "back": "the address returns to K3s", "data": "none"},
+    kind="task",
+)

@@ -17,10 +17,8 @@ from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_word, visible
 from portkey_migrate.traffic.answers import record as answers_record
-from portkey_migrate.traffic.answers.apps_answer_differences import Difference, Severity, describe
-from portkey_migrate.traffic.answers.apps_answer_requests import last_certificate
-from portkey_migrate.traffic.answers.asking import Place, ready_pods_behind
-from portkey_migrate.traffic.answers.record import Comparison, Recorded, Request
+from portkey_migrate.traffic.answers.asking import Place, last_certificate, ready_pods_behind
+from portkey_migrate.traffic.answers.record import Comparison, Difference, Recorded, Request, Severity, describe
 from portkey_migrate.traffic.dns import look_up
 from portkey_migrate.traffic.earlier_releases import probe_checks
 

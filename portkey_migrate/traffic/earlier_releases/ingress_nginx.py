@@ -17,7 +17,7 @@ from portkey_migrate.core.cluster.names import CLOSED, MADE_BY_FIELD, PROBE, PRO
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Host, Observation, Ref, Side, escape_key
 from portkey_migrate.core.steps import Step, inventory_of
-from portkey_migrate.traffic.earlier_releases import rerouting_probe_path
+from portkey_migrate.traffic.earlier_releases import probe_checks
 
 EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"
 
@@ -155,8 +155,8 @@ class ProbeIngress(Step):
         # The annotations are for all hosts. ingress-nginx answers on both ports, and chooses the app by the Host header of each request.
         first = next((host for host in hosts if host.tls_secret), hosts[0])
         annotations = {nginx_annotation("use-regex"): "true", nginx_annotation("rewrite-target"): "/$1", **_upstream(first)}
-        prefix = rerouting_probe_path.new_prefix(context, self.namespace)
-        paths = [(host, f"{prefix}/({_any_of(rerouting_probe_path.forwarded_paths(context, host))})$") for host in hosts]
+        prefix = probe_checks.new_prefix(context, self.namespace)
+        paths = [(host, f"{prefix}/({_any_of(probe_checks.forwarded_paths(context, host))})$") for host in hosts]
         return {
             **common,
             **annotations,

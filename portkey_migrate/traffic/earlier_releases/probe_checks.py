@@ -5,17 +5,57 @@ All requests go to the source's address, whose ingress forwards to the target af
 
 from __future__ import annotations
 
+import hashlib
+import re
 from typing import Any
 
 from portkey_migrate.apps.workloads.on_source import of_all_hosts
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import MADE_BY_FIELD, key_path, key_url
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD, PROBE, PROBE_PATH, key_path, key_url, of_app
 from portkey_migrate.core.model import Host, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.traffic.earlier_releases import rerouting_probe_path
+
+# ---- The paths of the probe on the source. Its route leads to the app without the app's allow list, so nobody may be able to guess them.
+
+#: Earlier releases have recorded it without the random part.
+_PREFIX = re.compile(rf"{re.escape(PROBE_PATH)}(-[0-9a-f]+)?")
+
+
+def on_target(context: Context, namespace: str) -> Ref:
+    """The app's probe Ingress. The objects of the source's probe have the same name."""
+    return Ref("target", "Ingress", namespace, of_app(PROBE, context.inventory.own_name if context.inventory is not None else ""))
+
+
+def new_prefix(context: Context, namespace: str) -> str:
+    """The prefix for an object of the source's probe. Its random part comes from the UID of the target's probe, which exists by then."""
+    uid = context.get(on_target(context, namespace)).uid
+    return _recorded_prefix(context, namespace) or f"{PROBE_PATH}-{hashlib.sha256(uid.encode()).hexdigest()[:32]}"
+
+
+def probe_prefix(context: Context, namespace: str) -> str:
+    """What the source's probe removes from a path before it forwards the request to the target."""
+    return _recorded_prefix(context, namespace) or PROBE_PATH
+
+
+def forwarded_paths(context: Context, host: Host) -> list[str]:
+    """All that the probe has to reach on the target: the redirect of its probe, and the path that shows whether the app works."""
+    key = value_at(context.get(on_target(context, host.namespace)).object, MADE_BY_FIELD) or context.key
+    return [key_path(str(key)), *([host.path.partition("?")[0]] if host.path else [])]
+
+
+def _recorded_prefix(context: Context, namespace: str) -> str:
+    for change in context.changes.values():
+        is_probe = (change.ref.system, change.ref.namespace, change.ref.name) == ("source", namespace, on_target(context, namespace).name)
+        if is_probe and (found := _PREFIX.search(str(change.after))):
+            return found[0]
+    return ""
+
+
+# ---- What the checks of `traffic/answers/checks.py` do for a move of an earlier release, which has a probe route and rewrites the app's routes on
+# K3s.
 
 _KNOWN_KEY = "probe-key"
 
@@ -30,7 +70,7 @@ def _key(context: Context, host: Host) -> str:
     at = f"{_KNOWN_KEY}:{host.namespace}"
     known = context.observations.get(at, "")
     if not known:
-        ingress = context.get(rerouting_probe_path.on_target(context, host.namespace)).object
+        ingress = context.get(on_target(context, host.namespace)).object
         known = context.observations[at] = str(value_at(ingress or {}, MADE_BY_FIELD) or "")
     return str(known)
 
@@ -49,10 +89,8 @@ def target_ingress_answers(context: Context) -> CheckResult:
 def _reaches_target(context: Context, address: str, host: Host) -> CheckResult:
     key = _key(context, host)
     if not key:
-        return block(
-            f"the Ingress {rerouting_probe_path.on_target(context, host.namespace).name} of this move does not exist on the target", cluster="target"
-        )
-    reply = context.fetch(address, host.name, rerouting_probe_path.prefix(context, host.namespace) + key_path(key), port=host.public_port)
+        return block(f"the Ingress {on_target(context, host.namespace).name} of this move does not exist on the target", cluster="target")
+    reply = context.fetch(address, host.name, probe_prefix(context, host.namespace) + key_path(key), port=host.public_port)
     values: dict[str, Any] = {"value": reply.status, "threshold": f"redirect to {key_url(key)}", "address": address, "cluster": "target"}
     if not _redirects(reply, key):
         return not_yet(
@@ -76,7 +114,7 @@ def app_answers_on_target(context: Context) -> CheckResult:
 
 
 def _answers_on_target(context: Context, address: str, host: Host) -> CheckResult:
-    reply = context.fetch(address, host.name, rerouting_probe_path.prefix(context, host.namespace) + host.path, port=host.public_port)
+    reply = context.fetch(address, host.name, probe_prefix(context, host.namespace) + host.path, port=host.public_port)
     values: dict[str, Any] = {"value": reply.status, "threshold": "2xx", "path": host.path, "address": address, "cluster": "target"}
     if reply.succeeded:
         return ok(f"{host.name}{host.path} on the target answers {reply.status}", **values)

@@ -13,7 +13,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url
 from portkey_migrate.core.model import Change, Fields, Host, Observation, Ref, Side, escape_key
 from portkey_migrate.core.steps import Step, inventory_of
-from portkey_migrate.traffic.earlier_releases import rerouting_probe_path
+from portkey_migrate.traffic.earlier_releases import probe_checks
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import EXCLUDE, ProbeIngress, ProxyService, closed_service, own, redirected, rule, tls
 
 _ANNOTATION = "traefik.ingress.kubernetes.io/"
@@ -75,7 +75,7 @@ class ProbeMiddleware(Step):
         if self.side == "target":
             # It redirects before a Pod is asked (facts/traefik#middlewares).
             return {"spec.redirectRegex": {"regex": "^.*$", "replacement": key_url(context.key)}, MADE_BY_FIELD: context.key}
-        return {"spec.stripPrefix": {"prefixes": [rerouting_probe_path.new_prefix(context, self.namespace)]}, MADE_BY_FIELD: context.key}
+        return {"spec.stripPrefix": {"prefixes": [probe_checks.new_prefix(context, self.namespace)]}, MADE_BY_FIELD: context.key}
 
 
 @dataclass(frozen=True)
@@ -89,8 +89,8 @@ class TraefikProbe(ProbeIngress):
         if self.side == "target":
             rules = [rule(host.name, key_path(context.key), "Exact", host.service, host.port) for host in hosts]
         else:
-            prefix = rerouting_probe_path.new_prefix(context, self.namespace)
-            paths = [(host, prefix + path) for host in hosts for path in rerouting_probe_path.forwarded_paths(context, host)]
+            prefix = probe_checks.new_prefix(context, self.namespace)
+            paths = [(host, prefix + path) for host in hosts for path in probe_checks.forwarded_paths(context, host)]
             rules = [rule(host.name, path, "Exact", own(context, PROXY), host.public_port) for host, path in paths]
         return {
             "spec.ingressClassName": "traefik",

@@ -7,15 +7,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
-from portkey_migrate.core.cluster.cluster_relay_names import NOT_A_RELAY
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
-from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD, NOT_A_RELAY
 from portkey_migrate.core.cluster.workloads import REPLICAS
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import shell_word
-from portkey_migrate.traffic.relays.relays_observed import relay_pods
+from portkey_migrate.traffic.relays.objects import relay_pods
 from portkey_migrate.traffic.relays.steps import ActivateRelay, OfRelay
 
 _EXPRESSIONS = "spec.selector.matchExpressions"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.cluster_relay_names import ENTRANCE, RELAY_STATE_LABEL, relay_name, to_name
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_STATE_LABEL, relay_name, to_name
 from portkey_migrate.core.cluster.pod_problems import explain
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec, pod_template_labels, workload_kind
 from portkey_migrate.core.model import Ref, value_at
@@ -14,7 +14,7 @@ from portkey_migrate.core.model.relays import OF_ONE_POD, OTHER_SIDE, STANDBY, R
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.traffic.relays.relays_observed import CLOSED_FIELD, entrance_pods, relay_pods
+from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, entrance_pods, relay_pods
 
 _QUOTA = "exceeded quota: "
 

@@ -8,9 +8,8 @@ from itertools import count
 from typing import ClassVar
 
 from portkey_migrate.apps.workloads.pod_security import ENFORCE
-from portkey_migrate.core.cluster.cluster_relay_names import AUTHORITY, ENTRANCE
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.cluster.names import AUTHORITY, ENTRANCE, MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.relays import DEFAULT_IMAGE

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from ipaddress import IPv4Address
 
-from portkey_migrate.core.cluster.cluster_relay_names import ENTRANCE
+from portkey_migrate.core.cluster.names import ENTRANCE
 
 FOLDER = "/etc/relay"
 CONFIGURATION, CERTIFICATE, AUTHORITY = "haproxy.cfg", "tls.pem", "ca.crt"

@@ -1,26 +1,33 @@
-"""The fields with which the objects of entrances and relays are created. Their Pods pass the Pod Security profile `restricted`."""
+"""The objects of entrances and relays: their fields, their resources, and what is read from them."""
 
 from __future__ import annotations
 
 import base64
+import math
 from collections.abc import Mapping, Sequence
+from ipaddress import ip_address
 from typing import Any
 
-from portkey_migrate.core.cluster.cluster_pod_resources import Resources
-from portkey_migrate.core.cluster.cluster_relay_names import (
+from portkey_migrate.apps.nodes.placement import quantity
+from portkey_migrate.core.cluster.context import Context, is_finished
+from portkey_migrate.core.cluster.names import (
     AUTHORITY,
     CLOSED_LABEL,
     ENTRANCE,
     ENTRANCE_LABEL,
+    MADE_BY,
     RELAY_LABEL,
     RELAY_STATE_LABEL,
     relay_name,
     to_name,
 )
-from portkey_migrate.core.cluster.names import MADE_BY
-from portkey_migrate.core.model import Fields
+from portkey_migrate.core.cluster.own_pods import Resources
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Fields, escape_key, value_at
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, Relay
 from portkey_migrate.traffic.relays import haproxy
+
+# ---- The fields with which the objects of entrances and relays are created. Their Pods pass the Pod Security profile `restricted`.
 
 ENTRANCE_REPLICAS = 2
 #: The node ports of the entrances, or the next free ones. They differ, so that a relay is refused at once by a node of its own cluster.
@@ -129,3 +136,60 @@ def _pod(container: Mapping[str, Any], secret: str, own_labels: Mapping[str, str
         "containers": [container],
         "volumes": [{"name": "relay", "secret": {"secretName": secret}}],
     }
+
+
+# ---- What steps and checks read about relays and entrances.
+
+#: Of a Service `pm-to-NAME`. It is missing while the Service is open.
+CLOSED_FIELD = f"spec.selector.{escape_key(CLOSED_LABEL)}"
+
+
+def relay_pods(context: Context, side: str, relay: Relay) -> list[Mapping[str, Any]]:
+    return _with_label(context.list(side, "Pod", relay.namespace), RELAY_LABEL, relay.name)
+
+
+def entrance_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
+    return _with_label(context.list(side, "Pod", ENTRANCE), ENTRANCE_LABEL, "true")
+
+
+def entrance_addresses(context: Context, side: str) -> list[str]:
+    """Where the entrance of a side can be until the migration ends. A machine keeps its address when it changes sides."""
+    nodes = [node for cluster in (side, OTHER_SIDE[side]) for node in context.list(cluster, "Node")]
+    found = [str(entry["address"]) for node in nodes for entry in value_at(node, "status.addresses") or [] if entry["type"] == "InternalIP"]
+    if side == "target" and context.plan is not None:
+        found += [str(node.new["ip"]).partition("/")[0] for node in context.plan.nodes.values() if node.new is not None and node.new.get("ip")]
+    addresses = [address for address in dict.fromkeys(found) if ip_address(address).version == 4]  # noqa: PLR2004 (of IPv4)
+    if not addresses:
+        raise Blocked(f"no node of the {side} has an IPv4 address, which relays need")
+    return addresses
+
+
+def _with_label(pods: Sequence[Mapping[str, Any]], key: str, value: str) -> list[Mapping[str, Any]]:
+    return [pod for pod in pods if (pod["metadata"].get("labels") or {}).get(key) == value and not is_finished(pod)]
+
+
+# ---- The requests and limits of a relay, which runs in the namespace of an app and must fit its quotas and LimitRanges.
+
+#: Where limits count against a quota, they are low, so that room is left for the app.
+_LOW_LIMITS = {"cpu": "250m", "memory": "64Mi"}
+_UNITS = {"cpu": "m", "memory": "Mi"}
+
+
+def resources_beside(quotas: Sequence[Mapping[str, Any]], limit_ranges: Sequence[Mapping[str, Any]]) -> Resources:
+    """What the namespace with these objects admits."""
+    requests, limits = dict(RESOURCES["requests"]), dict(RESOURCES["limits"])
+    ranges = [entry for found in limit_ranges for entry in value_at(found, "spec.limits") or [] if entry.get("type") in ("Container", "Pod")]
+    for name, unit in _UNITS.items():
+        if any(f"limits.{name}" in (value_at(quota, "spec.hard") or {}) for quota in quotas):
+            limits[name] = _LOW_LIMITS[name]
+        least, most, ratios = (_values(ranges, f"{key}.{name}") for key in ("min", "max", "maxLimitRequestRatio"))
+        if least or most or ratios:
+            limit = min([max([quantity(limits.get(name, _LOW_LIMITS[name])), *least]), *most])
+            request = min(max([quantity(requests[name]), *least, *(limit / ratio for ratio in ratios)]), limit)
+            in_units = [round(amount / quantity(f"1{unit}"), 6) for amount in (request, limit)]
+            requests[name], limits[name] = f"{math.ceil(in_units[0])}{unit}", f"{max(math.floor(in_units[1]), math.ceil(in_units[0]))}{unit}"
+    return {"requests": requests, "limits": limits}
+
+
+def _values(ranges: Sequence[Mapping[str, Any]], path: str) -> list[float]:
+    return [amount for entry in ranges if (amount := quantity(value_at(entry, path) or 0))]

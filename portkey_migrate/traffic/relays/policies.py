@@ -13,14 +13,13 @@ from typing import ClassVar
 from portkey_migrate.apps.network.network_policies import Manifest, is_other_policy, policies_of, restricts_callers
 from portkey_migrate.apps.storage import helper_pods
 from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL
-from portkey_migrate.core.cluster.cluster_relay_names import ENTRANCE, ENTRANCE_LABEL, NOT_A_RELAY, RELAY_LABEL, RELAY_STATE_LABEL, standby_name
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import COPY_LABEL
+from portkey_migrate.core.cluster.names import COPY_LABEL, ENTRANCE, ENTRANCE_LABEL, NOT_A_RELAY, RELAY_LABEL, RELAY_STATE_LABEL, standby_name
 from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeOnce, node_port_of
-from portkey_migrate.traffic.relays.relays_observed import entrance_addresses
+from portkey_migrate.traffic.relays.objects import entrance_addresses
 from portkey_migrate.traffic.relays.steps import OfRelay
 
 COPY_POLICY, EXPORT_POLICY = "pm-copy", "pm-export"

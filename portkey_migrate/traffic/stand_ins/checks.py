@@ -6,10 +6,10 @@ from collections.abc import Sequence
 
 from portkey_migrate.apps.network.network_policies import is_other_policy, policies_of
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.cluster_relay_names import ENTRANCE, RELAY_LABEL, relay_name, to_name
 from portkey_migrate.core.cluster.context import Context, is_finished, is_node_ready, is_ready
+from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_LABEL, relay_name, to_name
 from portkey_migrate.core.model import Ref, value_at
-from portkey_migrate.core.model.model_stand_ins import AppStandIn
+from portkey_migrate.core.model.relays import AppStandIn
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of

@@ -12,19 +12,17 @@ from functools import partial
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.discovery_object_index import labels_of
+from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.network.network_policies import applies_to, is_other_policy, is_stale_copy, namespace_keys
 from portkey_migrate.apps.workloads.members import read_workloads
-from portkey_migrate.core.cluster.cluster_relay_names import RELAY_LABEL, RELAY_STATE_LABEL, STAND_IN_FIELD, is_relay, relay_name
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD, RELAY_LABEL, RELAY_STATE_LABEL, STAND_IN_FIELD, is_relay, relay_name
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import App, AppInventory, CalledService, Ref, value_at
-from portkey_migrate.core.model.model_object_key import ObjectKey
-from portkey_migrate.core.model.model_stand_ins import AppStandIn
-from portkey_migrate.core.model.relays import Relay
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.relays import AppStandIn, Relay
 from portkey_migrate.core.steps import Step
 from portkey_migrate.traffic.relays.discovery import read_relays
 from portkey_migrate.traffic.relays.policies import admit_relay

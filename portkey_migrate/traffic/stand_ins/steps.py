@@ -14,9 +14,8 @@ from typing import Any, ClassVar
 from portkey_migrate.apps.network.network_policies import digest_of_rules, is_stale_copy, rules_of
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned
-from portkey_migrate.core.cluster.cluster_relay_names import COPIED_RULES_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.steps import Step, decode_step
 from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeToPolicy

@@ -3,8 +3,8 @@
 from portkey_migrate.apps.assignment.assignment import assign, propose
 from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.core.model import App, Cluster, Plan
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
-from portkey_migrate.core.model.model_object_key import ObjectKey
 
 
 def manifest(text, spec=None, *, labels=None, annotations=None, owner=None, **fields):

@@ -3,7 +3,7 @@
 import pytest
 
 from portkey_migrate.apps.network.routes import rules_of
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 from tests.apps.assignment.manifests import claim, ingress, manifest, place_of, proposed, service, website, workload
 
 ACCOUNT = [{"kind": "ServiceAccount", "namespace": "default", "name": "robot"}]

@@ -8,7 +8,7 @@ import pytest
 
 from portkey_migrate.apps.assignment.deployers import DEPLOYER_KINDS
 from portkey_migrate.core.model import Selector
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 from tests.apps.assignment.manifests import assigned, claim, ingress, manifest, of_kustomization, of_release, proposed, service, website, workload
 
 NAMESPACES = ("default", "kube-system", "media", "wiki")

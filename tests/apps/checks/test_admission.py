@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.apps.workloads.admission import differences_by_admission, node_selectors_match
-from portkey_migrate.core.cluster.cluster_pod_resources import OF_A_HELPER, with_demanded_resources
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.own_pods import OF_A_HELPER, with_demanded_resources
 from portkey_migrate.core.model import App, Observation
 from tests.inventories import make_inventory
 

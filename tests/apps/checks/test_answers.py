@@ -15,8 +15,8 @@ from portkey_migrate.core.model import App, OpenPort
 from portkey_migrate.core.model.inventory import TCP
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.systems.local.http_get import fetch
-from portkey_migrate.traffic.addresses import checks_ingress_address
-from portkey_migrate.traffic.answers import apps_answer_requests
+from portkey_migrate.traffic.addresses import ingress_address
+from portkey_migrate.traffic.answers import asking
 from portkey_migrate.traffic.answers.checks import differences_since_the_move
 
 from .conftest import HOST, make_object, node, pod
@@ -304,7 +304,7 @@ SESSIONS = {"greets": lambda connection: connection.sendall(b"SSH-2.0\r\n"), "wa
 )
 def test_tcp_port_has_to_accept_connections_as_before(home, monkeypatch, through, before, now, verdict):
     """A relay accepts every connection, and closes it if the app does not."""
-    monkeypatch.setattr(apps_answer_requests, "LISTEN", 0.01 if before == "waits" else 60.0)
+    monkeypatch.setattr(asking, "LISTEN", 0.01 if before == "waits" else 60.0)
     home.serve({"protocol": TCP, "path": ""})
     if through == "node port":
         home.clusters.inventory = replace(home.clusters.inventory, hosts=(), open_ports=(OpenPort("speedtest", "speedtest", TCP, 22, home.port),))
@@ -355,7 +355,7 @@ def test_rollback_needs_talos_only_for_a_name_that_leads_there(home):
 @pytest.mark.parametrize(("reply", "verdict"), [(LOGIN, "ok"), (NO_ROUTE, "not-yet"), (BAD_GATEWAY, "not-yet")])
 def test_address_of_the_ingress_serves_each_app_after_it_has_moved(home, monkeypatch, reply, verdict):
     """A broker behind an Ingress gets no request."""
-    monkeypatch.setattr(checks_ingress_address, "moving_address", lambda _: ADDRESSES["source"])
+    monkeypatch.setattr(ingress_address, "moving_address", lambda _: ADDRESSES["source"])
     home.serve({}, {"name": "mqtt.example.org", "path": ""})
     home.k3s.reply = LOGIN
     home.record()

@@ -9,7 +9,7 @@ import pytest
 
 from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.apps.platform.no_gitops import NoGitOps
-from portkey_migrate.apps.storage.steps_copied_backup import CopyBackupRepository, CopyBackupSchedule
+from portkey_migrate.apps.storage.volsync import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Observation, unflatten
 

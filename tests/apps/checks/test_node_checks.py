@@ -13,12 +13,12 @@ import pytest
 from portkey_migrate.apps.nodes.placement import quantity, requests_of
 from portkey_migrate.core.cluster.context import Context, PlannedCall
 from portkey_migrate.core.model import App, MachineSettings, Node, NodeInventory, Plan
-from portkey_migrate.core.plan.plan_windows import parse_window
+from portkey_migrate.core.plan.times import parse_window
 from portkey_migrate.core.ports import CommandResult, HttpReply
-from portkey_migrate.machines.proxmox.nodes_vm_privileges import privileges_for
-from portkey_migrate.machines.proxmox.steps_usb import MapUsbDevice
+from portkey_migrate.machines.proxmox.checks import privileges_for
+from portkey_migrate.machines.proxmox.devices import MapUsbDevice
 from portkey_migrate.moves.methods import METHODS
-from portkey_migrate.moves.readiness.engine_planned_calls import calls_of
+from portkey_migrate.moves.readiness.permissions import calls_of
 from portkey_migrate.moves.registry import CHECKS, check_by_id
 from portkey_migrate.moves.state_machines.node import CONVERSION, DRAIN
 from portkey_migrate.systems.k3s.k3s_service import K3sService

@@ -7,12 +7,12 @@ import pytest
 import yaml
 
 from portkey_migrate.apps.assignment.objects import ClusterObjects
-from portkey_migrate.apps.network.apps_ingress_address import moving_address
+from portkey_migrate.apps.network.route_addresses import moving_address
 from portkey_migrate.apps.platform import seed
-from portkey_migrate.apps.platform.steps_gitops import PauseSync, ResumeSync, StagedSync
+from portkey_migrate.apps.platform.argocd import PauseSync, ResumeSync, StagedSync
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.products import recognize, unusual_names
-from portkey_migrate.commands.rehearsal import rehearsal_world_plan
+from portkey_migrate.commands.rehearsal import subjects
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Change, Observation, Ref
@@ -119,5 +119,5 @@ def test_only_a_generator_that_the_plan_names_blocks(context):
 
 
 def test_rehearsal_uses_the_places_of_the_lab(context, tmp_path):
-    assert rehearsal_world_plan.names_other_places(context.plan)
-    assert not rehearsal_world_plan.names_other_places(load_plan(rehearsal_world_plan.write(tmp_path / "home", tmp_path / "lab", ["notes"])))
+    assert subjects.names_other_places(context.plan)
+    assert not subjects.names_other_places(load_plan(subjects.write_world_plan(tmp_path / "home", tmp_path / "lab", ["notes"])))

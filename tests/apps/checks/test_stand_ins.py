@@ -10,13 +10,12 @@ import pytest
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.apps.objects.namespace import MakeNamespace
-from portkey_migrate.core.cluster.cluster_relay_names import NOT_A_RELAY, RELAY_LABEL, STAND_IN_FIELD
-from portkey_migrate.core.cluster.names import MADE_BY
+from portkey_migrate.core.cluster.names import MADE_BY, NOT_A_RELAY, RELAY_LABEL, STAND_IN_FIELD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, CalledService, Change, Cluster, Member, Observation, Plan, Volume, unflatten
 from portkey_migrate.core.model.plan import Selector
 from portkey_migrate.core.model.relays import ACTIVE, BY_RELAYS
-from portkey_migrate.machines.k3s.checks_last_server import hosts_of
+from portkey_migrate.machines.k3s.local_data import hosts_of
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.recipes import all_at_once
 from portkey_migrate.moves.registry import check_by_id

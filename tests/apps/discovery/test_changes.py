@@ -12,7 +12,7 @@ from portkey_migrate.apps.objects.secrets import required_secrets
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import App, AppInventory, Member, Observation
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from tests.inventories import all_objects
 

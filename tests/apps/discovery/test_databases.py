@@ -6,7 +6,7 @@ from portkey_migrate.apps.workloads.members import Workload
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App
 from portkey_migrate.core.model.plan import DatabaseSettings
-from portkey_migrate.data.databases.discovery_databases import engine_of, read_databases
+from portkey_migrate.data.databases.servers import engine_of, read_databases
 
 
 def container(image, folder="/data", name="main", **fields):

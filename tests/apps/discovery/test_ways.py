@@ -11,8 +11,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App
 from portkey_migrate.core.model.plan import Selector
 from portkey_migrate.core.model.ways import VolumeSettings
-from portkey_migrate.data.discovery import _concurrent_shares, read_data
-from portkey_migrate.data.discovery_mounts import list_mounts
+from portkey_migrate.data.discovery import _concurrent_shares, list_mounts, read_data
 from portkey_migrate.moves.proposed_methods import propose_methods
 from tests.apps.assignment.manifests import plan
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Cluster, Observation
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.registry import check_by_id
 from tests.apps.assignment.manifests import manifest, plan

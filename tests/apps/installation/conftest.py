@@ -18,7 +18,7 @@ from portkey_migrate.core.ports import Attended, CommandResult, Ports
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.readiness.blockers import stranded_apps
 from portkey_migrate.systems.settings import Settings
 from tests.moves.engine.test_interrupted_moves import Ids

@@ -98,6 +98,6 @@ def test_commands_for_talos_are_refused_before_the_question_while_that_has_no_co
     )
     phases = Phases(SimpleNamespace(subjects=subjects, say=None))  # type: ignore[arg-type] # the part that this test uses
     monkeypatch.setattr(phases, "_own_commands", lambda _: [SimpleNamespace(words=("kubectl", "--context={target}"))])
-    monkeypatch.setattr(questions, "confirm", lambda *_: pytest.fail("the operator was asked"))
+    monkeypatch.setattr(questions, "confirm_commands", lambda *_: pytest.fail("the operator was asked"))
     with pytest.raises(NoTarget):
         phases._begin_items(SimpleNamespace(id="phase/first"), [])

@@ -17,7 +17,7 @@ from portkey_migrate.commands.session.commands import Commands
 from portkey_migrate.core.errors import Blocked, NoTarget, SendRefused
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.ports import Attended, CommandResult, Ports
-from portkey_migrate.systems.local import local_attended_process
+from portkey_migrate.systems.local import real
 from portkey_migrate.systems.local.real import RealClock, RealRun
 from tests.apps.installation.conftest import TOKEN, Console
 
@@ -67,7 +67,7 @@ def test_interrupted_command_gets_time_to_end() -> None:
 
 
 def test_command_that_takes_too_long_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(local_attended_process, "GRACE", 0.0)
+    monkeypatch.setattr(real, "GRACE", 0.0)
     result, _ = run("import signal, time; signal.signal(signal.SIGINT, signal.SIG_IGN); time.sleep(60)", timeout=0.5)
     assert result.code == 124
 

@@ -20,7 +20,7 @@ from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.systems.local.real import RealClock, RealIds
 
 Migrate = Callable[..., Any]

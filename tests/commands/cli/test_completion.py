@@ -12,7 +12,7 @@ import pytest
 from benchmarks.journals import make
 from portkey_migrate.commands.cli.subjects import KIND_NAMES
 from portkey_migrate.commands.session.session import load_plan
-from portkey_migrate.core.plan import plan_subject_names
+from portkey_migrate.core.plan import names
 
 pytestmark = pytest.mark.world("subprocess")
 PRESS_TAB = """
@@ -88,4 +88,4 @@ def test_plan_with_faults_gives_the_names_that_are_safe_in_a_shell(folder):
 
 
 def test_names_are_those_of_the_loaded_plan(repo):
-    assert set(plan_subject_names.read(repo, KIND_NAMES)) == set(load_plan(repo).subjects())
+    assert set(names.read_subject_names(repo, KIND_NAMES)) == set(load_plan(repo).subjects())

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.commands.cli import subjects, verbs
-from portkey_migrate.commands.session import session, session_recorded_plan
+from portkey_migrate.commands.session import plan_files, session
 from portkey_migrate.core.errors import Interrupted, Locked, RolledBack, Usage
 from portkey_migrate.moves.engine.transitions import Outcome
 
@@ -79,7 +79,7 @@ def fake_session(monkeypatch: pytest.MonkeyPatch, working_folder: Path) -> FakeS
 
     monkeypatch.setattr(session, "open", open_session)
     monkeypatch.setattr(session, "load_plan", lambda _: Plan())
-    monkeypatch.setattr(session_recorded_plan, "load_plan", lambda _: Plan())
+    monkeypatch.setattr(plan_files, "load_plan", lambda _: Plan())
     return opened_session
 
 

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.commands.cli import progress_output
-from portkey_migrate.commands.cli.cli_library_logs import EscapedLogs
+from portkey_migrate.commands.cli.progress_output import EscapedLogs
 
 Migrate = Callable[..., Any]
 UNTRUSTED = "x\x1b[2J\n✔ ok | rm -rf /\u202e\x9b31m\udcff"

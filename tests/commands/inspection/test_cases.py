@@ -16,7 +16,7 @@ from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Observation
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.inventory import read_inventory
 from tests.apps.assignment.manifests import claim, ingress, manifest, service, website, workload

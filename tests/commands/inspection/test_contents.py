@@ -10,12 +10,11 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.commands.inspection.apps import can_be_written, for_talos
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.files import files
 from portkey_migrate.commands.inspection.home import Home, changes, summary, warnings
-from portkey_migrate.commands.inspection.inspection_applications import can_be_written, for_talos
-from portkey_migrate.commands.inspection.inspection_components import component_of
-from portkey_migrate.commands.inspection.products import Products
+from portkey_migrate.commands.inspection.products import Products, component_of
 from portkey_migrate.commands.inspection.simulation import simulation
 from tests.apps.assignment.manifests import manifest
 from tests.commands.inspection.conftest import home

@@ -13,8 +13,7 @@ import yaml
 
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.files import files
-from portkey_migrate.commands.inspection.home import Home, warnings
-from portkey_migrate.commands.inspection.inspection_addresses import free_range
+from portkey_migrate.commands.inspection.home import Home, free_range, warnings
 from portkey_migrate.commands.inspection.installs import wanted
 from portkey_migrate.commands.inspection.phases import phases
 from portkey_migrate.commands.session.plan_files import load_plan

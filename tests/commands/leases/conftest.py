@@ -21,7 +21,7 @@ from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.api.rights import ADMIN, User
 from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.objects.store import Store, Writer
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.systems.kube.http_client import ApiReply, RequestFailed
 from portkey_migrate.systems.local.real import RealIds
 from tests.journal.conftest import CHANGE, plan_of

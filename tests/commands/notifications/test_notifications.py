@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.commands.report.team import messages, report_announcement
+from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.user_notices import ComingMove
 from portkey_migrate.commands.session import notifications, session
 from portkey_migrate.commands.session.notifications import Notifications
@@ -126,7 +126,7 @@ def test_announcement_is_about_the_next_window(plan: Plan) -> None:
     """vaultwarden: Sat 14:00-18:00, kanidm: Tue 19:00-23:00, in the same phase."""
     coming = [ComingMove("kanidm", "You cannot sign in."), ComingMove("vaultwarden", "")]
     assert plan.phase_of("app/kanidm") == plan.phase_of("app/vaultwarden")
-    found = report_announcement.build(coming, plan, THURSDAY, UTC)
+    found = messages.build_announcement(coming, plan, THURSDAY, UTC)
     assert found is not None
     assert (found.title, found.apps) == (
         "Planned maintenance: Sat 10 Jan, 10:00 to 14:00",
@@ -137,7 +137,7 @@ def test_announcement_is_about_the_next_window(plan: Plan) -> None:
 
 def test_announcement_of_the_first_phase_without_a_window(plan: Plan) -> None:
     coming = [ComingMove("vaultwarden", ""), ComingMove("speedtest", "No downtime.")]
-    found = report_announcement.build(coming, plan, THURSDAY, UTC)
+    found = messages.build_announcement(coming, plan, THURSDAY, UTC)
     assert found is not None
     assert (found.opens, found.apps) == (None, (("speedtest", "No downtime."),))
-    assert report_announcement.build([], plan, THURSDAY, UTC) is None
+    assert messages.build_announcement([], plan, THURSDAY, UTC) is None

@@ -6,7 +6,7 @@ import json
 from types import SimpleNamespace
 from typing import Any
 
-from portkey_migrate.commands.rehearsal import rehearsal_reported_waits
+from portkey_migrate.commands.rehearsal import run
 
 
 def _command_result(*events: dict[str, Any]) -> Any:
@@ -18,9 +18,7 @@ def test_wait_during_an_outage_is_listed_with_its_reason_and_duration() -> None:
     """Once for each step. The duration is that of the step."""
     wait = {"event": "wait", "name": "node-is-responsive", "waits_for": "the node's next Lease", "down": 9.0}
     result = _command_result(wait, {**wait, "for": 2.0}, {"event": "check", "name": "node-is-responsive", "took": 4.8721, "down": 13.0})
-    assert rehearsal_reported_waits.waits_during_outages([result], "app/vaultwarden") == [
-        {"what": "the node's next Lease", "at": "node-is-responsive", "seconds": 4.872}
-    ]
+    assert run.waits_during_outages([result], "app/vaultwarden") == [{"what": "the node's next Lease", "at": "node-is-responsive", "seconds": 4.872}]
 
 
 def test_wait_outside_an_outage_is_not_listed() -> None:
@@ -31,11 +29,11 @@ def test_wait_outside_an_outage_is_not_listed() -> None:
         {"event": "wait", "name": "scale-up", "waits_for": "", "down": 3.0},
         {"event": "step", "name": "scale-up", "took": 8.0, "down": 11.0},
     )
-    assert rehearsal_reported_waits.waits_during_outages([result], "app/vaultwarden") == []
+    assert run.waits_during_outages([result], "app/vaultwarden") == []
 
 
 def test_events_are_requested_only_from_verbs_that_support_them() -> None:
-    assert (rehearsal_reported_waits.event_options(("advance", "app", "x")), rehearsal_reported_waits.event_options(("resolve", "7.4"))) == (
+    assert (run.event_options(("advance", "app", "x")), run.event_options(("resolve", "7.4"))) == (
         ("--events", "jsonl"),
         (),
     )

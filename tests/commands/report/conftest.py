@@ -15,7 +15,7 @@ from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.read import Move, Past, Snapshot
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition
 from portkey_migrate.moves import methods, registry
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 from tests.commands.report.recorded_items import recorded_item
 
 NOW = datetime(2026, 11, 24, 14, 2, 7, tzinfo=UTC)

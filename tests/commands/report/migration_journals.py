@@ -15,7 +15,7 @@ from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.journal.rows import NewRow, Row, Subject
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves import methods
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.stored_items import to_data
 from tests.inventories import make_image, make_inventory
 from tests.journal.conftest import FixedIds, TickingClock

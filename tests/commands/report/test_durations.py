@@ -2,7 +2,7 @@
 
 import pytest
 
-from portkey_migrate.core.text_durations import DAY, HOUR, MINUTE, age, duration
+from portkey_migrate.core.text import DAY, HOUR, MINUTE, age, duration
 
 
 @pytest.mark.parametrize(("seconds", "text"), [(-5, "0 min"), (59, "0 min"), (59 * MINUTE, "59 min"), (HOUR, "1 h"), (DAY + 179 * MINUTE, "26 h")])

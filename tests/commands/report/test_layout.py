@@ -6,8 +6,8 @@ from hypothesis import strategies as st
 from rich.cells import cell_len
 
 from portkey_migrate.commands.report.drawing import layout
+from portkey_migrate.commands.report.drawing.layout import fold
 from portkey_migrate.commands.report.drawing.pages import Column, Command, Line, Rule, Table
-from portkey_migrate.commands.report.drawing.report_wrapping import fold
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 
 COLUMNS = (Column("NAME"), Column("WHY", folds=True), Column("NOTE", folds=True, below=True))

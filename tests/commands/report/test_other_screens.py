@@ -14,18 +14,18 @@ from portkey_migrate.commands.report import API_VERSION as REPORTED
 from portkey_migrate.commands.report import failures, rehearsal
 from portkey_migrate.commands.report.drawing import formats
 from portkey_migrate.commands.report.drawing.terminal import Terminal
+from portkey_migrate.commands.report.plan import PlanPreview
 from portkey_migrate.commands.report.preflight import Preflight
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.report.rehearsal import Rehearsal
-from portkey_migrate.commands.report.report_preview import PlanPreview
 from portkey_migrate.commands.report.status.history import History
 from portkey_migrate.core.errors import Locked, NotVerified, PlanInvalid, RolledBack
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.model.results import CheckResult
-from portkey_migrate.core.text_durations import duration
+from portkey_migrate.core.text import duration
 from portkey_migrate.journal.read import HistoryEntry, Move
 from portkey_migrate.journal.rows import CheckRecord, Subject
-from portkey_migrate.moves import kinds_init, methods
+from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.engine.preview import preview
 from tests.apps.checks.conftest import APP, INVENTORY, Clusters, clusters, make_object
 from tests.commands.report.golden_files import check_golden
@@ -45,7 +45,7 @@ def test_plan_screen_marks_the_switchover(clusters: Clusters, width: int) -> Non
     subjects: Any = SimpleNamespace(
         find=lambda _: Subject("app", APP.name, "prepared", 0, ""),
         method=lambda _: method,
-        lifecycle=lambda _: kinds_init.lifecycle_of(method, APP),
+        lifecycle=lambda _: kinds.lifecycle_of(method, APP),
         entry=lambda _: APP,
         context=lambda _: clusters.context(),
         journal=SimpleNamespace(transitions=lambda _: []),

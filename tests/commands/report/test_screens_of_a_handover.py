@@ -9,14 +9,14 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.commands.report import failures, report_causes
+from portkey_migrate.commands.report import failures, preflight
 from portkey_migrate.commands.report.drawing import formats
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.failures import Failure
 from portkey_migrate.commands.report.preflight import Preflight
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.report.rehearsal import Rehearsal
-from portkey_migrate.commands.report.status import app_facts, report_active_writer, status_page
+from portkey_migrate.commands.report.status import app_facts, serving, status_page
 from portkey_migrate.commands.report.team import team_page
 from portkey_migrate.core.cluster.pod_problems import LogExcerpt
 from portkey_migrate.core.errors import Blocked, NeedsOperator, NotVerified, RolledBack
@@ -187,7 +187,7 @@ AS_FOUND = [
 def test_preflight_of_all_apps_begins_with_problems_of_the_data(width: int) -> None:
     """Failed checks are grouped by their fixes."""
     page = Preflight("every app", AS_FOUND)
-    assert report_causes.summary(AS_FOUND) == [
+    assert preflight.summary_of_causes(AS_FOUND) == [
         "vaultwarden: restic keeps only 1 snapshot, at least 3 are required; the ReplicationSource has no retain",
         "6 checks failed for 3 reasons. Fixes: 1 with a migrate command, 2 with a commit. Nothing was changed.",
     ]
@@ -254,7 +254,7 @@ def test_writer_is_shown_as_far_as_it_was_checked(snapshots: Any, now: datetime)
     assert "K3s is stopping the app" in stopping
     past = snapshots["handover-in-the-soak"]().past["app/vaultwarden"]
     between_moves = Past([move for move in past.moves if move.reaches in ("quiesced", "transferred", "started")], past.rows, past.check_records)
-    assert report_active_writer.describe(None, past=between_moves).startswith("only Talos has the RBD image open")
+    assert serving.describe_writer(None, past=between_moves).startswith("only Talos has the RBD image open")
     assert "the Pods on K3s have stopped, metal0 has not responded since" in silent
 
 

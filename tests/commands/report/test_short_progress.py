@@ -10,12 +10,11 @@ import pytest
 from portkey_migrate.apps.platform import flux
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.commands.report.drawing import formats
-from portkey_migrate.commands.report.drawing.report_wrapping import fold
+from portkey_migrate.commands.report.drawing.layout import fold
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.progress import activities
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
-from portkey_migrate.commands.report.progress.progress import Progress
-from portkey_migrate.commands.report.progress.report_questions import QuestionPage
+from portkey_migrate.commands.report.progress.progress import Progress, QuestionPage
 from portkey_migrate.commands.report.progress.short_progress import ShortProgress
 from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.items import Check, Confirm
@@ -25,7 +24,7 @@ from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, ok
 from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.moves import methods, registry
-from portkey_migrate.moves.engine.engine_estimates import fill_in
+from portkey_migrate.moves.engine.questions import fill_in
 from portkey_migrate.moves.stored_items import effect_of
 from tests.commands.report.golden_files import check_golden
 from tests.inventories import make_image, make_inventory, with_relay

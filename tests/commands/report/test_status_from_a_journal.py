@@ -19,7 +19,7 @@ from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import CheckRecord, NewRow
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.methods import METHODS
 from tests.commands.report.golden_files import check_golden
 from tests.commands.report.recorded_items import recorded_item

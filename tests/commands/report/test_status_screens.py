@@ -13,7 +13,7 @@ import pytest
 from portkey_migrate.commands.report.drawing import formats, layout
 from portkey_migrate.commands.report.drawing.pages import Column, Table
 from portkey_migrate.commands.report.drawing.terminal import Terminal
-from portkey_migrate.commands.report.status import report_active_writer, status_page
+from portkey_migrate.commands.report.status import serving, status_page
 from portkey_migrate.commands.report.status.status import Report
 from portkey_migrate.commands.report.status.subject_page import SubjectPage
 from portkey_migrate.journal.read import Past
@@ -148,7 +148,7 @@ def test_rollback_and_writer_are_unknown_without_recorded_checks(snapshots: Any,
     unchecked = with_fields(snapshot, past={"app/vaultwarden": Past(past.moves, [], [])})
     facts = dict(status_page.build(unchecked, state_folder="state/", now=now, tz=UTC).apps[0].facts)
     assert (facts["data"], facts["rollback"].partition(":")[0]) == ("unknown: no check is recorded", "unknown")
-    assert report_active_writer.describe(None) == report_active_writer.UNKNOWN
+    assert serving.describe_writer(None) == serving.UNKNOWN_WRITER
 
 
 @pytest.mark.parametrize("width", [60, 80, 100])

@@ -12,12 +12,12 @@ from portkey_migrate.core.errors import PlanInvalid
 from portkey_migrate.core.model import NEW_NODE, Plan
 from portkey_migrate.core.plan.loader import load
 from portkey_migrate.core.plan.names import Names
-from portkey_migrate.moves import kinds_init
+from portkey_migrate.moves import kinds
 
 REPOSITORY = Path(__file__).parents[3]
 STATES: Mapping[str, tuple[str, ...]] = {
-    **{name: kind.lifecycle("").states for name, kind in kinds_init.KINDS.items()},
-    "new-node": kinds_init.lifecycle("node", NEW_NODE).states,
+    **{name: kind.lifecycle("").states for name, kind in kinds.KINDS.items()},
+    "new-node": kinds.lifecycle("node", NEW_NODE).states,
 }
 
 NAMES = Names(
@@ -25,7 +25,7 @@ NAMES = Names(
     checks=frozenset({"gitops-stays-paused", "retain-is-rendered"}),
     tasks=frozenset({"install-tea", "vm-snapshots"}),
     states=STATES,
-    app_gates=kinds_init.lifecycle("app", "").gates,
+    app_gates=kinds.lifecycle("app", "").gates,
 )
 
 FILES = {

@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from portkey_migrate.commands.session import session_recorded_plan
+from portkey_migrate.commands.session import plan_files
 from portkey_migrate.commands.session.plan_files import names
-from portkey_migrate.core.plan import plan_windows
+from portkey_migrate.core.plan import times
 from portkey_migrate.core.plan.loader import load
 
 MERGED = """\
@@ -44,15 +44,15 @@ def test_hidden_file_is_ignored(load_plan, name):
     [("Sat,Sun 14:00-18:00", [(5, 6)]), ("Mon-Wed, Fri 10:00-16:00, Sun 09:00-12:00", [(0, 1, 2, 4), (6,)])],
 )
 def test_window_lists_days_with_commas(text, days):
-    window = plan_windows.parse_window(text)
+    window = times.parse_window(text)
     assert [span.days for span in (window, *window.also)] == days
-    assert re.fullmatch(plan_windows.PATTERN, text)
+    assert re.fullmatch(times.WINDOW_PATTERN, text)
 
 
 @pytest.mark.parametrize("text", ["Sat, 14:00-18:00", "Sat 14:00-18:00, Sun", "Mon-Wed-Fri 10:00-16:00", "Sat 14:00-18:00,"])
 def test_window_with_a_missing_part_is_refused(text):
     with pytest.raises(ValueError, match="should be a window"):
-        plan_windows.parse_window(text)
+        times.parse_window(text)
 
 
 def test_large_file_is_refused_before_it_is_parsed(faults):
@@ -73,5 +73,5 @@ def test_copy_for_a_rollback_is_the_same_plan(load_plan, tmp_path, suffix):
     for file in list(tmp_path.glob("**/phases/*.yaml")):
         file.rename(file.with_suffix(suffix))
     plan = load(file.parents[1], names())
-    session_recorded_plan.save(plan, tmp_path / "state")
+    plan_files.save_recorded_plan(plan, tmp_path / "state")
     assert load(tmp_path / "state" / "plans" / plan.hash, names()).hash == plan.hash

@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 import pytest
 
 from portkey_migrate.core.plan import times
-from portkey_migrate.core.plan.plan_windows import next_opening, parse_window
-from portkey_migrate.core.text_durations import as_in_a_plan
+from portkey_migrate.core.plan.times import next_opening, parse_window
+from portkey_migrate.core.text import as_in_a_plan
 
 
 @pytest.mark.parametrize(("text", "amount"), [("3m", 180), ("1h30m", 5400), ("7d", 604_800), ("45s", 45), ("1d2h3m4s", 93_784), ("0s", 0)])

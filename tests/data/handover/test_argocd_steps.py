@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from portkey_migrate.apps.platform.steps_gitops import ResumeSync, StagedSync
+from portkey_migrate.apps.platform.argocd import ResumeSync, StagedSync
 from portkey_migrate.core.cluster.names import AUTOMATED
 from portkey_migrate.core.model import Change, Observation, Ref
 from tests.data.handover.conftest import Clusters, make_object

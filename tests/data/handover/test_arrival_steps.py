@@ -3,8 +3,8 @@
 from dataclasses import replace
 from types import SimpleNamespace
 
-from portkey_migrate.apps.objects.steps_helm_fields import GiveToHelm
-from portkey_migrate.apps.steps_images import PinImages
+from portkey_migrate.apps.images import PinImages
+from portkey_migrate.apps.objects.copying import GiveToHelm
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import App, Change, Member, Observation
 from portkey_migrate.moves.recipes import stop_and_start

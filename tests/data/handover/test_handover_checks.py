@@ -13,7 +13,7 @@ from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.core.model import App, Change, Member, Ref
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.ports import HttpReply
-from portkey_migrate.moves import kinds_init, methods
+from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.registry import check_by_id
 
 from .conftest import KEY, NAME, VOLUME, Clusters, attachment, backup, lease, make_object, pod
@@ -226,7 +226,7 @@ def test_each_check_has_a_fault() -> None:
 @pytest.mark.parametrize("state", ["transferred", "started", "routed"])
 def test_no_guard_runs_during_the_outage(state: str) -> None:
     """It would add seconds. The recipe contains the checks that are needed there."""
-    assert kinds_init.lifecycle_of(methods.METHODS["handover"], App("n", "handover", (), 0.0, 0.0)).checks_before(state) == ()
+    assert kinds.lifecycle_of(methods.METHODS["handover"], App("n", "handover", (), 0.0, 0.0)).checks_before(state) == ()
 
 
 def test_image_without_a_digest_is_reported_with_the_line_to_commit(clusters: Clusters) -> None:

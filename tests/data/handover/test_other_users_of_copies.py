@@ -7,7 +7,7 @@ import pytest
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
-from portkey_migrate.moves import kinds_init, methods, registry
+from portkey_migrate.moves import kinds, methods, registry
 
 from .conftest import APP, INVENTORY, NAME, make_object, pod
 
@@ -40,10 +40,7 @@ def test_other_pod_on_a_copied_claim_is_found_before_the_downtime(clusters, stra
     method, context = methods.method_for("copy", strategy), clusters.context()
     if strategy == ALL_AT_ONCE:
         del context.systems["target"]
-    before = {
-        check.id: check
-        for check in kinds_init.entry_checks(method, kinds_init.lifecycle_of(method, replace(APP, method="copy")), "quiesced", context)
-    }
+    before = {check.id: check for check in kinds.entry_checks(method, kinds.lifecycle_of(method, replace(APP, method="copy")), "quiesced", context)}
     result = before[CHECK].run(context)
     assert (result.verdict, result.message) == ("block", f"Pod a-look on the source mounts {NAME}")
 

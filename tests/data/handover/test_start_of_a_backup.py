@@ -2,7 +2,7 @@
 
 import pytest
 
-from portkey_migrate.apps.storage.steps_volsync import backup_result
+from portkey_migrate.apps.storage.volsync import backup_result
 from portkey_migrate.core.model import Observation, Ref
 
 

@@ -7,7 +7,7 @@ import pickle
 
 from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.machines.talos import talos_of
-from portkey_migrate.systems.talos import talos_virtual_address
+from portkey_migrate.systems.talos import network
 from tests.lab.machines.talos_lab import MACHINES, Shell
 
 
@@ -127,7 +127,7 @@ def test_virtual_address_is_away_for_a_minute_after_its_holder_has_left(shell):
 def test_api_server_restarts_some_seconds_after_a_patch(shell):
     shell.install("metal2")
     shell.bootstrap()
-    shell.ok("talosctl", *talos_virtual_address.PATCH, *shell.auth("metal2"), stdin=talos_virtual_address.patch("192.168.0.100", "ens18"))
+    shell.ok("talosctl", *network.VIRTUAL_ADDRESS_PATCH, *shell.auth("metal2"), stdin=network.virtual_address_patch("192.168.0.100", "ens18"))
     for expected in ((True, "1"), (False, "1"), (True, "2")):
         pod = shell.world.store.get("target", "Pod", "kube-system", "kube-apiserver-metal2")
         assert ("192.168.0.13" in shell.world.hosts, pod["metadata"]["annotations"]["talos.dev/secrets-version"]) == expected

@@ -15,7 +15,7 @@ from portkey_migrate.commands.cli.main import main
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.inspection.simulation import simulation
-from portkey_migrate.commands.rehearsal import rehearsal_own_home
+from portkey_migrate.commands.rehearsal import subjects
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.lab.worlds import catalog as worlds
@@ -106,4 +106,4 @@ def test_workloads_and_claims_of_one_name_move_and_return(tmp_path: Path) -> Non
 
 def test_apps_that_move_together_are_simulated() -> None:
     facts = {"name": "home", "apps": {"mosquitto": {}, "homeassistant": {}}, "together": {"home-automation": ["mosquitto", "homeassistant"]}}
-    assert rehearsal_own_home.left_out(facts, ["home-automation", "mosquitto"]) == {}
+    assert subjects.left_out(facts, ["home-automation", "mosquitto"]) == {}

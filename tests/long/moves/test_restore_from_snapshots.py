@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.commands.rehearsal import processes, rehearsal_world_plan, repeated_advance, run
+from portkey_migrate.commands.rehearsal import processes, repeated_advance, run, subjects
 from portkey_migrate.lab import copies
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.machines.etcd import control_planes
@@ -34,7 +34,7 @@ MIDDLES = {
 
 
 def write_plan(folder):
-    return rehearsal_world_plan.write(REPO, folder, APPS)
+    return subjects.write_world_plan(REPO, folder, APPS)
 
 
 def advance(rehearsal, subject, state):

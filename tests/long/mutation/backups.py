@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate.apps.storage import steps_volsync
+from portkey_migrate.apps.storage import volsync as storage_volsync
 from portkey_migrate.core.model import Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.data import backups
@@ -45,7 +45,7 @@ def check_only_the_tag(patch: pytest.MonkeyPatch) -> None:
     def check_backup(seen: Observation, tag: str, _: str, watch: Ref) -> CheckResult:
         return ok() if value_at(seen.object, "status.lastManualSync") == tag else not_yet("the backup runs", watch=watch)
 
-    patch.setattr(steps_volsync, "backup_result", check_backup)
+    patch.setattr(storage_volsync, "backup_result", check_backup)
 
 
 def check_only_the_result(patch: pytest.MonkeyPatch) -> None:

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from sqlmodel import update
 
-from portkey_migrate.apps.platform import steps_gitops
+from portkey_migrate.apps.platform import argocd
 from portkey_migrate.core.items import Undo, step_of
 from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.core.steps import Step
@@ -60,7 +60,7 @@ def keep_old_operation_state(patch: pytest.MonkeyPatch) -> None:
 
 def trust_result_of_sync(patch: pytest.MonkeyPatch) -> None:
     """Accept Argo CD's `Succeeded` without looking for the resources."""
-    patch.setattr(steps_gitops, "_exists", lambda *_: True)
+    patch.setattr(argocd, "_exists", lambda *_: True)
 
 
 def compute_change_again(patch: pytest.MonkeyPatch) -> None:

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.apps.nodes import node_liveness
-from portkey_migrate.apps.platform import steps_gitops
+from portkey_migrate.apps.platform import argocd
 from portkey_migrate.apps.workloads import scaling
 from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.core.cluster.context import Context
@@ -80,7 +80,7 @@ def create_claims_late() -> Patch:
         return _insert_before("fence-off:target", items, late_items) if state == "started" else items
 
     def stage_without_claims(patch: pytest.MonkeyPatch) -> None:
-        patch.setattr(steps_gitops, "NOT_STAGED", steps_gitops.NOT_STAGED | {"PersistentVolumeClaim"})
+        patch.setattr(argocd, "NOT_STAGED", argocd.NOT_STAGED | {"PersistentVolumeClaim"})
 
     return combined(change_recipe(move_items), stage_without_claims)
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.commands.rehearsal import rehearsal_world_plan
+from portkey_migrate.commands.rehearsal import subjects
 from portkey_migrate.commands.session import session
 from portkey_migrate.core.errors import PlanInvalid
 
@@ -15,7 +15,7 @@ APPS = ("speedtest", "vaultwarden")
 
 
 def test_absent_apps_are_left_out_with_the_needs_for_them(repo: Path, tmp_path: Path) -> None:
-    plan = session.load_plan(rehearsal_world_plan.write(repo, tmp_path / "plan", APPS))
+    plan = session.load_plan(subjects.write_world_plan(repo, tmp_path / "plan", APPS))
     assert set(plan.apps) == {*APPS}
     moved = {item.subject.removeprefix("app/") for phase in plan.phases for row in phase.items for item in row if item.subject.startswith("app/")}
     assert moved == {*APPS}
@@ -27,7 +27,7 @@ def test_plan_of_a_rollback_ends_before_the_disks_of_k3s_are_destroyed(repo: Pat
     (home / "talos").symlink_to(repo / "talos")
     with (home / "phases" / "5-cleanup.yaml").open("a") as last:
         last.write("  - task: free-k3s-disks\n  - {task: retire-k3s-kubeconfig, ask: Is it deleted}\n")
-    plan = session.load_plan(rehearsal_world_plan.write(home, tmp_path / "plan", APPS, rolls_back=True))
+    plan = session.load_plan(subjects.write_world_plan(home, tmp_path / "plan", APPS, rolls_back=True))
     assert {"task/free-k3s-disks", "task/retire-k3s-kubeconfig"}.isdisjoint(plan.subjects())
     assert "task/no-problem-for-a-week" in plan.subjects()
 
@@ -36,7 +36,7 @@ def test_plan_without_a_task_that_a_later_one_needs_is_refused(repo: Path, tmp_p
     """The error names the missing task. Only two installations are needed by nobody."""
     plan = session.load_plan(repo)
     for name in [name for name in plan.tasks if name.startswith(("install-", "seed-")) and name not in ("install-kured", "install-metrics-server")]:
-        home = rehearsal_world_plan.write(repo, tmp_path / name, plan.apps, [f"task/{name}"])
+        home = subjects.write_world_plan(repo, tmp_path / name, plan.apps, [f"task/{name}"])
         with pytest.raises(PlanInvalid) as caught:
             session.load_plan(home)
         assert f"task/{name}" in caught.value.why

@@ -14,7 +14,7 @@ from portkey_migrate.core.model import Change, Cluster, MachineSettings, Node, N
 from portkey_migrate.core.model.hardware import Hardware, Link
 from portkey_migrate.core.ports import CommandResult, HttpReply
 from portkey_migrate.core.steps import Step
-from portkey_migrate.machines.proxmox.nodes_vm_privileges import privileges_for
+from portkey_migrate.machines.proxmox.checks import privileges_for
 from portkey_migrate.machines.proxmox.steps import (
     ConfigureForTalos,
     CreateVm,

@@ -9,7 +9,7 @@ from portkey_migrate.core.model import Observation, Ref
 from portkey_migrate.core.model.results import ok, warn
 from portkey_migrate.data.copy.steps import MakeEmptyClaim
 from portkey_migrate.machines.proxmox.steps import AttachNewDisk, DetachDisk
-from portkey_migrate.machines.talos.checks_talos_disk import talos_disk_has_no_data
+from portkey_migrate.machines.talos.disks import talos_disk_has_no_data
 from tests.machines.proxmox.fake_vms import FakeVms
 from tests.machines.proxmox.test_machine_steps import context_for, run
 

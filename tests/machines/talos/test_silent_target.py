@@ -10,7 +10,7 @@ from portkey_migrate.machines.drain import Drain
 from portkey_migrate.machines.nodes import Cordon
 from portkey_migrate.machines.proxmox.steps import PowerOn
 from portkey_migrate.machines.talos.steps import LeaveEtcd
-from portkey_migrate.moves.rollback.engine_silent_target import SilentTarget
+from portkey_migrate.moves.rollback.without_talos import SilentTarget
 
 
 @dataclass

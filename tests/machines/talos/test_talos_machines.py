@@ -13,7 +13,7 @@ from portkey_migrate.core.errors import Blocked, NoReply, SendRefused, Unreachab
 from portkey_migrate.core.model import Change, Observation, Ref, value_at
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.machines.talos.steps import ApplyConfig, Bootstrap, FetchKubeconfig, LeaveEtcd, MakeSecrets, TalosEtcdSnapshot
-from portkey_migrate.systems.talos import talos_output
+from portkey_migrate.systems.talos import talosctl
 from portkey_migrate.systems.talos.configuration import Setup
 
 from .conftest import Home
@@ -276,7 +276,7 @@ def test_command_without_a_result_may_have_had_an_effect(home: Home, code: int, 
 def test_table_with_an_empty_cell() -> None:
     """A member that has not started yet has no name."""
     text = "NODE   ID   HOSTNAME   PEER URLS   LEARNER\nx      1    metal2     https://a   false\nx      2               https://b   true\n"
-    assert [(row["HOSTNAME"], row["PEER URLS"], row["LEARNER"]) for row in talos_output.table(text)] == [
+    assert [(row["HOSTNAME"], row["PEER URLS"], row["LEARNER"]) for row in talosctl.parse_table(text)] == [
         ("metal2", "https://a", "false"),
         ("", "https://b", "true"),
     ]

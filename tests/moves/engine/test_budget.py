@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.moves.engine.engine_move_hooks import MoveHooks
+from portkey_migrate.moves.engine.execution import MoveHooks
 
 NOW = datetime(2026, 11, 24, 14, 6, tzinfo=UTC)
 MOVE: Any = SimpleNamespace(subject="app/a", direction="forward", id=1)

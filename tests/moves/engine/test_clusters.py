@@ -16,7 +16,7 @@ from portkey_migrate.core.ports import Ports
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.engine.clusters import Clusters
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.systems.local.real import RealIds, RealRun, RealTasks, RealTransport
 
 from .toy_system import ToyClock

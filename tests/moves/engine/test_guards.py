@@ -19,17 +19,17 @@ from portkey_migrate.core.model import App, Need, Phase
 from portkey_migrate.core.model.results import block, ok
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves import kinds_app, kinds_init, methods, registry
+from portkey_migrate.moves import kinds, methods, registry
 from portkey_migrate.moves.engine.execution import Execution
 from portkey_migrate.moves.engine.phases import Phases
 from portkey_migrate.moves.engine.transitions import Transitions
 from portkey_migrate.moves.state_machines import app, node, task
 from portkey_migrate.moves.state_machines import phase as phase_lifecycle
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE
-from portkey_migrate.moves.triggers import back, finish, forward, phase, triggers_by_hand, without_steps
+from portkey_migrate.moves.triggers import back, finish, forward, phase, without_steps
+from portkey_migrate.moves.triggers.forward import rules_ahead
 from portkey_migrate.moves.triggers.model import Model
 from portkey_migrate.moves.triggers.preconditions import Preconditions
-from portkey_migrate.moves.triggers.triggers_rules_ahead import rules_ahead
 from tests.moves.engine import toy_system
 from tests.moves.engine.test_interrupted_moves import APP, PLAN, ConfirmingOperator, advance, harness, rollback
 
@@ -124,21 +124,21 @@ def test_removal_of_any_guard_would_fail_a_test(repo):
 
 
 def test_all_lifecycles_are_tested():
-    used = {kinds_init.lifecycle(kind, method) for kind in kinds_init.KINDS for method in ("", *methods.METHODS)}
-    used |= {lifecycle for kind in kinds_init.KINDS.values() for lifecycle in (*kind.by_strategy.values(), *kind.by_method.values())}
+    used = {kinds.lifecycle(kind, method) for kind in kinds.KINDS for method in ("", *methods.METHODS)}
+    used |= {lifecycle for kind in kinds.KINDS.values() for lifecycle in (*kind.by_strategy.values(), *kind.by_method.values())}
     assert used == set(LIFECYCLES.values())
 
 
 @pytest.mark.parametrize("name", LIFECYCLES)
 def test_each_rule_has_a_method_in_the_model_of_its_trigger(name):
-    models = {model.trigger: model for model in (*MODELS.get(name, MODELS[""]), triggers_by_hand.Adopt, triggers_by_hand.Forget, finish.Finish)}
+    models = {model.trigger: model for model in (*MODELS.get(name, MODELS[""]), without_steps.Adopt, without_steps.Forget, finish.Finish)}
     for arrow in LIFECYCLES[name].arrows:
         assert [rule.name for rule in arrow.rules if not hasattr(models[arrow.trigger], rule.name.replace("-", "_"))] == []
 
 
 @pytest.mark.parametrize("method", [method for method in methods.METHODS.values() if method.kind == "app"], ids=lambda method: method.name)
 def test_method_has_an_arrow_to_each_state_and_no_check_during_its_downtime(method):
-    life = kinds_init.lifecycle_of(method, App("n", method.name, (), 0.0, 0.0))
+    life = kinds.lifecycle_of(method, App("n", method.name, (), 0.0, 0.0))
     for source in life.states[: life.states.index("committed")]:
         arrow = life.arrow(ADVANCE, source, life.next(source))
         assert arrow is not None
@@ -195,7 +195,7 @@ def test_all_checks_run_and_are_recorded_although_the_first_one_fails(harness, r
 
 def test_only_the_declaration_decides_which_checks_run(harness, ran, monkeypatch):
     first, *others = app.ONE_BY_ONE.arrows
-    monkeypatch.setattr(kinds_app, "ONE_BY_ONE", app.ONE_BY_ONE._replace(arrows=(first._replace(checks=("volume-is-retained",)), *others)))
+    monkeypatch.setattr(kinds, "ONE_BY_ONE", app.ONE_BY_ONE._replace(arrows=(first._replace(checks=("volume-is-retained",)), *others)))
     harness.failing = {"backup-is-fresh"}
     assert harness.run(advance("prepared")).state == "prepared"
     assert ran == ["volume-is-retained"]

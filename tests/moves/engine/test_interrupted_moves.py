@@ -10,20 +10,20 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.apps.platform.argocd import ResumeSync
+from portkey_migrate.apps.platform.flux import ResumeFlux
 from portkey_migrate.apps.platform.shared_deployers import waiting_for
-from portkey_migrate.apps.platform.steps_flux import ResumeFlux
-from portkey_migrate.apps.platform.steps_gitops import ResumeSync
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import App, Change, Cluster, Observation, Plan, Ref
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.core.ports import Ports
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves import kinds_app, methods, registry
+from portkey_migrate.moves import kinds, methods, registry
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transition_runner import _external_change
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.readiness.blockers import stranded_apps
 from tests.inventories import make_inventory
 from tests.moves.engine import toy_system
@@ -119,8 +119,8 @@ def harness(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Harness:
     monkeypatch.setattr(registry, "applicable_checks", lambda *_: [])
     by_id, passing = registry.check_by_id, SimpleNamespace(run=lambda _: ok(""))
     monkeypatch.setattr(registry, "check_by_id", lambda id_: passing if id_ == "rollback-is-possible" else by_id(id_))
-    monkeypatch.setattr(kinds_app, "read_inventory", lambda *_: FOUND)
-    monkeypatch.setattr(kinds_app, "refuse_if_moved_or_gone", lambda *_: None)
+    monkeypatch.setattr(kinds, "read_inventory", lambda *_: FOUND)
+    monkeypatch.setattr(kinds, "refuse_if_moved_or_gone", lambda *_: None)
     return Harness(tmp_path / "state")
 
 
@@ -195,7 +195,7 @@ def test_killed_commit_does_not_resume_gitops_after_a_neighbour_has_returned(har
     """The journal has the request already. Sent again, it would start the neighbour on Talos while that runs on K3s."""
     shared = SharedDeployer(deployer, tuple(f"{member.kind}/{member.namespace}/{member.name}" for member in FOUND.members), {"prune": True})
     inventories = {"x": FOUND, "y": replace(make_inventory("y"), shared_deployers=(shared,))}
-    monkeypatch.setattr(kinds_app, "read_inventory", lambda app, *_: inventories[app.name])
+    monkeypatch.setattr(kinds, "read_inventory", lambda app, *_: inventories[app.name])
     forward, back = {**dict.fromkeys(toy_system.forward(APP, FOUND), ()), "committed": [step]}, {"prepared": [], "planned": []}
     resuming = replace(toy_system.TOY, name="resuming", forward=lambda *_: forward, back=lambda *_: back)
     monkeypatch.setitem(methods.METHODS, resuming.name, resuming)

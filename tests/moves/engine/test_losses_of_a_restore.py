@@ -6,16 +6,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.commands.session.recovery.session_snapshot_set import SnapshotSet, losses
+from portkey_migrate.commands.session.recovery.from_snapshots import SnapshotSet, losses
 from portkey_migrate.core.model.ways import COPY
-from portkey_migrate.moves import kinds_init
+from portkey_migrate.moves import kinds
 
 TAKEN = datetime(2026, 1, 10, 12, tzinfo=UTC)
 
 
 def announcement(image, stopped_at):
     """Of an app that was stopped on K3s at that hour, and runs on Talos. The snapshots are from 12 o'clock."""
-    typical = kinds_init.by_name("app").typical("notes", "copied")
+    typical = kinds.by_name("app").typical("notes", "copied")
     inventory = replace(typical, volumes=(replace(typical.volumes[0], claim="data", way=COPY, image=image, share=""),), shares=(), replicated=())
     app = SimpleNamespace(id="app/notes", kind="app", method="copy", state="protected")
     move = SimpleNamespace(id=stopped_at, why="", outcome="done", reaches="protected", ended=TAKEN)
@@ -29,7 +29,7 @@ def announcement(image, stopped_at):
         find=lambda _: app,
         recorded_method=lambda _: "copy",
         inventory=lambda _: inventory,
-        full_lifecycle=lambda _: kinds_init.lifecycle("app", "copy"),
+        full_lifecycle=lambda _: kinds.lifecycle("app", "copy"),
         started_rows=lambda *_: [(move, row) for row in rows],
     )
     return [*losses(subjects, SnapshotSet(SimpleNamespace(id=12, key="pm-1a2b-12"), {"attic": 100}, {}, TAKEN, {100: "attic"}))][-1]

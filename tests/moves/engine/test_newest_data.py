@@ -5,9 +5,9 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.apps.fence import FenceState
-from portkey_migrate.core.cluster.cluster_operators import REPLICA_LABEL
-from portkey_migrate.moves.lost_computer import engine_newest_data
-from portkey_migrate.moves.lost_computer.engine_newest_data import Sides, SideState
+from portkey_migrate.core.cluster.workloads import REPLICA_LABEL
+from portkey_migrate.moves.lost_computer import catch_up
+from portkey_migrate.moves.lost_computer.catch_up import Sides, SideState
 
 OPEN, MISSING = SideState(True, False, False, 0), SideState(False, False, False, 0)  # noqa: FBT003 (a table)
 
@@ -43,7 +43,7 @@ def test_replica_of_a_database_does_not_count_as_the_app(monkeypatch, stamp_of_t
     def fence(stamp):
         return lambda *_: [SimpleNamespace(read_state=lambda _: FenceState(is_open=False, is_closed=True, stamp=stamp))]
 
-    monkeypatch.setattr(engine_newest_data, "close_fence", fence(4))
-    monkeypatch.setattr(engine_newest_data, "open_fence", fence(stamp_of_talos))
-    monkeypatch.setattr(engine_newest_data, "app_pods", lambda _, on: [{"metadata": {"labels": {REPLICA_LABEL: "db"}}}] if on == follower else [])
+    monkeypatch.setattr(catch_up, "close_fence", fence(4))
+    monkeypatch.setattr(catch_up, "open_fence", fence(stamp_of_talos))
+    monkeypatch.setattr(catch_up, "app_pods", lambda _, on: [{"metadata": {"labels": {REPLICA_LABEL: "db"}}}] if on == follower else [])
     assert Sides.read(SimpleNamespace(identity=("source", "target")), SimpleNamespace(installed=False)).newest() == side

@@ -21,8 +21,8 @@ from portkey_migrate.data.volumes.ceph import RestorePoint
 from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.rows import Row, Subject, Transition
-from portkey_migrate.moves.engine.engine_estimates import about, fill_in, rounded
-from portkey_migrate.moves.engine.engine_outage_events import OutageEvents, resumed_event
+from portkey_migrate.moves.engine.hooks import OutageEvents, resumed_event
+from portkey_migrate.moves.engine.questions import about, fill_in, rounded
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.rollback.question import data_loss_warning, question_about_all, rollback_question
 from portkey_migrate.moves.stored_items import to_data

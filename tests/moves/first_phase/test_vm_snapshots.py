@@ -15,8 +15,7 @@ from portkey_migrate.core.model import Change, Observation, Ref, Task
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.pve.vms import Snapshot
-from portkey_migrate.machines.proxmox.snapshots import DropOldSnapshot, VmSnapshot
-from portkey_migrate.machines.proxmox.tasks_vm_snapshots import VM_SNAPSHOTS_TASK
+from portkey_migrate.machines.proxmox.snapshots import VM_SNAPSHOTS_TASK, DropOldSnapshot, VmSnapshot
 from portkey_migrate.moves import methods, registry, stored_items
 
 from .conftest import PlannedWorld

@@ -10,7 +10,7 @@ from portkey_migrate.apps.objects.copying import CopyLabelledSecret, CopyObject
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import NotServed, SendRefused
 from portkey_migrate.core.model import Change, Observation, Ref
-from portkey_migrate.core.model.model_object_key import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.kube import catalog, kubectl_commands
 from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.kube.exported import ExportedKube, export

@@ -33,12 +33,12 @@ from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.engine.hooks import Hooks
 from portkey_migrate.moves.engine.transition_runner import TransitionRunner, _batch_of, _joins
 from portkey_migrate.moves.inventory import read_inventory
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.recipes import stop_and_start
 from portkey_migrate.moves.rollback.rows import rollback_rows
 from portkey_migrate.moves.stored_items import from_data, to_data
 from portkey_migrate.systems.kube.api import Kube
-from portkey_migrate.systems.kube.kube_kinds import kind_of, url
+from portkey_migrate.systems.kube.catalog import kind_of, url
 from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTransport
 from portkey_migrate.systems.settings import KubeContext
 from tests.lab.contract.client import HANG

@@ -41,7 +41,7 @@ def start(folder, clusters, *argv):
 
 @pytest.mark.parametrize("have_one_journal", [False, True])
 def test_one_acts_and_the_other_gets_exit_5(clusters, tmp_path, have_one_journal, monkeypatch):
-    monkeypatch.setattr(questions, "confirm", lambda *_: None)  # `--confirm` is needed for the clusters
+    monkeypatch.setattr(questions, "confirm_commands", lambda *_: None)  # `--confirm` is needed for the clusters
     processes.import_modules()
     refusals = Counter()
     for n in range(ROUNDS if not have_one_journal else ROUNDS // 5):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from portkey_migrate.traffic.relays.steps_relay_resources import resources_beside
+from portkey_migrate.traffic.relays.objects import resources_beside
 
 
 @pytest.mark.parametrize(

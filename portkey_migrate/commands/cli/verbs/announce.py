@@ -20,7 +20,7 @@ def command(**values: Any) -> int:
     The texts are those of `tell:` in phases/apps.yaml. Times are in the time zone of the plan. It sends nothing.
     """
     from portkey_migrate.commands.cli.team_status import TeamStatus
-    from portkey_migrate.commands.report.team import report_announcement
+    from portkey_migrate.commands.report.team import messages
     from portkey_migrate.commands.session import session
     from portkey_migrate.journal import seal
 
@@ -28,6 +28,6 @@ def command(**values: Any) -> int:
     seal.refuse_untrusted(shared.state_folder)  # its author could decide what people are told
     plan = session.load_plan(shared.plan_folder)  # an error of the plan is an error of this command
     page = TeamStatus(shared).page()
-    found = report_announcement.build(page.users.coming, plan, page.now, page.tz)
+    found = messages.build_announcement(page.users.coming, plan, page.now, page.tz)
     printing.result(found if found is not None else Lines(("All apps have moved.",)), shared.output)
     return 0

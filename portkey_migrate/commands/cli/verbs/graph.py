@@ -8,8 +8,7 @@ import click
 
 from portkey_migrate.commands.cli import options, printing, run_command, subjects
 from portkey_migrate.commands.cli.subjects import KIND_NAMES
-from portkey_migrate.commands.report.diagram import Diagram, StateDiagram
-from portkey_migrate.commands.report.report_mermaid import state_diagram
+from portkey_migrate.commands.report.diagram import Diagram, StateDiagram, state_diagram
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 
 
@@ -35,9 +34,9 @@ def command(subject: tuple[str, ...], **values: Any) -> int:
 
 def _diagram_of_kind(kind: str) -> StateDiagram:
     from portkey_migrate.commands.cli import task_checks
-    from portkey_migrate.moves import kinds_init
+    from portkey_migrate.moves import kinds
 
-    life = kinds_init.lifecycle(kind, "")
+    life = kinds.lifecycle(kind, "")
     return StateDiagram(kind, "", life.states, state_diagram(kind, life, among_steps=task_checks.of_kind(kind)))
 
 
@@ -57,13 +56,13 @@ def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> Stat
 def _lifecycle_of(kind: str, method_name: str, strategy: str, name: str) -> Lifecycle:
     """The states and the checks of one method. All of its kind if this version does not know the method."""
     from portkey_migrate.core.model import App, Entry, Node, Task
-    from portkey_migrate.moves import kinds_init, methods
+    from portkey_migrate.moves import kinds, methods
 
     method = methods.method_for(method_name, strategy)
     if method is None:
-        return kinds_init.lifecycle(kind, method_name)
+        return kinds.lifecycle(kind, method_name)
     entries: dict[str, Entry] = {"app": App(name, method_name, (), 0.0, 0.0), "node": Node(name, 100, "controlplane")}
-    life = kinds_init.lifecycle_of(method, entries.get(kind, Task(name, method_name)))
-    applicable = {state: {check.id for check in kinds_init.entry_checks(method, life, state)} for state in life.states}
+    life = kinds.lifecycle_of(method, entries.get(kind, Task(name, method_name)))
+    applicable = {state: {check.id for check in kinds.entry_checks(method, life, state)} for state in life.states}
     arrows = (arrow._replace(checks=tuple(id_ for id_ in arrow.checks if id_ in applicable[arrow.dest])) for arrow in life.arrows)
     return life._replace(arrows=tuple(arrows))

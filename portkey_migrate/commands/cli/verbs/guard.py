@@ -12,8 +12,8 @@ import click
 from portkey_migrate.commands.cli import options, printing
 from portkey_migrate.commands.cli.run_command import SharedOptions, shared_options
 from portkey_migrate.commands.report.drawing.pages import Lines
-from portkey_migrate.core import text_plurals
 from portkey_migrate.core.errors import Refused, Unreachable, Usage
+from portkey_migrate.core.text import count
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.guard import Finding
@@ -63,7 +63,7 @@ def command(**values: Any) -> int:
     if guard.errors:
         raise guard.errors[0]
     if not guard.new:
-        _show_on_terminal(f"{text_plurals.count(guard.checked, 'moved app')} checked, no problem")
+        _show_on_terminal(f"{count(guard.checked, 'moved app')} checked, no problem")
     return 0
 
 
@@ -76,13 +76,13 @@ def _show_on_terminal(line: str) -> None:
 def _announcement(shared: SharedOptions, viewer: Viewer) -> list[Finding]:
     """The next window of the apps that are prepared. Others cannot move in it yet."""
     from portkey_migrate.commands.cli.team_status import TeamStatus
-    from portkey_migrate.commands.report.team import report_announcement
+    from portkey_migrate.commands.report.team import messages
     from portkey_migrate.commands.session.guard import Finding
 
     now = viewer.subjects.ports.clock.now()
     page = TeamStatus(shared).page()
     prepared = {app.subject.partition("/")[2] for app in page.apps if app.prepared}
-    found = report_announcement.build(page.users.coming, viewer.plan, now, page.tz, prepared)
+    found = messages.build_announcement(page.users.coming, viewer.plan, now, page.tz, prepared)
     if found is None or found.opens is None or not now < found.opens <= now + _NOTICE:
         return []
     return [Finding(f"window:{found.opens.isoformat()}:{','.join(sorted(app for app, _ in found.apps))}", found.message())]

@@ -9,7 +9,7 @@ import click
 
 from portkey_migrate.commands.cli import completion, options, paths, printing, run_command, subjects
 from portkey_migrate.commands.report.drawing.pages import Lines
-from portkey_migrate.commands.report.report_lab_start import WHOLE_EXAMPLE, LabStart
+from portkey_migrate.commands.report.rehearsal import WHOLE_EXAMPLE, LabStart
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import aliases
 from portkey_migrate.core.text import shell_line

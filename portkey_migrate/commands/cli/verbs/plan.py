@@ -7,8 +7,7 @@ from typing import Any
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command, subjects
-from portkey_migrate.commands.report.plan import PlanOverview
-from portkey_migrate.commands.report.report_preview import PlanPreview
+from portkey_migrate.commands.report.plan import PlanOverview, PlanPreview
 
 SOMETHING_TO_DO = 2
 

@@ -35,7 +35,7 @@ def command(lan: bool, port: int, address: str | None, name: str, cert: str, key
         from portkey_migrate.systems.local.installation import command_for_extras
 
         raise Usage("`migrate serve` needs portkey-migrate[serve], which is not installed", hint=command_for_extras()) from None
-    from portkey_migrate.commands.cli import cli_library_logs
+    from portkey_migrate.commands.cli import progress_output
     from portkey_migrate.commands.cli.team_status import TeamStatus
     from portkey_migrate.systems.local.real import RealIds
 
@@ -47,7 +47,7 @@ def command(lan: bool, port: int, address: str | None, name: str, cert: str, key
         raise Usage("--address needs --lan", why="without --lan only this machine can open the page", hint="migrate serve --lan")
     status = TeamStatus(run_command.shared_options(values))
     status.page()  # an unusable journal is an error of the command, before anybody gets a link
-    cli_library_logs.escape_messages()
+    progress_output.escape_messages()
     host = (address or server.lan_address()) if lan else "127.0.0.1"
     listener = server.listen(host, port)
     place = server.Address(host, listener.getsockname()[1], name, RealIds().hex(32) if lan else "", cert, key)

@@ -83,9 +83,8 @@ def restore(file: Path | None, newest: bool, repository: str, newest_data: tuple
     The copy comes from the clusters, or from FILE. The clusters show what was done after it. No app is changed. A folder without a plan also
     gets the plan.
     """
-    from portkey_migrate.commands.session.recovery.restore import Request, Restore
-    from portkey_migrate.commands.session.recovery.session_restored_apps import compare_with_clusters
-    from portkey_migrate.journal import journal_restoration
+    from portkey_migrate.commands.session.recovery.restore import Request, Restore, compare_with_clusters
+    from portkey_migrate.journal import archive
     from portkey_migrate.journal.writer import Journal
 
     shared, stated = run_command.shared_options(values), dict(map(_statement, newest_data))
@@ -95,7 +94,7 @@ def restore(file: Path | None, newest: bool, repository: str, newest_data: tuple
     shared = shared._replace(home=str(home))
     state = paths.state(shared.state, shared.home, new=True)
     Journal.refuse_locked(state)
-    if file is not None or not journal_restoration.is_unfinished(state):
+    if file is not None or not archive.is_unfinished(state):
         if stated and file is None and (state / "journal.db").exists():
             raise Usage("--newest-data is not needed: no restore is unfinished", hint="migrate status")
         request = Request(file and file.expanduser(), newest, repository, passphrase_from, _asker(shared))

@@ -61,7 +61,7 @@ def names() -> list[str]:
 
 def render(page: Page, fmt: str, terminal: Terminal) -> str:
     """The page in one format, ending with a newline unless it is empty."""
-    from portkey_migrate.commands.report.drawing.report_escaping import Escaped
+    from portkey_migrate.commands.report.drawing.pages import Escaped
 
     text = _FORMATS[fmt](Escaped(page), terminal)
     return text if not text or text.endswith("\n") else text + "\n"

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from datetime import datetime, tzinfo
 from typing import Any
 
-from portkey_migrate.core.text_durations import duration
+from portkey_migrate.core.text import duration
 
 
 def outage(seconds: float, limit: float) -> str:

@@ -5,12 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, tzinfo
-from typing import Any
+from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.drawing.report_escaping import complete, shown
-from portkey_migrate.core import text_plurals
-from portkey_migrate.core.text_durations import duration
+from portkey_migrate.commands.report.drawing.pages import Block, Line, complete, shown
+from portkey_migrate.core.text import count, duration
 
 _SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
 #: A wait is shown after this number of seconds. Most waits are shorter.
@@ -54,7 +53,7 @@ class Progress:
     def before_question(self) -> list[str]:
         """The lines that count checks and steps. They are held back until another line follows."""
         lines = [_passed(self._passed, with_names=self._wide)] if self._passed else []
-        lines += [f"  ✔ {text_plurals.count(self._stand_ins, 'step')} for stand-ins"] if self._stand_ins else []
+        lines += [f"  ✔ {count(self._stand_ins, 'step')} for stand-ins"] if self._stand_ins else []
         self._passed, self._stand_ins = [], 0
         return lines
 
@@ -177,7 +176,7 @@ def escaped(event: Mapping[str, Any]) -> dict[str, Any]:
 
 def _has_runbook(subject: str) -> bool:
     """Whether the engine writes a rollback runbook for the subject: only if it can be prepared."""
-    from portkey_migrate.moves.kinds_init import lifecycle
+    from portkey_migrate.moves.kinds import lifecycle
 
     return bool(lifecycle(subject.partition("/")[0], "").prepared)
 
@@ -186,7 +185,7 @@ def _passed(checks: Sequence[tuple[str, str]], *, with_names: bool) -> str:
     """Subjects that move in parallel have many checks in common, so each name is shown once."""
     subjects, names = (list(dict.fromkeys(column)) for column in zip(*checks, strict=True))
     of = f" ({', '.join(subjects)})" if len(subjects) > 1 else ""
-    return f"  ✔ {text_plurals.count(len(checks), 'check')} passed{of}" + (f": {', '.join(names)}" if with_names else "")
+    return f"  ✔ {count(len(checks), 'check')} passed{of}" + (f": {', '.join(names)}" if with_names else "")
 
 
 def _wait(event: Mapping[str, Any]) -> str:
@@ -201,3 +200,28 @@ def _down(event: Mapping[str, Any]) -> str:
     if not isinstance(seconds, int | float) or isinstance(seconds, bool):
         return ""
     return f"   ▌ down {words.outage(float(seconds), float(event.get('budget') or 0.0))}"
+
+
+# ---- A question on the terminal. One that is longer than a line becomes a list, so that the operator can find each fact.
+
+#: `[y/N]` stays with its sentence.
+_BETWEEN_SENTENCES = re.compile(r"(?<=[\w)`\"'][.?])(?<!\be\.g\.)(?<!\bi\.e\.) (?=[^\[ ])")
+
+
+class QuestionPage(NamedTuple):
+    """The first sentence is the heading, and the last one asks. Only the heading begins at the margin, because a question can quote a cluster."""
+
+    text: str
+    width: int
+
+    def document(self) -> dict[str, Any]:
+        return {"lines": [self.text]}
+
+    def names(self) -> list[str]:
+        return [self.text]
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        heading, *others = _BETWEEN_SENTENCES.split(self.text.strip())
+        if not others or len(self.text) < self.width:
+            return [Line(self.text)]
+        return [Line(heading), *(Line(fact, indent=4, prefix="  - ") for fact in others[:-1]), Line(others[-1], prefix="  ")]

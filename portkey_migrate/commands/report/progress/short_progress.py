@@ -13,13 +13,11 @@ from typing import Any
 from rich.cells import cell_len
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.drawing.report_escaping import shown
+from portkey_migrate.commands.report.drawing.pages import shown
 from portkey_migrate.commands.report.progress.activities import Activity, activity_of
 from portkey_migrate.commands.report.progress.progress import FIRST_WAIT, Progress, escaped
-from portkey_migrate.core import text_plurals
 from portkey_migrate.core.items import Check, Confirm, Question
-from portkey_migrate.core.text import listed
-from portkey_migrate.core.text_durations import duration
+from portkey_migrate.core.text import count, duration, listed
 
 _TITLE, _BAR = 28, 20  # columns
 
@@ -170,7 +168,7 @@ class ShortProgress:
         if subject.has_line or not subject.passed:
             return []
         subject.has_line = True
-        return [f"✔ {subject.name}  {text_plurals.count(subject.passed, 'check')} passed"]
+        return [f"✔ {subject.name}  {count(subject.passed, 'check')} passed"]
 
     def _finished(self, subject: _Subject) -> list[str]:
         """Of several results none is shown, because it could be taken for their sum."""

@@ -10,14 +10,12 @@ from datetime import datetime, tzinfo
 from typing import Any
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.status import report_active_writer
-from portkey_migrate.commands.report.status.report_rollback_end import RollbackEnd, source_nodes
-from portkey_migrate.commands.report.status.serving import CLUSTERS, OpenTransition, effect, is_restored
-from portkey_migrate.core import text_plurals
+from portkey_migrate.commands.report.status import serving
+from portkey_migrate.commands.report.status.serving import CLUSTERS, OpenTransition, RollbackEnd, effect, is_restored, source_nodes
+from portkey_migrate.core import text as core_text
 from portkey_migrate.core.model.effects import POSTPONED
 from portkey_migrate.core.model.tasks import ADOPTED
-from portkey_migrate.core.text import listed
-from portkey_migrate.core.text_durations import duration
+from portkey_migrate.core.text import duration, listed
 from portkey_migrate.journal import outages
 
 WAITS_FOR_TALOS = "on Talos"  # the topic of what a rollback has postponed
@@ -99,7 +97,7 @@ def _data(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None, se
     if serves == "nobody":
         before = source_node(facts.past)
         opened = f"before the outage only {before} had the RBD image open; now " if before else ""
-        return f"{opened}{report_active_writer.describe(moving, node=before, past=facts.past)}"
+        return f"{opened}{serving.describe_writer(moving, node=before, past=facts.past)}"
     check = facts.row("one-writer:target", "one-writer:source")
     if check is None and (copied := facts.row("copies:target", "copies:source")) is not None:
         to, started = CLUSTERS[effect(copied).partition(":")[2]], facts.row("starts:target")
@@ -225,7 +223,7 @@ def _postponed(facts: _RecordedFacts, subject: Any) -> str:
     """What a rollback could not do while Talos was off."""
     latest = max((move.id for move in facts.past.moves), default=0)
     count = sum(row.transition == latest and effect(row) == POSTPONED for row in facts.past.rows)
-    waiting = text_plurals.count(count, "step or check of the rollback waits", "steps and checks of the rollback wait")
+    waiting = core_text.count(count, "step or check of the rollback waits", "steps and checks of the rollback wait")
     return f"{waiting} for Talos, where the app may still run: migrate rollback {subject.id}" if count else ""
 
 

@@ -9,8 +9,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Line, Table
-from portkey_migrate.core import text_plurals
-from portkey_migrate.core.text_durations import duration
+from portkey_migrate.core.text import count, duration
 
 _SYMBOLS = {"done": "✔", "rolled-back": "✖", "blocked": "✖", "parked": "✖", None: "◐"}
 _OUTCOMES = {"done": "done", "rolled-back": "rolled back", "blocked": "blocked", "parked": "stopped", None: "not finished"}
@@ -66,9 +65,7 @@ class History(NamedTuple):
         """Checks that ran without a move: they blocked it, or a preflight ran them."""
         failed = [record for record in one.check_records if not record.result.passes]
         warnings = sum(record.result.verdict == "warn" for record in one.check_records)
-        passed = f"{text_plurals.count(len(one.check_records) - warnings, 'check')} passed" + (
-            f", {text_plurals.count(warnings, 'warning')}" if warnings else ""
-        )
+        passed = f"{count(len(one.check_records) - warnings, 'check')} passed" + (f", {count(warnings, 'warning')}" if warnings else "")
         result = "; ".join(f"{record.check}: {record.result.message}" for record in failed) or passed
         text = f"checks before a move: {result}"
         return ("✖" if failed else "✔", "", words.clock(one.at, latest, self.tz), "-", text if self.subject else f"{one.subject} {text}")

@@ -3,13 +3,77 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import datetime
-from typing import Any, NamedTuple
+from datetime import datetime, tzinfo
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from portkey_migrate.commands.report.status.report_rollback_end import RollbackEnd, k3s_is_destroyed
+from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.core.model.effects import DONE_ON_LOST_COMPUTER
 from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, NOWHERE
 from portkey_migrate.journal import outages
+
+if TYPE_CHECKING:
+    from portkey_migrate.journal.guard_file import GuardRecord
+
+# ---- Since when, and why, an app that runs on Talos can no longer be rolled back without loss.
+
+
+class RollbackEnd(NamedTuple):
+    at: datetime
+    why: str
+    needs: str = ""  # the machine that must be rolled back first; "": a rollback is possible, but can lose data
+    is_final: bool = False  # that machine cannot return to K3s either
+
+    def sentence(self, now: datetime, tz: tzinfo | None) -> str:
+        what = "No rollback is possible" if self.needs else "A rollback can lose data"
+        return f"{what} since {words.clock(self.at, now, tz)}: {self.why}"
+
+
+def rollback_ends(snapshot: Any, guard: GuardRecord | None) -> dict[str, RollbackEnd]:
+    """By app. `guard`: what `migrate guard` has found."""
+    last, out = last_machine(snapshot), {}
+    for subject in snapshot.subjects:
+        past = snapshot.past.get(subject.id)
+        if past is None or subject.serves != "target" or snapshot.means(subject, "one_way") or snapshot.finish:
+            continue
+        at, why = guard.why_ended(subject.id, past.moves) if guard is not None and not snapshot.untrusted else ("", "")
+        if last is not None and (k3s_is_destroyed(snapshot) or subject.strategy != ALL_AT_ONCE):
+            out[subject.id] = RollbackEnd(_left_at(snapshot, last), f"K3s has ended with {last.name}", last.name, k3s_is_destroyed(snapshot))
+        elif at:
+            out[subject.id] = RollbackEnd(datetime.fromisoformat(at), why)
+    return out
+
+
+def k3s_is_destroyed(snapshot: Any) -> bool:
+    """Whether the disks of K3s are gone, with which it could start again."""
+    from portkey_migrate.core.model.tasks import FREE_K3S_DISKS
+
+    return snapshot.k3s_is_destroyed or any(one.method == FREE_K3S_DISKS and snapshot.means(one, "done") for one in snapshot.subjects)
+
+
+def last_machine(snapshot: Any) -> Any | None:
+    """The node with which K3s has ended. None: K3s still has a machine."""
+    from portkey_migrate.core.model.tasks import STOPPED_NODE
+
+    machines = [one for one in snapshot.subjects if one.kind == "node" and one.method in ("convert", STOPPED_NODE)]
+    if any(snapshot.means(one, "first") or one.state == "drained" for one in machines):
+        return None
+    return max(machines, key=lambda one: _left_at(snapshot, one), default=None)
+
+
+def source_nodes(rows: Sequence[Any]) -> list[str]:
+    """The nodes on K3s that last had the app's images open; [] if no check recorded them."""
+    checked = [row for row in rows if row.item.get("effect") == "one-writer:source" and row.done_at is not None and row.result is not None]
+    return [str(node) for node in checked[-1].result.values.get("nodes") or ()] if checked else []
+
+
+def _left_at(snapshot: Any, node: Any) -> datetime:
+    past = snapshot.past.get(node.id)
+    times = [move.ended for move in past.moves if move.reaches in ("removed", "detached") and move.ended is not None] if past is not None else []
+    at: datetime = times[-1] if times else node.since
+    return at
+
+
+# ---- Which cluster serves an app, and how it can be rolled back, from the effects that the journal has recorded.
 
 #: `Subject.serves` as a screen shows it. An app that was never routed elsewhere is served as before the migration.
 CLUSTERS = {"": "K3s", "source": "K3s", "target": "Talos", "nobody": "nobody", NOWHERE: ""}
@@ -76,3 +140,57 @@ def outage(transitions: Sequence[Any], now: datetime) -> tuple[datetime | None, 
     if newest is None:
         return None, 0.0
     return (newest.since if newest.until is None else None), newest.seconds(now)
+
+
+# ---- Which cluster may write the data of an app that is down, as far as the journal has evidence.
+#
+# "No writer is active" needs a check that saw it. Without one, the writer is unknown.
+
+UNKNOWN_WRITER = "the active writer is unknown"
+
+#: (condition, effect, text). The first entry that applies is used. Conditions: `sent`: its first attempt is on disk; `passed`: it ended without a
+#: warning; `done`: it was sent and verified, or it ended with a warning.
+_FORWARD = (
+    ("sent", "routes:target", "traffic is being switched to Talos, result not confirmed yet"),
+    ("passed", "one-writer:target", "only Talos has the RBD image open, users are not sent there yet"),
+    ("sent", "starts:target", "Talos is starting the app"),
+    ("done", "blocks-writer:source", "the old writer on K3s is blocked from Ceph"),
+    ("passed", "stopped:source", "the app has stopped on K3s"),
+    ("done", "stopped:source", "{node} does not respond, its access to Ceph has to be blocked first"),
+    ("passed", "pods-ended:source", "the Pods on K3s have stopped, {node} has not responded since"),
+    ("sent", "stops:source", "K3s is stopping the app"),
+    ("sent", "blocks-starts:source", "K3s is stopping the app"),
+)
+_BACK = (
+    ("sent", "starts:source", "K3s is starting the app"),
+    ("sent", "allows-starts:source", "Pod starts on K3s are allowed again"),
+    ("passed", "pods-ended:source", "the old Pods on K3s have ended"),
+    ("passed", "stopped:target", "the app has stopped on Talos"),
+    ("passed", "pods-ended:target", "the Pods on Talos have stopped"),
+    ("sent", "stops:target", "Talos is stopping the app"),
+    ("sent", "routes:nobody", "Talos is stopping the app"),
+)
+
+
+def describe_writer(moving: OpenTransition | None, *, node: str = "", past: Any = None) -> str:
+    """A clause for the first line. `past`: the earlier moves of the app, whose checks count if they ran in the same outage."""
+    rows = [*_in_this_outage(past), *(moving.rows if moving is not None else ())]
+    back = moving is not None and moving.transition.direction == "back"
+    for condition, what, text in _BACK if back else _FORWARD:
+        if any(effect(row) == what and _meets(row, condition) for row in rows):
+            return text.format(node=node or "its node")
+    return UNKNOWN_WRITER
+
+
+def _in_this_outage(past: Any) -> Sequence[Any]:
+    newest = next(reversed(outages.outages(past.moves)), None) if past is not None else None
+    return [row for row in past.rows if row.transition >= newest.began.id] if newest is not None and newest.until is None else []
+
+
+def _meets(row: Any, condition: str) -> bool:
+    verdict = row.result.verdict if row.result is not None else ""
+    if condition == "sent":
+        return bool(row.attempt)
+    if condition == "passed":
+        return row.done_at is not None and verdict != "warn"
+    return row.done_at is not None and (bool(row.attempt) or verdict == "warn")

@@ -11,8 +11,8 @@ from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import fixes as drawing_fixes
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table, Verbatim
-from portkey_migrate.commands.report.status.report_rollback_end import RollbackEnd
-from portkey_migrate.core import text_plurals
+from portkey_migrate.commands.report.status.serving import RollbackEnd
+from portkey_migrate.core.text import count
 
 INTERRUPTED = "Interrupted: "  # the beginning of the sentence about a move whose command has died
 _IN_A_DOWNTIME = ("rollback", "backup")  # topics of facts; the headline says where the data is
@@ -57,7 +57,7 @@ def waiting_apps(apps: Sequence[SubjectStatus], now: datetime | None, tz: tzinfo
     since = longest.down_since
     assert since is not None  # noqa: S101 (an app that waits is down)
     has = words.down_since(since, now or since, tz, longest.down_seconds, longest.budget)
-    return f"{text_plurals.count(len(apps), 'app')} {has if len(apps) == 1 else has.replace('has been', 'have been')}"
+    return f"{count(len(apps), 'app')} {has if len(apps) == 1 else has.replace('has been', 'have been')}"
 
 
 class Report(NamedTuple):

@@ -7,14 +7,12 @@ from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.status import next_commands, report_rollback_end, serving
-from portkey_migrate.commands.report.status.report_rollback_end import RollbackEnd
-from portkey_migrate.commands.report.status.serving import OpenTransition
+from portkey_migrate.commands.report.status import next_commands, serving
+from portkey_migrate.commands.report.status.serving import OpenTransition, RollbackEnd
 from portkey_migrate.commands.report.status.status import INTERRUPTED, Report, SubjectStatus, waiting_apps
-from portkey_migrate.core import text_durations
 from portkey_migrate.core.model.effects import LOST_COMPUTER
 from portkey_migrate.core.model.tasks import FINISH_TASK, NOWHERE, method_text, waits_for_talos
-from portkey_migrate.core.text import listed
+from portkey_migrate.core.text import age, listed
 from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN
 
 if TYPE_CHECKING:
@@ -45,7 +43,7 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     """
     moving = {move.transition.subject: OpenTransition(move.transition, move.rows) for move in snapshot.open}
     known = {one.id: _MovesOfSubject(moving.get(one.id), _last(snapshot, one.id), snapshot.past.get(one.id)) for one in snapshot.subjects}
-    ends = report_rollback_end.ends(snapshot, guard)
+    ends = serving.rollback_ends(snapshot, guard)
     statuses = [_subject_status(snapshot, subject, known[subject.id], now, tz, ends.get(subject.id)) for subject in snapshot.subjects]
     serving_: dict[str, dict[str, int]] = {}
     for serves, states in snapshot.serving.items():
@@ -199,7 +197,7 @@ def _note(subject: Any, moving: OpenTransition | None, last: Any, now: datetime,
         over = subject.soak_until <= now
         return "soak finished" if over else f"soaks until {words.clock(subject.soak_until, now, tz)}"
     if subject.gate == "expires" and subject.since is not None:
-        return f"{text_durations.age((now - subject.since).total_seconds())} old"
+        return f"{age((now - subject.since).total_seconds())} old"
     back = last is not None and last.direction == "back" and last.ended is not None
     if back and last.by_itself:
         return f"rolled back automatically {words.clock(last.ended, now, tz)}: {last.why}"
@@ -257,18 +255,18 @@ def _first(one: SubjectStatus, known: _MovesOfSubject, now: datetime, tz: tzinfo
     moving = known.moving
     parked = moving is not None and moving.transition.outcome == "parked"
     if one.serves == "nobody":
-        from portkey_migrate.commands.report.status import app_facts, report_active_writer
+        from portkey_migrate.commands.report.status import app_facts, serving
 
         down = words.down_since(one.down_since, now, tz, one.down_seconds, one.budget) if one.down_since else "is down"
         then = "The move has stopped and needs you." if parked else _running(moving) if locked else "The move is not finished."
-        return f"{one.subject} {down}: {report_active_writer.describe(moving, node=app_facts.source_node(known.past), past=known.past)}. {then}"
+        return f"{one.subject} {down}: {serving.describe_writer(moving, node=app_facts.source_node(known.past), past=known.past)}. {then}"
     if parked:
         return f"The move of {one.subject} has stopped and needs you. It is unknown whether users can reach the app."
     if moving is None and known.last is not None and known.last.by_itself and known.past is not None:
-        from portkey_migrate.commands.report import report_failure_summary
+        from portkey_migrate.commands.report import failures
 
-        down = report_failure_summary.ended_downtime(known.moves(), known.last, one.budget)
-        return f"{report_failure_summary.rolled_back(one.subject, known.past.rows, known.last, now, tz)}{down}"
+        down = failures.ended_downtime(known.moves(), known.last, one.budget)
+        return f"{failures.rolled_back(one.subject, known.past.rows, known.last, now, tz)}{down}"
     return ""
 
 
@@ -328,9 +326,9 @@ def _end_of_k3s(snapshot: Any) -> list[str]:
         forgotten = [one.name for one in snapshot.subjects if one.serves == NOWHERE]
         ended = f"The migration is {'finished' if snapshot.finish == 'done' else 'being finished'}: nothing can be rolled back to K3s."
         return [ended, *([f"Forgotten: {listed(forgotten)}."] if forgotten else [])]
-    last = report_rollback_end.last_machine(snapshot)
+    last = serving.last_machine(snapshot)
     if last is None:
         return []
-    if report_rollback_end.k3s_is_destroyed(snapshot):
+    if serving.k3s_is_destroyed(snapshot):
         return ["K3s has ended and its disks are destroyed: nothing can be rolled back to K3s."]
     return [f"K3s has ended. To roll an app back, first start K3s again: `migrate rollback {words.arguments(last.id)}`."]

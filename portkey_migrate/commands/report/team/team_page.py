@@ -6,7 +6,7 @@ It contains what the journal has recorded and what the plan says. What neither k
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from datetime import datetime, tzinfo
+from datetime import datetime, timedelta, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
@@ -14,16 +14,108 @@ from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, T
 from portkey_migrate.commands.report.plan import PlanOverview
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.commands.report.status.status import Report, SubjectStatus
-from portkey_migrate.commands.report.team import report_timeline, user_notices
-from portkey_migrate.commands.report.team.report_timeline import Timeline
+from portkey_migrate.commands.report.team import user_notices
 from portkey_migrate.commands.report.team.user_notices import UserNotices
 from portkey_migrate.core.plan import rules
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.core.text import duration
+from portkey_migrate.journal import outages
+from portkey_migrate.moves.kinds import lifecycle
 
 if TYPE_CHECKING:
     from portkey_migrate.core.model import Plan
     from portkey_migrate.journal.guard_file import GuardRecord
     from portkey_migrate.journal.read import Snapshot
+
+# ---- The timeline of the migration: when each phase, app and node was moved, and when users were down. Positions are percentages of its width.
+
+_HOUR = timedelta(hours=1)
+_DAY = timedelta(days=1)
+_STEPS = (_HOUR / 6, _HOUR / 2, _HOUR, 3 * _HOUR, 6 * _HOUR, 12 * _HOUR, _DAY, 2 * _DAY, 7 * _DAY, 14 * _DAY, 28 * _DAY)
+_MOST_TICKS = 6  # more dates do not fit on a phone
+
+
+class Bar(NamedTuple):
+    """A period in one row."""
+
+    kind: str  # moved | soak | down | back
+    start: float
+    width: float
+    text: str
+
+
+class Row(NamedTuple):
+    subject: str
+    bars: tuple[Bar, ...]
+    downtime: str  # "1m 08s"; "": none is recorded
+
+    @property
+    def text(self) -> str:
+        """The row as a sentence, for readers who cannot see it."""
+        return f"{self.subject.replace('/', ' ', 1)}: " + "; ".join(bar.text for bar in self.bars)
+
+
+class Timeline(NamedTuple):
+    rows: tuple[Row, ...]
+    ticks: tuple[tuple[float, str], ...]
+    now: float
+
+
+def build_timeline(subjects: Sequence[SubjectStatus], moves: Mapping[str, Sequence[Any]], now: datetime, tz: tzinfo | None) -> Timeline | None:
+    """None: nothing has moved. `moves`: the transitions of each subject, the oldest first."""
+    moved = [(status, moves[status.subject]) for status in subjects if moves.get(status.subject)]
+    if not moved:
+        return None
+    start = min(transitions[0].begun for _, transitions in moved)
+    end = max([now, *(status.soak_until for status, _ in moved if status.soak_until is not None and status.soaks)])
+    scale = _Scale(start, max(end, start + _HOUR), tz)
+    return Timeline(tuple(_row(status, transitions, scale, now) for status, transitions in moved), scale.ticks(), scale.position(now))
+
+
+class _Scale:
+    def __init__(self, start: datetime, end: datetime, tz: tzinfo | None) -> None:
+        self.start, self.end, self.tz = start, end, tz
+
+    def position(self, at: datetime) -> float:
+        return round(100 * (at - self.start) / (self.end - self.start), 2)
+
+    def bar(self, kind: str, start: datetime, end: datetime, text: str) -> Bar:
+        return Bar(kind, self.position(start), round(self.position(end) - self.position(start), 2), text)
+
+    def moment(self, at: datetime) -> str:
+        return at.astimezone(self.tz).strftime("%a %-d %b %H:%M")
+
+    def ticks(self) -> tuple[tuple[float, str], ...]:
+        """Round local times, each with its label."""
+        step = next((candidate for candidate in _STEPS if (self.end - self.start) / candidate <= _MOST_TICKS), _STEPS[-1])
+        at = self.start.astimezone(self.tz).replace(hour=0, minute=0, second=0, microsecond=0)
+        label = "%-d %b" if step >= _DAY else "%H:%M" if self.end - self.start < _DAY else "%a %H:%M"
+        out = []
+        while at <= self.end:
+            if at >= self.start:
+                out.append((self.position(at), at.strftime(label)))
+            at += step
+        return tuple(out)
+
+
+def _row(status: SubjectStatus, transitions: Sequence[Any], scale: _Scale, now: datetime) -> Row:
+    begun, ended = transitions[0].begun, transitions[-1].ended if status.symbol != "◐" else None
+    end = ended or now
+    text = f"moved from {scale.moment(begun)} to {scale.moment(ended)}" if ended else f"moving since {scale.moment(begun)}"
+    bars = [scale.bar("moved", begun, end, text)]
+    if status.soaks and status.soak_until is not None:
+        bars.append(scale.bar("soak", end, status.soak_until, f"soaks until {scale.moment(status.soak_until)}"))
+    back = [move for move in transitions if move.direction == "back"]
+    bars += [scale.bar("back", move.begun, move.ended or now, f"rolled back {scale.moment(move.begun)}") for move in back]
+    down = outages.outages(transitions)
+    for outage in down:
+        until = outage.until or now
+        for_ = duration(outage.seconds(now))
+        bars.append(scale.bar("down", outage.since, until, f"down {scale.moment(outage.since)} for {for_}{'' if outage.until else ' so far'}"))
+    total = sum(outage.seconds(now) for outage in down)
+    return Row(status.subject, tuple(bars), duration(total) if down else "")
+
+
+# ---- `migrate report` and `migrate serve`: the migration on one page, for users, then for the team, then for the operator.
 
 #: The clusters in the order of the map.
 CLUSTERS = ("K3s", "Talos", "nobody", "unknown")
@@ -175,7 +267,7 @@ def build(
         phases=tuple(_phases(known, plan, snapshot)),
         nodes=tuple(nodes),
         serving={cluster: names for cluster in CLUSTERS if (names := tuple(_name(app) for app in known.apps if app.serves == cluster))},
-        timeline=report_timeline.build(_by_phase(known.phases, [*nodes, *known.apps]), moves, now, tz),
+        timeline=build_timeline(_by_phase(known.phases, [*nodes, *known.apps]), moves, now, tz),
         rollback=(*_rollback(known, last, plan, has_ended=has_ended), *_data_loss(known, now, tz)),
         accepted=[warning for warning in found if warning.reason],
         open_warnings=sum(not warning.reason for warning in found) if plan is not None else None,

@@ -11,13 +11,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.status.status import Report, SubjectStatus
-from portkey_migrate.core import text_plurals
 from portkey_migrate.core.model import NEW_NODE
-from portkey_migrate.core.plan.plan_windows import next_opening
-from portkey_migrate.core.text import listed
-from portkey_migrate.core.text_durations import duration
+from portkey_migrate.core.plan.times import next_opening
+from portkey_migrate.core.text import count, duration, listed
 from portkey_migrate.journal import outages
-from portkey_migrate.moves.kinds_init import lifecycle
+from portkey_migrate.moves.kinds import lifecycle
 
 if TYPE_CHECKING:
     from portkey_migrate.core.model import Plan
@@ -225,8 +223,6 @@ def _sentences(report: Report, down: Sequence[DownApp], uncertain: Sequence[str]
     others = sum(report.totals.get("app", {}).values()) - len(down) - len(uncertain)
     if down and others > 0:
         out.append(
-            f"The migration has not stopped the other {text_plurals.count(others, 'app')}."
-            if others > 1
-            else "The migration has not stopped the other app."
+            f"The migration has not stopped the other {count(others, 'app')}." if others > 1 else "The migration has not stopped the other app."
         )
     return out

@@ -19,10 +19,10 @@ from portkey_migrate.core.errors import MigrateError, SendError
 from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.data.exports.journal_snapshots import JournalSnapshots
 from portkey_migrate.data.exports.repository import PASSWORD
-from portkey_migrate.journal import archive, file, journal_key, journal_leased_clusters
+from portkey_migrate.journal import archive, file, state_files, trust
 from portkey_migrate.journal.encryption import CopyKey
 from portkey_migrate.journal.rows import when
-from portkey_migrate.moves import kinds_init
+from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine.waiting import holding
 from portkey_migrate.systems.kube.journal_secrets import JournalSecrets, StoredCopy
 
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from portkey_migrate.commands.session.connections import Connections
     from portkey_migrate.journal.writer import Journal
     from portkey_migrate.moves.engine.clusters import Connected
-    from portkey_migrate.moves.engine.engine_events import EventHandler
+    from portkey_migrate.moves.engine.hooks import EventHandler
     from portkey_migrate.systems.kube.api import Kube
 
 REPOSITORY = "the repository for exports"
@@ -117,7 +117,7 @@ class JournalCopies:
                     JournalSecrets(kube).write(copy)
                     self.places.append(CLUSTERS[side])
         # The step of a machine can end K3s with its copy.
-        ends_k3s = bool(subject_id) and kinds_init.by_name(subject_id.partition("/")[0]).changes_machines
+        ends_k3s = bool(subject_id) and kinds.by_name(subject_id.partition("/")[0]).changes_machines
         password = self._credentials / PASSWORD
         if self._repository and password.is_file() and CLUSTERS["target"] not in self.places and (ends_k3s or not self.places):
             with self._attempt(REPOSITORY) as is_due:
@@ -190,8 +190,8 @@ class JournalCopies:
         """The journal as it is now, with all that belongs to it. A file outlasts the migration, so it also says which clusters had a Lease."""
         journal, state = self.journal, self.journal.state
         position, image = journal.image()
-        of_state = [state / journal_key.NAME, state / "guard.json", *state.glob("undo/*.md"), *state.glob("plans/*/phases/*")]
-        of_state += [state / journal_leased_clusters.NAME] if for_file else []
+        of_state = [state / trust.HMAC_KEY_FILE, state / "guard.json", *state.glob("undo/*.md"), *state.glob("plans/*/phases/*")]
+        of_state += [state / state_files.LEASES_FILE] if for_file else []
         files = {
             f"{archive.STATE}/{file.NAME}": image,
             **_read(archive.STATE, state, of_state),

@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -18,7 +19,7 @@ PROBE = """
 import json, sys
 before = set(sys.modules)
 sys.argv = ["migrate", *json.loads(sys.argv[1])]
-from portkey_migrate.cli import main
+from portkey_migrate.commands.cli.main import main
 try:
     status = main()
 except SystemExit as ended:
@@ -26,23 +27,11 @@ except SystemExit as ended:
 print("\\n" + json.dumps([status or 0, sorted(set(sys.modules) - before)]))
 """
 
-#: Packages of this project that import the engine, the steps or a client of a cluster. Each takes longer than `status` may take in total.
-SLOW_PACKAGES = {
-    "checks",
-    "discovery",
-    "engine",
-    "inspection",
-    "kinds",
-    "lab",
-    "platforms",
-    "recipes",
-    "rehearsal",
-    "session",
-    "steps",
-    "systems",
-    "web",
-}
-JOURNAL = {"commit": False, "tables": False, "writer": False, "read": True}  # whether `status` may import these modules of the journal
+#: All that these commands may import of this project. Each other package takes longer than `status` may take in total.
+FOR_HELP = ("core", "commands.cli", "journal.formats")
+FOR_STATUS = (*FOR_HELP, "commands.report", "journal")
+#: The parts of those packages that only moves need.
+FOR_MOVES = ("core.steps", "core.checks", "journal.commit", "journal.tables", "journal.writer")
 
 
 def imported_modules(arguments: list[str], folder: Path, **env: str) -> set[str]:
@@ -61,8 +50,13 @@ def imported_modules(arguments: list[str], folder: Path, **env: str) -> set[str]
     return set(modules)
 
 
-def own_packages(modules: set[str]) -> set[str]:
-    return {name.split(".")[1] for name in modules if name.startswith("portkey_migrate.")}
+def beyond(modules: set[str], allowed: tuple[str, ...]) -> set[str]:
+    own = {name.removeprefix("portkey_migrate.") for name in modules if name.startswith("portkey_migrate.")} - {"commands", "journal"}
+    return {name for name in own if not name.startswith(allowed) or name in FOR_MOVES}
+
+
+def test_modules_that_are_named_here_exist() -> None:
+    assert all(find_spec(f"portkey_migrate.{name}") for name in (*FOR_STATUS, *FOR_MOVES, "commands.cli.verbs"))
 
 
 def third_party_libraries(modules: set[str]) -> set[str]:
@@ -80,7 +74,7 @@ def working_folder(tmp_path: Path) -> Path:
 def test_help_and_version_import_only_click_and_no_verb(working_folder: Path, arguments: list[str]) -> None:
     modules = imported_modules(arguments, working_folder)
     assert third_party_libraries(modules) == {"click"}
-    assert own_packages(modules) & {"report", *SLOW_PACKAGES} == set()
+    assert beyond(modules, FOR_HELP) == set()
     assert not [name for name in modules if name.startswith("portkey_migrate.commands.cli.verbs.")]
 
 
@@ -94,10 +88,7 @@ def test_status_imports_only_click_and_rich(working_folder: Path, with_journal: 
     if with_journal:
         modules |= imported_modules(["status", "app", "app-00001"], working_folder)
     assert third_party_libraries(modules) <= {"click", "rich"}
-    assert own_packages(modules) & SLOW_PACKAGES == set()
-    assert {name.split(".")[2] for name in modules if name.startswith("portkey_migrate.journal.")} & {
-        module for module, allowed in JOURNAL.items() if not allowed
-    } == set()
+    assert beyond(modules, FOR_STATUS) == set()
 
 
 @pytest.mark.world("subprocess")
@@ -105,7 +96,7 @@ def test_completion_of_a_verb_imports_only_click(working_folder: Path) -> None:
     """The names of the verbs are in a static table."""
     modules = imported_modules([], working_folder, _MIGRATE_COMPLETE="bash_complete", COMP_WORDS="migrate adv", COMP_CWORD="1")
     assert third_party_libraries(modules) == {"click"}
-    assert own_packages(modules) & SLOW_PACKAGES == set()
+    assert beyond(modules, FOR_STATUS) == set()
     assert not [name for name in modules if name.startswith("portkey_migrate.commands.cli.verbs.")]
 
 
@@ -113,4 +104,4 @@ def test_completion_of_a_verb_imports_only_click(working_folder: Path) -> None:
 def test_completion_of_a_name_does_not_validate_the_plan(working_folder: Path) -> None:
     modules = imported_modules([], working_folder, _MIGRATE_COMPLETE="bash_complete", COMP_WORDS="migrate advance app a", COMP_CWORD="3")
     assert ("yaml" in modules, "pydantic" in modules) == (True, False)
-    assert own_packages(modules) & SLOW_PACKAGES == set()
+    assert beyond(modules, FOR_STATUS) == set()

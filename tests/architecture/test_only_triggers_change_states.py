@@ -35,11 +35,13 @@ def test_journal_gets_a_new_state_only_in_a_stage_of_a_trigger(repo):
     ]
     assert {method for _, _, method in found} == set(STAGES)
     assert [
-        (file, function, method) for file, function, method in found if not file.startswith("engine/triggers/") or function != STAGES[method]
+        (file, function, method) for file, function, method in found if not file.startswith("moves/triggers/") or function != STAGES[method]
     ] == []
 
 
 def test_only_the_state_machine_calls_the_stages_of_a_trigger(repo):
     stages = [(file, call) for file, _, call in calls(repo, ("record", "act", "commit")) if not call.args and not call.keywords]
     stages = [(file, call) for file, call in stages if ast.unparse(call.func.value) != "super()"]  # a stage can extend that of its base class
-    assert [f"{file}:{call.lineno}" for file, call in stages if file.startswith(("engine/", "session/", "cli/"))] == []
+    assert [
+        f"{file}:{call.lineno}" for file, call in stages if file.startswith(("moves/", "commands/")) and file != "moves/state_machines/lifecycle.py"
+    ] == []

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import re
 from dataclasses import is_dataclass
+from importlib import import_module
 
 import pytest
 
+from portkey_migrate.commands.cli.subjects import KIND_NAMES
 from portkey_migrate.commands.report.drawing import formats
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.core import errors
+from portkey_migrate.core.model.tasks import ADOPTED, FINISH
+from portkey_migrate.core.recipes import Method
 from portkey_migrate.lab.scenarios import catalog as scenarios
-from portkey_migrate.moves import registry
+from portkey_migrate.moves import kinds, methods, registry
 
 #: 1 is an unexpected error.
 EXIT_STATUSES = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 130}
@@ -75,3 +79,31 @@ def test_check_has_a_case_in_which_it_fails(check_id, repo):
 @pytest.mark.parametrize("name", [name for name, scenario in scenarios.registry().items() if scenario.subject == "app" and not scenario.passes])
 def test_scenario_has_a_check(name: str) -> None:
     assert [check.id for check in registry.CHECKS.values() if check.scenario == name] != []
+
+
+def _modules_that_match(repo, pattern):
+    files = (file for file in sorted((repo / "portkey_migrate").rglob("*.py")) if re.search(pattern, file.read_text(), re.MULTILINE))
+    return [import_module(".".join(file.relative_to(repo).with_suffix("").parts)) for file in files]
+
+
+def test_each_module_with_steps_or_checks_is_listed(repo):
+    def defines_some(module):
+        definitions = [*registry.steps_of(module), *(check.run for check in registry.checks_of(module))]
+        return any(definition.__module__ == module.__name__ for definition in definitions)
+
+    assert set(filter(defines_some, _modules_that_match(repo, r"^@check|^class \w+\("))) == set(registry.MODULES)
+
+
+def test_no_two_steps_or_checks_have_the_same_id():
+    assert {step for module in registry.MODULES for step in registry.steps_of(module)} == set(registry.STEPS.values())
+    assert {check for module in registry.MODULES for check in registry.checks_of(module)} == set(registry.CHECKS.values())
+
+
+def test_each_method_is_listed(repo):
+    values = [value for module in _modules_that_match(repo, r"\bMethod\(") for value in vars(module).values()]
+    values += [member for value in values if isinstance(value, tuple) for member in value]
+    assert {value.name for value in values if isinstance(value, Method)} == {*methods.METHODS, ADOPTED, FINISH}
+
+
+def test_command_line_knows_each_kind():
+    assert tuple(kinds.KINDS) == KIND_NAMES

@@ -46,5 +46,5 @@ def test_each_suite_runs_in_ci_unless_the_page_says_otherwise() -> None:
 
 
 def test_number_of_regressions_is_up_to_date() -> None:
-    count = len(list((REPOSITORY / "tests" / "conformance" / "regressions").glob("*.yaml")))
+    count = len(list((REPOSITORY / "tests" / "servers" / "conformance" / "regressions").glob("*.yaml")))
     assert f"{count} files in `tests/servers/conformance/regressions/`" in PAGE

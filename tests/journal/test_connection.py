@@ -59,7 +59,7 @@ def test_reader_without_a_journal_finds_nothing(state):
 def test_failed_sync_ends_all_writes(state, tmp_path):
     """Only one sync fails. The next one would succeed, although the disk may have lost the first commit."""
     code = """
-        from portkey_migrate.errors import JournalUnwritable
+        from portkey_migrate.core.errors import JournalUnwritable
         journal = opened()
         os.getppid()  # marks this point in the trace
         for role in ("source", "target"):
@@ -81,8 +81,8 @@ def test_move_imports_nothing_after_the_journal_is_open(state):
     """An import would lengthen a downtime."""
     code = """
         from benchmarks.journals import plan, rows
-        from portkey_migrate.kinds import lifecycle
-        from portkey_migrate.model.results import ok
+        from portkey_migrate.moves.kinds import lifecycle
+        from portkey_migrate.core.model.results import ok
         journal = opened()
         journal.seed(plan(1), lifecycle)
         new_rows, before = rows(1), set(sys.modules)
@@ -99,7 +99,7 @@ def test_move_imports_nothing_after_the_journal_is_open(state):
 def test_screens_do_not_import_sqlmodel(journal, state):
     code = """
         import sys
-        from portkey_migrate.cli import main
+        from portkey_migrate.commands.cli.main import main
         statuses = [main([verb, "--state", sys.argv[1]]) for verb in ("status", "history", "report")]
         print(statuses, "sqlalchemy" in sys.modules)
     """

@@ -134,7 +134,7 @@ def test_reading_a_journal_imports_only_the_standard_library(state: Path) -> Non
     Journal.open(state, world="real", clock=TickingClock(), ids=FixedIds()).close()
     code = """
         import json, sys
-        from portkey_migrate.journal import history, load
+        from portkey_migrate.journal.read import history, load
         assert load(sys.argv[1]) is not None and history(sys.argv[1]) == []
         print(json.dumps([name for name in ("sqlmodel", "sqlalchemy", "pydantic", "transitions", "structlog", "kubernetes") if name in sys.modules]))
     """

@@ -31,9 +31,9 @@ PROLOGUE = """
 import os, sys, time
 from datetime import UTC, datetime
 from pathlib import Path
-from portkey_migrate.errors import Locked
+from portkey_migrate.core.errors import Locked
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.model import Change, Ref
+from portkey_migrate.core.model import Change, Ref
 
 class Ports:
     def now(self): return datetime.now(UTC)

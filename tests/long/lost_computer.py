@@ -21,7 +21,7 @@ from portkey_migrate.journal import state_files
 from portkey_migrate.journal.encryption import CopyKey, repository_password
 from portkey_migrate.journal.queries import ReadOnlyJournal
 
-PASSPHRASE = "only for the lab"  # noqa: S105 (it protects simulated clusters)
+PASSPHRASE = "only for the lab"
 #: A key whose passphrase has the least work factor of scrypt. With the usual one, each restore would take a second longer.
 _IDENTITY = """\
 -----BEGIN AGE ENCRYPTED FILE-----

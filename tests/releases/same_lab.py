@@ -8,13 +8,9 @@ from functools import partial
 from portkey_migrate.journal import trust
 from portkey_migrate.lab.latency import RANGES
 from portkey_migrate.lab.objects.store import Store
+from portkey_migrate.lab.scenarios.changes import commit_change
 from portkey_migrate.lab.world import Simulation
-
-try:
-    from portkey_migrate.lab.scenarios import changes as scenarios_changes
-    from portkey_migrate.lab.worlds import catalog
-except ImportError:  # earlier releases have these functions in the packages themselves
-    from portkey_migrate.lab import scenarios
+from portkey_migrate.lab.worlds import catalog
 
 SEED = 1
 #: In a recorded request, these stand for the folder of the lab's socket and for the folder with the plan, the journal and the operator's home.
@@ -41,14 +37,14 @@ def make_world(world, plan):
         return new
 
     Store.create = create_with_uid
-    return catalog.makemake(str(plan / world) if world.endswith(".yaml") else world, SEED)
+    return catalog.make(str(plan / world) if world.endswith(".yaml") else world, SEED)
 
 
 def give_addresses(world, own_addresses):
     """Commits to Git, for both clusters, that the Service of each of these apps is a load balancer."""
     for app, address in own_addresses:
         for side in ("source", "target"):
-            scenarios.commit_changemit_change(world, side, app, partial(_with_address, address))
+            commit_change(world, side, app, partial(_with_address, address))
 
 
 def _with_address(address, manifest):

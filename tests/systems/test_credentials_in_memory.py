@@ -80,7 +80,10 @@ def test_killed_command_leaves_no_key_in_the_temporary_folder(
     path = server.kubeconfig(
         tmp_path, embedded_credentials(PEM) if credentials_from == "kubeconfig" else plugin_credentials(tmp_path, certificate_status(PEM)), "a", "b"
     )
-    command = "import signal, sys; signal.signal(signal.SIGHUP, signal.SIG_DFL); from portkey_migrate.cli import main; sys.exit(main(sys.argv[1:]))"
+    command = (
+        "import signal, sys; signal.signal(signal.SIGHUP, signal.SIG_DFL); from portkey_migrate.commands.cli.main import main; "
+        "sys.exit(main(sys.argv[1:]))"
+    )
     argv = [sys.executable, "-c", command, "preflight", "--kubeconfig", str(path), "--source-context", "a", "--target-context", "b"]
     process = subprocess.Popen(argv, cwd=home, env={**os.environ, "TMPDIR": str(temporary)})
     try:

@@ -20,7 +20,8 @@ if TYPE_CHECKING:
 
 # ---- members ----
 # The members of an etcd cluster: who leads, whether writes are possible, and what becomes of a changed membership.
-# K3s and Talos both run it. It holds no data: the objects are in the store. `tests/servers/conformance/test_etcd_members.py` compares it with a real etcd.
+# K3s and Talos both run it. It holds no data: the objects are in the store. `tests/servers/conformance/test_etcd_members.py` compares it
+# with a real etcd.
 
 ELECTION_TIMEOUT = 5.0  # seconds, as K3s sets it
 #: A member counts as healthy after it has been connected for this long.

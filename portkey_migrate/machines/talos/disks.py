@@ -50,7 +50,7 @@ def image_bytes(nodes: Iterable[Mapping[str, Any]], pods: Iterable[Mapping[str, 
 # ---- Compares the disks for Talos with the data that has to move to them.
 
 
-@check(real_case="../moves/test_fit_of_talos.py::test_small_disk_blocks", reads=("source", "hosts"), sources="facts/talos#room-on-the-disk")
+@check(real_case="../long/moves/test_fit_of_talos.py::test_small_disk_blocks", reads=("source", "hosts"), sources="facts/talos#room-on-the-disk")
 def talos_disks_have_room(context: Context) -> CheckResult:
     """The disks for Talos hold the images, and the volumes that are copied from the machines of K3s. A size that was not measured only warns."""
     plan = context.plan

@@ -205,7 +205,7 @@ def talos_secrets_fit(context: Context) -> CheckResult:
     return ok(f"nothing contradicts {secrets['file']}", cluster="talos")
 
 
-@check(real_case="../talos/test_time.py::test_machine_without_the_time", reads=("talos",), timeout=120.0, sources="facts/talos#the-time")
+@check(real_case="../machines/talos/test_time.py::test_machine_without_the_time", reads=("talos",), timeout=120.0, sources="facts/talos#the-time")
 def talos_gets_the_time(context: Context) -> CheckResult:
     """The machine in maintenance has the time, or its configuration has other time servers: yours, or those that answered the old system."""
     node, plan = context.node, context.plan

@@ -23,10 +23,9 @@ from portkey_migrate.moves import kinds, stored_items
 from portkey_migrate.moves.rollback.stored_recipes import row_names
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable
 
     from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.journal.for_restores import Expected
     from portkey_migrate.journal.rows import Row, Subject, Transition
     from portkey_migrate.moves.engine.subjects import Subjects
 

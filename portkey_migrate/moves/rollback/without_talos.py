@@ -23,7 +23,6 @@ from portkey_migrate.moves.engine.waiting import repeat_until_final
 if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
     from portkey_migrate.core.ports import OperatorPrompt
-    from portkey_migrate.core.steps import Step
     from portkey_migrate.journal.writer import Journal
 
 # ---- The rows of a rollback that wait until Talos runs again.

@@ -121,9 +121,9 @@ def test_command_is_not_started_while_an_earlier_one_is_running(commands: Callab
     program = f"""
 import os, sys
 from pathlib import Path
-from portkey_migrate.model import Change, Observation, Ref
-from portkey_migrate.ports import Ports
-from portkey_migrate.session.commands import Commands
+from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.core.ports import Ports
+from portkey_migrate.commands.session.commands import Commands
 from portkey_migrate.systems.local.real import RealClock, RealRun
 from portkey_migrate.systems.settings import Settings
 

@@ -12,11 +12,11 @@ pytestmark = pytest.mark.world("subprocess")
 
 _COMMAND = """
 import signal, sys
-from portkey_migrate.cli import error_handler, interrupts, progress_output
+from portkey_migrate.commands.cli import error_handler, signals, progress_output
 
 stopped = []
 with error_handler.report_errors([]) as status:
-    with interrupts.finish_current_step(lambda: stopped.append(True)):
+    with signals.finish_current_step(lambda: stopped.append(True)):
         {during_the_move}
     print("app/a was rolled back")
     status.value = 130 if stopped else 6

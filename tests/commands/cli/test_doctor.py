@@ -186,7 +186,7 @@ def test_folder_needs_space_and_the_right_mode(tmp_path: Path) -> None:
 
 def test_another_program_of_the_same_name_is_found(tmp_path: Path) -> None:
     """golang-migrate installs a command with this name."""
-    for name, text in (("other", "\x7fELF"), ("own", "#!/usr/bin/python\nfrom portkey_migrate.cli import main\n")):
+    for name, text in (("other", "\x7fELF"), ("own", "#!/usr/bin/python\nfrom portkey_migrate.commands.cli.main import main\n")):
         (tmp_path / name).mkdir()
         (tmp_path / name / "migrate").write_text(text)
         (tmp_path / name / "migrate").chmod(0o755)

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.world("subprocess")
 _COMMAND = """
 import signal, sys
 from pathlib import Path
-from portkey_migrate.cli.lost_terminal import LostTerminal
+from portkey_migrate.commands.cli.signals import LostTerminal
 
 signal.signal(signal.SIGHUP, signal.SIG_DFL)
 terminal = LostTerminal(Path.cwd())
@@ -55,7 +55,7 @@ def test_output_goes_to_a_file_after_the_terminal_was_closed(tmp_path):
 
 _WITHOUT_SIGNAL = """
 import sys
-from portkey_migrate.cli import main
+from portkey_migrate.commands.cli.main import main
 
 print(flush=True)
 sys.stdin.read()

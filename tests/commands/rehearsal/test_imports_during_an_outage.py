@@ -13,9 +13,9 @@ pytestmark = pytest.mark.world("subprocess")
 SCRIPT = """
 import sys, tempfile
 from pathlib import Path
-from portkey_migrate.engine.transition_runner import TransitionRunner
-from portkey_migrate.rehearsal import processes
-from portkey_migrate.rehearsal.rehearse import rehearse
+from portkey_migrate.moves.engine.transition_runner import TransitionRunner
+from portkey_migrate.commands.rehearsal import processes
+from portkey_migrate.commands.rehearsal.rehearse import rehearse
 
 users_are_away, users_are_served, output = TransitionRunner._record_outage_start, TransitionRunner._record_outage_end, Path(sys.argv[2])
 processes.import_modules = lambda: None

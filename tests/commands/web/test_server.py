@@ -69,7 +69,15 @@ def serve(tmp_path: Path) -> Iterator[Callable[..., Served]]:
     running: list[subprocess.Popen[str]] = []
 
     def start(*arguments: str, state: Path) -> Served:
-        command = [sys.executable, "-c", "import sys; from portkey_migrate.cli import main; sys.exit(main())", "serve", "--port", "0", *arguments]
+        command = [
+            sys.executable,
+            "-c",
+            "import sys; from portkey_migrate.commands.cli.main import main; sys.exit(main())",
+            "serve",
+            "--port",
+            "0",
+            *arguments,
+        ]
         env = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "PYTHONPATH": str(REPOSITORY), "PYTHONUNBUFFERED": "1"}
         log = tmp_path / "stderr"
         with log.open("w") as stderr:

@@ -14,7 +14,8 @@ from tests.releases.upgrades import KILLED, check_recovery, content, restore
 UPGRADE = """
 import sys
 from pathlib import Path
-from portkey_migrate.journal import Journal, trust
+from portkey_migrate.journal.writer import Journal
+from portkey_migrate.journal import trust
 from portkey_migrate.systems.local.real import RealClock, RealIds
 trust.needs_seal = lambda world: True
 Journal.open(Path(sys.argv[1]), world="lab:1", clock=RealClock(), ids=RealIds()).close()

@@ -118,7 +118,7 @@ _RUN = """
 import json, sys
 from pathlib import Path
 from portkey_migrate.journal import read
-from portkey_migrate.rehearsal.rehearse import rehearse
+from portkey_migrate.commands.rehearsal.rehearse import rehearse
 document = rehearse(sys.argv[4], seed=int(sys.argv[2]), home=Path(sys.argv[1]), folder=Path(sys.argv[3]))
 print(json.dumps([{**document, "wall_seconds": 0}, read.comparable_text(Path(sys.argv[3]) / "state")]))
 """

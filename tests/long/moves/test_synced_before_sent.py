@@ -14,7 +14,7 @@ from tests.lab_operator import LabOperator, lab_operator
 
 pytestmark = [pytest.mark.strace, pytest.mark.world("fork", "subprocess", "sleep")]
 
-COMMAND = "import sys; from portkey_migrate.cli import main; sys.exit(main())"
+COMMAND = "import sys; from portkey_migrate.commands.cli.main import main; sys.exit(main())"
 #: Makes SQLite skip the sync.
 WITHOUT_SYNC = """
 from portkey_migrate.journal.commit import Commits

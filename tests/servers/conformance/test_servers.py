@@ -21,7 +21,7 @@ from tests.servers.conformance.conftest import ENV
 RUNNER = """
 import signal, time
 signal.signal(signal.SIGINT, signal.default_int_handler)  # a process in the background starts with SIGINT ignored
-from tests.conformance.cluster import Cluster, Supervisor
+from tests.servers.conformance.cluster import Cluster, Supervisor
 from tests.e2e.programs import find_servers
 with Supervisor() as supervisor:
     cluster = Cluster.start(supervisor, find_servers(), "one", controllers=True)

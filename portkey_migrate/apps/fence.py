@@ -8,7 +8,7 @@ Pods retries at growing intervals. A recipe therefore closes the fence just befo
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import ClassVar, NamedTuple
 
 from portkey_migrate.apps import fence_policy
@@ -51,11 +51,10 @@ class FenceState(NamedTuple):
     stamp: int  # the transition in its annotation; 0: it has none
 
 
-@dataclass(frozen=True)
 class Fence(Step):
     """Blocks new Pods on one side (`on`), or allows them, with a quota."""
 
-    kind: ClassVar[str] = "fence"
+    kind = "fence"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
     side: Side
     namespace: str
@@ -131,12 +130,11 @@ class Fence(Step):
         return not_yet(f"Pod starts are not {state} yet (a dry run returned {tried['status']})")
 
 
-@dataclass(frozen=True)
 class LabelFence(Fence):
     """Blocks new Pods of the app on one side (`on`), or allows them, with the label by which its policy selects the namespace."""
 
-    kind: ClassVar[str] = "label-fence"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "patch")
+    kind = "label-fence"
+    verbs = ("get", "patch")
 
     @property
     def undoes_any_value(self) -> bool:
@@ -202,20 +200,16 @@ class LabelFence(Fence):
         return next((kind for kind in (POLICY, BINDING) if context.get(Ref(self.side, kind, "", name)).object is None), "")
 
 
-@dataclass(frozen=True)
 class MakeFencePolicy(Step):
     """Creates the policy that says which Pods belong to the app. It has no effect without its binding."""
 
-    kind: ClassVar[str] = "fence-policy"
+    kind = "fence-policy"
+    name_format = "{kind}:{side}/{namespace}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
     object_kind: ClassVar[str] = POLICY
     side: Side
     namespace: str
     own_name: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, self.object_kind, "", fence_policy_name(self.own_name, self.namespace))
@@ -232,23 +226,21 @@ class MakeFencePolicy(Step):
         return (Change(change.ref, {MADE_BY_FIELD: context.key}, None),)
 
 
-@dataclass(frozen=True)
 class BindFencePolicy(MakeFencePolicy):
     """Applies the policy to the namespace, unless its label says that the fence is open."""
 
-    kind: ClassVar[str] = "fence-binding"
+    kind = "fence-binding"
     object_kind: ClassVar[str] = BINDING
 
     def sent_only(self, context: Context) -> Fields:
         return fence_policy.binding(self.own_name, self.namespace)
 
 
-@dataclass(frozen=True)
 class ReleaseFence(BindFencePolicy):
     """Lets a committed app start also without the label, for example in a namespace that is created anew. A rollback can still close the fence."""
 
-    kind: ClassVar[str] = "release-fence"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "patch")
+    kind = "release-fence"
+    verbs = ("get", "patch")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:  # type: ignore[override]  # a deleted binding is not created again
         if observed.object is None and any(change.ref == self.ref(context) for change in context.changes.values()):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.platform.shared_deployers import resource_name
@@ -74,11 +73,12 @@ _STRATEGY = ("spec.strategy.type", "spec.strategy.rollingUpdate")
 _OWN_STRATEGY = f"metadata.annotations.{escape_key('portkey-migrate.io/own-strategy')}"
 
 
-@dataclass(frozen=True)
 class PinImages(TargetWorkloadStep):
     """Adds the digest that runs on K3s to each image of a stopped workload on Talos that has the same tag as on K3s."""
 
-    kind: ClassVar[str] = "pin-images"
+    kind = "pin-images"
+    #: A rollback deletes the workload, or leaves it prepared.
+    undoes_nothing = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "annotate")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
@@ -90,10 +90,6 @@ class PinImages(TargetWorkloadStep):
             return f"{image}@{digests[name]}" if name in digests and "@" not in image and image == tags.get(name) else image
 
         return self._with_images(observed, pinned)
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """A rollback deletes the workload, or leaves it prepared."""
-        return ()
 
     def _with_images(self, observed: Observation, image_of: Callable[[str, str], str]) -> Fields | None:
         """The lists of containers that change."""
@@ -107,12 +103,11 @@ class PinImages(TargetWorkloadStep):
         return fields
 
 
-@dataclass(frozen=True)
 class UnpinImages(PinImages):
     """Gives the images their tags back, which restarts the Pods. It changes nothing if Git has the digests."""
 
-    kind: ClassVar[str] = "unpin-images"
-    timeout: ClassVar[float] = 300.0
+    kind = "unpin-images"
+    timeout = 300.0
     recreates: bool = False  # the old Pod ends before the new one starts, whatever the strategy of the Deployment is. `RestoreStrategy` follows
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
@@ -147,11 +142,10 @@ class UnpinImages(PinImages):
         return any(resource_name(resource) == name and resource.get("status") == "OutOfSync" for resource in resources)
 
 
-@dataclass(frozen=True)
 class RestoreStrategy(UnpinImages):
     """Gives a Deployment its rolling update back, after `UnpinImages` has replaced its Pod. This restarts nothing."""
 
-    kind: ClassVar[str] = "restore-strategy"
+    kind = "restore-strategy"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         own = value_at(observed.object, _OWN_STRATEGY)

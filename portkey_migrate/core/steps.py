@@ -6,9 +6,11 @@ move and in a rollback. It is a dataclass whose fields can be stored as JSON, so
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, fields
-from typing import Any, ClassVar
+from dataclasses import dataclass, field, fields
+from operator import attrgetter
+from typing import Any, ClassVar, dataclass_transform
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.pod_problems import LogExcerpt
@@ -18,12 +20,23 @@ from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode
 from portkey_migrate.core.model.tasks import OwnCommand
 
+_ATTRIBUTE = re.compile(r"\{(.+?)\}")
 
-@dataclass(frozen=True)
-class Step:
-    """One change of one object, made by one call."""
+
+@dataclass_transform(frozen_default=True, field_specifiers=(field,))
+class _Dataclass:
+    """Makes each class that is derived from it a frozen dataclass."""
+
+    def __init_subclass__(cls) -> None:
+        dataclass(frozen=True)(cls)
+
+
+class Step(_Dataclass):
+    """One change of one object, made by one call. A step sets those of the constants below that differ, and annotates its fields."""
 
     kind: ClassVar[str] = ""  # its id in the journal: never renamed and never reused
+    name_format: ClassVar[str]  # of its `name`, which is also a key of the journal. Its attributes stand in braces
+    undoes_nothing: ClassVar[bool] = False  # a rollback passes over it
     timeout: ClassVar[float] = 60.0  # seconds within which it must be verified
     send_timeout: ClassVar[float] = 0.0  # seconds within which its call must succeed, and its undo be verified; 0: `timeout`
     verbs: ClassVar[tuple[str, ...]] = ("get", "patch")  # verbs that it and its undo need, for the check `permissions-suffice`
@@ -46,7 +59,7 @@ class Step:
     @property
     def name(self) -> str:
         """Unique in a recipe, for example `scale-to-0:source/vaultwarden`."""
-        raise NotImplementedError
+        return _ATTRIBUTE.sub(lambda found: str(attrgetter(found[1])(self)), self.name_format)
 
     @property
     def switchover(self) -> bool:
@@ -114,7 +127,7 @@ class Step:
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """The changes that undo this one. They are computed and recorded before the first attempt."""
-        return (change.inverse,)
+        return () if self.undoes_nothing else (change.inverse,)
 
     def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
         """The recorded undo, with what can only be decided at the time of the rollback in its `sent_only`."""

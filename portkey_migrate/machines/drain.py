@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any
 
 from portkey_migrate.apps.nodes.placement import Place, place
 from portkey_migrate.core.checks import check
@@ -27,21 +26,19 @@ def _left_on_node(ref: Ref, context: Context) -> Observation:
     return context.get(ref)
 
 
-@dataclass(frozen=True)
 class Drain(Step):
     """Evicts one Pod after the other, as their disruption budgets allow it."""
 
-    kind: ClassVar[str] = "drain"
-    timeout: ClassVar[float] = 1800.0  # a budget may have to wait until a Pod is ready on another node
-    repeats: ClassVar[bool] = True
-    waits_after_conflict: ClassVar[bool] = True
+    kind = "drain"
+    name_format = "drain:{side}/{node}"
+    #: Pods do not return to a node: the scheduler places new ones.
+    undoes_nothing = True
+    timeout = 1800.0  # a budget may have to wait until a Pod is ready on another node
+    repeats = True
+    waits_after_conflict = True
     side: Side
     node: str
     asks: tuple[str, ...] = ("drained-pods-come-back",)
-
-    @property
-    def name(self) -> str:
-        return f"drain:{self.side}/{self.node}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Drain", "", self.node)
@@ -54,10 +51,6 @@ class Drain(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"pods": []}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """Pods do not return to a node: the scheduler places new ones."""
-        return ()
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return leaves_talos(self.side, self.node, recorded_changes)
@@ -78,21 +71,19 @@ class Drain(Step):
         )
 
 
-@dataclass(frozen=True)
 class RestartPod(Step):
     """Deletes the Pods whose disruption budget can never be met, one after the other. Their apps are down until a new Pod is ready elsewhere."""
 
-    kind: ClassVar[str] = "restart-pod"
-    timeout: ClassVar[float] = 600.0
-    repeats: ClassVar[bool] = True
-    waits_after_conflict: ClassVar[bool] = True
+    kind = "restart-pod"
+    name_format = "restart-pods:{side}/{node}"
+    #: A deleted Pod is replaced by its controller.
+    undoes_nothing = True
+    timeout = 600.0
+    repeats = True
+    waits_after_conflict = True
     side: Side
     node: str
     asks: tuple[str, ...] = ("drained-pods-come-back",)
-
-    @property
-    def name(self) -> str:
-        return f"restart-pods:{self.side}/{self.node}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Drain", "", self.node)
@@ -109,10 +100,6 @@ class RestartPod(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"blocked": []}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """A deleted Pod is replaced by its controller."""
-        return ()
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return leaves_talos(self.side, self.node, recorded_changes)

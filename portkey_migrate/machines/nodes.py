@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import ClassVar
 
 from portkey_migrate.apps.nodes.k3s_servers import REMOVE, STARTUP_TAINTS, labels_of
 from portkey_migrate.core.cluster.context import Context
@@ -15,17 +13,13 @@ from portkey_migrate.core.steps import Step
 _REMOVE = f"metadata.annotations.{escape_key(REMOVE)}"
 
 
-@dataclass(frozen=True)
 class Cordon(Step):
     """No new Pods on a node."""
 
-    kind: ClassVar[str] = "cordon"
+    kind = "cordon"
+    name_format = "cordon:{side}/{node}"
     side: Side
     node: str
-
-    @property
-    def name(self) -> str:
-        return f"cordon:{self.side}/{self.node}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Node", "", self.node)
@@ -37,20 +31,18 @@ class Cordon(Step):
         return leaves_talos(self.side, self.node, recorded_changes)
 
 
-@dataclass(frozen=True)
 class RemoveEtcdMember(Step):
     """Asks K3s to remove a server from etcd while it runs. Needed with two servers, because one alone could not remove the other.
 
     The check `k3s-member-is-removed` waits for it. The server can join again (`JoinThrough`).
     """
 
-    kind: ClassVar[str] = "remove-etcd-member"
-    timeout: ClassVar[float] = 300.0
+    kind = "remove-etcd-member"
+    name_format = "remove-etcd-member:{node}"
+    #: The annotation disappears with the Node.
+    undoes_nothing = True
+    timeout = 300.0
     node: str
-
-    @property
-    def name(self) -> str:
-        return f"remove-etcd-member:{self.node}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "Node", "", self.node)
@@ -58,24 +50,18 @@ class RemoveEtcdMember(Step):
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {_REMOVE: "true"}
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """The annotation disappears with the Node."""
-        return ()
 
-
-@dataclass(frozen=True)
 class DeleteNode(Step):
     """Deletes a Node whose machine is off. K3s keeps it until its etcd member is removed."""
 
-    kind: ClassVar[str] = "delete-node"
-    timeout: ClassVar[float] = 300.0
-    verbs: ClassVar[tuple[str, ...]] = ("get", "delete")
+    kind = "delete-node"
+    name_format = "delete-node:{side}/{node}"
+    #: The machine registers its Node again when it starts.
+    undoes_nothing = True
+    timeout = 300.0
+    verbs = ("get", "delete")
     side: Side
     node: str
-
-    @property
-    def name(self) -> str:
-        return f"delete-node:{self.side}/{self.node}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Node", "", self.node)
@@ -83,28 +69,22 @@ class DeleteNode(Step):
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """The machine registers its Node again when it starts."""
-        return ()
-
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return leaves_talos(self.side, self.node, recorded_changes)
 
 
-@dataclass(frozen=True)
 class RestoreLabelsAndTaints(Step):
     """Gives a Node that K3s has registered again the labels and taints that it had before it was deleted.
 
     Part of a rollback (facts/k3s#what-a-returning-node-loses).
     """
 
-    kind: ClassVar[str] = "restore-labels-and-taints"
-    timeout: ClassVar[float] = 300.0
+    kind = "restore-labels-and-taints"
+    name_format = "{kind}:{node}"
+    #: It restores what the Node had.
+    undoes_nothing = True
+    timeout = 300.0
     node: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.node}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "Node", "", self.node)
@@ -128,10 +108,6 @@ class RestoreLabelsAndTaints(Step):
             **{f"metadata.labels.{escape_key(key)}": value for key, value in context.machine.labels.items() if key not in labels},
             **({"spec.taints": [*taints, *lost]} if lost else {}),
         }
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """It restores what the Node had."""
-        return ()
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return DeleteNode("source", self.node).name in recorded_changes

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from dataclasses import is_dataclass
+from dataclasses import fields, is_dataclass
 from importlib import import_module
 
 import pytest
@@ -15,6 +15,7 @@ from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.core import errors
 from portkey_migrate.core.model.tasks import ADOPTED, FINISH
 from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.steps import Step
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.moves import kinds, methods, registry
 
@@ -30,7 +31,7 @@ def _error_classes(root: type[Exception]) -> list[type[errors.MigrateError]]:
 ERRORS = {error.__name__: error for error in _error_classes(errors.MigrateError) if error.__module__ == errors.__name__}
 
 
-@pytest.mark.parametrize("kind", sorted(kind for kind, step in registry.STEPS.items() if step.__module__.startswith("portkey_migrate.")))
+@pytest.mark.parametrize("kind", registry.STEPS)
 def test_step_is_a_documented_dataclass(kind: str) -> None:
     """A dataclass without a docstring gets a generated one, which begins with its name."""
     step = registry.STEPS[kind]
@@ -107,3 +108,9 @@ def test_each_method_is_listed(repo):
 
 def test_command_line_knows_each_kind():
     assert tuple(kinds.KINDS) == KIND_NAMES
+
+
+def test_name_of_each_step_has_only_attributes_of_that_step():
+    """A format is text, so mypy cannot see this."""
+    for step in (step for step in registry.STEPS.values() if step.name is Step.name):
+        assert set(re.findall(r"\{(\w+)", step.name_format)) <= {*dir(step), *(field.name for field in fields(step))}, step.kind

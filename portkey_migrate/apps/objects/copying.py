@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.images import running_digests
@@ -26,21 +25,17 @@ from portkey_migrate.core.text import listed
 _ANNOTATIONS = "metadata.annotations."
 
 
-@dataclass(frozen=True)
 class CopyObject(Step):
     """Creates an object on the target as it is on the source, without what its cluster has added. Workloads are created stopped."""
 
-    kind: ClassVar[str] = "object"
+    kind = "object"
+    name_format = "object:target/{object_kind}/{namespace}/{object}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
-    shared: ClassVar[bool] = True
+    shared = True
     object_kind: str
     namespace: str
     object: str
     ingress_class: str = ""  # of an Ingress, if the target has another controller
-
-    @property
-    def name(self) -> str:
-        return f"object:target/{self.object_kind}/{self.namespace}/{self.object}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", self.object_kind, self.namespace, self.object)
@@ -125,11 +120,10 @@ class CopyObject(Step):
         return out
 
 
-@dataclass(frozen=True)
 class CopyLabelledSecret(CopySecret):
     """Copies a Secret with its labels, by which Helm finds the revisions of a release (facts/platform-components#helm)."""
 
-    kind: ClassVar[str] = "labelled-secret"
+    kind = "labelled-secret"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object
@@ -219,21 +213,19 @@ _GIVEN = f"metadata.annotations.{escape_key('portkey-migrate.io/given-to-helm')}
 _OWN_LABEL: Mapping[str, Any] = {"f:metadata": {"f:labels": {"f:app.kubernetes.io/managed-by": {}}}}
 
 
-@dataclass(frozen=True)
 class GiveToHelm(Step):
     """Lets Helm manage the fields of an object on Talos that it manages on K3s, and `migrate` none. It changes no value of the app."""
 
-    kind: ClassVar[str] = "give-to-helm"
-    verbs: ClassVar[tuple[str, ...]] = ("get",)  # without `patch` it warns
-    exclusive: ClassVar[bool] = True
-    repeats: ClassVar[bool] = True  # another app with this object can have written its own key meanwhile
+    kind = "give-to-helm"
+    name_format = "{kind}:target/{object_kind}/{namespace}/{object}"
+    #: A rollback deletes the object, or leaves it prepared.
+    undoes_nothing = True
+    verbs = ("get",)  # without `patch` it warns
+    exclusive = True
+    repeats = True  # another app with this object can have written its own key meanwhile
     object_kind: str
     namespace: str
     object: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:target/{self.object_kind}/{self.namespace}/{self.object}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", self.object_kind, self.namespace, self.object)
@@ -252,10 +244,6 @@ class GiveToHelm(Step):
         of_helm = _entries_of_helm(copy) or _entries_of_helm(self._original(context))
         label = {"manager": "helm", "operation": "Apply", "apiVersion": copy.get("apiVersion"), "fieldsType": "FieldsV1", "fieldsV1": _OWN_LABEL}
         return {_MANAGERS: [*(of_helm or [label]), *others]}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """A rollback deletes the object, or leaves it prepared."""
-        return ()
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.after == {}:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.network.network_policies import namespace_keys
@@ -30,18 +29,14 @@ _NOT_SELECTED = (*_CARRIED, "kubernetes.io/metadata.name", "portkey-migrate.io/"
 _LONGEST = 63
 
 
-@dataclass(frozen=True)
 class MakeNamespace(Step):
     """Creates the namespace on the target, with the labels for Pod security and NetworkPolicies, and the profile that the app's Pods need."""
 
-    kind: ClassVar[str] = "namespace"
-    shared: ClassVar[bool] = True
+    kind = "namespace"
+    name_format = "namespace:target/{namespace}"
+    shared = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
     namespace: str
-
-    @property
-    def name(self) -> str:
-        return f"namespace:target/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "Namespace", "", self.namespace)
@@ -82,20 +77,17 @@ def _selected_labels(namespace: Mapping[str, Any], context: Context) -> Fields:
     return {f"metadata.labels.{escape_key(key)}": value for key, value in labels.items() if key in keys}
 
 
-@dataclass(frozen=True)
 class CloseNamespace(Step):
     """Blocks new objects of every kind in the namespace, while a rollback checks that it is empty and deletes it.
 
     A ResourceQuota then allows 0 objects of each kind. Its usage also shows objects that our role may not list.
     """
 
-    kind: ClassVar[str] = "close-namespace"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch")
+    kind = "close-namespace"
+    name_format = "close-namespace:target/{namespace}"
+    undoes_nothing = True
+    verbs = ("get", "create", "patch")
     namespace: str
-
-    @property
-    def name(self) -> str:
-        return f"close-namespace:target/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "ResourceQuota", self.namespace, FENCE)
@@ -125,9 +117,6 @@ class CloseNamespace(Step):
             return {}
         return {f"spec.hard.{escape_key(quota_key(resource))}": "0" for resource in kinds if len(resource) <= _LONGEST}
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
-
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.is_noop:
             return ok("the namespace is not closed, and will not be deleted")
@@ -137,17 +126,14 @@ class CloseNamespace(Step):
         return ok(f"new objects are blocked ({len(change.after or {})} kinds)")
 
 
-@dataclass(frozen=True)
 class ReopenNamespace(Step):
     """Deletes the quota that `CloseNamespace` created, if the namespace stays."""
 
-    kind: ClassVar[str] = "reopen-namespace"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "delete")
+    kind = "reopen-namespace"
+    name_format = "reopen-namespace:target/{namespace}"
+    undoes_nothing = True
+    verbs = ("get", "delete")
     namespace: str
-
-    @property
-    def name(self) -> str:
-        return f"reopen-namespace:target/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "ResourceQuota", self.namespace, FENCE)
@@ -157,9 +143,6 @@ class ReopenNamespace(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None if observed.object is None or value_at(observed.object, MADE_BY_FIELD) == context.key else {}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.is_noop or change.compare(context.get(change.ref)) == "after":
@@ -172,19 +155,15 @@ def delete_namespace(namespace: str) -> list[Item]:
     return [CloseNamespace(namespace), Undo(MakeNamespace(namespace), only_if=("namespace-is-empty",)), ReopenNamespace(namespace)]
 
 
-@dataclass(frozen=True)
 class CopySecret(Step):
     """Copies one Secret to the target. Only `send` sees its values; everything else uses HMACs of them."""
 
-    kind: ClassVar[str] = "secret"
-    shared: ClassVar[bool] = True
+    kind = "secret"
+    name_format = "secret:target/{namespace}/{secret}"
+    shared = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     namespace: str
     secret: str
-
-    @property
-    def name(self) -> str:
-        return f"secret:target/{self.namespace}/{self.secret}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "Secret", self.namespace, self.secret)

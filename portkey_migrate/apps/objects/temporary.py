@@ -3,31 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import ClassVar
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, fence_label, fence_stamp, lineage_of
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
+from portkey_migrate.core.model import Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.core.steps import Step
 
 #: In place of a kind: a label of a namespace.
 LABEL = "label"
 
 
-@dataclass(frozen=True)
 class RemoveTemporary(Step):
     """Deletes one temporary object of an app, or a label."""
 
-    kind: ClassVar[str] = "remove-temporary"
+    kind = "remove-temporary"
+    name_format = "{kind}:{namespace}/{object_name}"
+    #: Nothing can return to K3s any more.
+    undoes_nothing = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "delete")
     object_kind: str
     namespace: str
     object_name: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.namespace}/{self.object_name}"
 
     def ref(self, context: Context) -> Ref:
         if self.object_kind == LABEL:
@@ -54,7 +51,3 @@ class RemoveTemporary(Step):
             return {}
         stamp = fence_stamp(self.ref(context).system, self.object_name.removeprefix(fence_label("")))
         return {f"metadata.annotations.{escape_key(stamp)}": None}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """Nothing can return to K3s any more."""
-        return ()

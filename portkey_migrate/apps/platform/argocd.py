@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
-from typing import Any, ClassVar
+from dataclasses import replace
+from typing import Any
 
 from portkey_migrate.apps.objects.choice import copy_objects, kind_in, objects_to_copy, refuse_unlisted_kinds
 from portkey_migrate.apps.objects.object_rules import is_unknown, rule_of
@@ -37,18 +37,14 @@ NOT_STAGED = frozenset({"ReplicationSource", "ReplicationDestination"})
 CONTAINERS = frozenset({"Namespace", "CustomResourceDefinition", "PersistentVolume", "Application", "ApplicationSet", "AppProject"})
 
 
-@dataclass(frozen=True)
 class PauseSync(Step):
     """Pauses the automatic sync of the app on one side."""
 
-    kind: ClassVar[str] = "pause-sync"
-    shared: ClassVar[bool] = True
+    kind = "pause-sync"
+    name_format = "pause-sync:{side}/{application}"
+    shared = True
     side: Side
     application: str
-
-    @property
-    def name(self) -> str:
-        return f"pause-sync:{self.side}/{self.application}"
 
     def ref(self, context: Context) -> Ref:
         return context.application(self.side, self.application)
@@ -72,18 +68,14 @@ class PauseSync(Step):
         )
 
 
-@dataclass(frozen=True)
 class ResumeSync(Step):
     """Turns on automatic sync on the target, with the policy that the source had before it was paused. Of several apps, only the last one does."""
 
-    kind: ClassVar[str] = "resume-sync"
-    shared: ClassVar[bool] = True
-    timeout: ClassVar[float] = 180.0
+    kind = "resume-sync"
+    name_format = "resume-sync:target/{application}"
+    shared = True
+    timeout = 180.0
     application: str
-
-    @property
-    def name(self) -> str:
-        return f"resume-sync:target/{self.application}"
 
     def ref(self, context: Context) -> Ref:
         return context.application("target", self.application)
@@ -125,7 +117,6 @@ class ResumeSync(Step):
         )
 
 
-@dataclass(frozen=True)
 class StagedSync(Step):
     """Syncs the app's resources on the target once, except for those in `NOT_STAGED`. It is identified by a tag in the Application's `operation`.
 
@@ -133,14 +124,11 @@ class StagedSync(Step):
     (facts/argo-cd#leftovers-of-the-last-operation).
     """
 
-    kind: ClassVar[str] = "staged-sync"
-    exclusive: ClassVar[bool] = True  # a second operation would replace this one
-    timeout: ClassVar[float] = 180.0
+    kind = "staged-sync"
+    name_format = "staged-sync:target/{application}"
+    exclusive = True  # a second operation would replace this one
+    timeout = 180.0
     application: str
-
-    @property
-    def name(self) -> str:
-        return f"staged-sync:target/{self.application}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "Operation", context.names("target").argocd_namespace, self.application)
@@ -217,15 +205,11 @@ class StagedSync(Step):
         return value_at(found, "status.resources") or []
 
 
-@dataclass(frozen=True)
 class StageBackup(StagedSync):
     """Creates the target's ReplicationSource. It comes last because it starts a backup at once (facts/volsync#first-sync)."""
 
-    kind: ClassVar[str] = "sync-source"
-
-    @property
-    def name(self) -> str:
-        return f"sync-source:target/{self.application}"
+    kind = "sync-source"
+    name_format = "sync-source:target/{application}"
 
     @property
     def effect(self) -> str:

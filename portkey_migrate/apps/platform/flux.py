@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from itertools import chain, groupby
-from typing import Any, ClassVar
+from typing import Any
 
 from portkey_migrate.apps.images import updates_side_by_side
 from portkey_migrate.apps.objects.choice import changing_class, kind_in, objects_to_copy
@@ -35,18 +34,14 @@ from portkey_migrate.core.text import listed
 _SUSPEND = "spec.suspend"
 
 
-@dataclass(frozen=True)
 class KeepClaim(Step):
     """Lets Flux keep a claim of the source if it disappears from Git, since its data would be deleted with it (facts/flux#pruning)."""
 
-    kind: ClassVar[str] = "flux-keep-claim"
-    shared: ClassVar[bool] = True
+    kind = "flux-keep-claim"
+    name_format = "{kind}:source/{namespace}/{claim}"
+    shared = True
     namespace: str
     claim: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:source/{self.namespace}/{self.claim}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "PersistentVolumeClaim", self.namespace, self.claim)
@@ -55,40 +50,34 @@ class KeepClaim(Step):
         return {f"metadata.annotations.{escape_key('kustomize.toolkit.fluxcd.io/prune')}": "disabled"}
 
 
-@dataclass(frozen=True)
 class _FluxStep(Step):
     """Changes a Kustomization or a HelmRelease."""
 
-    shared: ClassVar[bool] = True
+    name_format = "{kind}:{side}/{object_kind}/{object}"
+    shared = True
     side: Side
     object_kind: str
     namespace: str
     object: str
 
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}/{self.object_kind}/{self.object}"
-
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, self.object_kind, self.namespace, self.object)
 
 
-@dataclass(frozen=True)
 class SuspendFlux(_FluxStep):
     """Pauses what Flux does for the app on one side."""
 
-    kind: ClassVar[str] = "suspend-flux"
+    kind = "suspend-flux"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return SUSPENDED
 
 
-@dataclass(frozen=True)
 class ResumeFlux(_FluxStep):
     """Lets Flux deploy the app on the target, and waits until it has applied it. Of several apps, only the last one does."""
 
-    kind: ClassVar[str] = "resume-flux"
-    timeout: ClassVar[float] = 180.0
+    kind = "resume-flux"
+    timeout = 180.0
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {} if waiting_for(context, self.ref(context), self.name) else {_SUSPEND: None}

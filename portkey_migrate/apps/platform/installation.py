@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
@@ -30,12 +29,12 @@ _NO_RELEASE = "release: not found"
 _PAUSE = 5.0  # seconds between two evaluations of `done`
 
 
-@dataclass(frozen=True)
 class RunCommands(Step):
     """Runs the commands of a task, unless the task is already done."""
 
-    kind: ClassVar[str] = "commands"
-    repeats_after_failure: ClassVar[bool] = True
+    kind = "commands"
+    name_format = "run:{task}"
+    repeats_after_failure = True
     verbs: ClassVar[tuple[str, ...]] = ()
     task: str = ""
     run: tuple[Words, ...] = ()  # (): the task only waits for `done`
@@ -46,10 +45,6 @@ class RunCommands(Step):
     @property
     def timeout(self) -> float:  # type: ignore[override]  # the plan sets it for each task
         return self.limit
-
-    @property
-    def name(self) -> str:
-        return f"run:{self.task}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(SYSTEM, "Run", "", self.task)
@@ -146,17 +141,13 @@ def _unsuccessful(command: Words, ended: Mapping[str, Any]) -> CheckResult:
     return unknown(message, exit=code) if code in (*_NOT_STARTED, TIMED_OUT) or code < 0 else not_yet(message, exit=code)
 
 
-@dataclass(frozen=True)
 class SnapshotFiles(RunCommands):
     """Takes a snapshot of the app's files with the operator's own command, while nobody writes. A rollback leaves it in place."""
 
-    kind: ClassVar[str] = "snapshot-files"
-    stays: ClassVar[bool] = True
-    repeats_after_failure: ClassVar[bool] = False  # a snapshot cannot be taken twice under one name
-
-    @property
-    def name(self) -> str:
-        return f"snapshot-files:{self.task}"
+    kind = "snapshot-files"
+    name_format = "snapshot-files:{task}"
+    stays = True
+    repeats_after_failure = False  # a snapshot cannot be taken twice under one name
 
     def sent_only(self, context: Context) -> Fields:
         return {"run": tuple(_named(words, context) for words in self.run), "timeout": self.limit}
@@ -174,13 +165,13 @@ def _named(words: Words, context: Context) -> Words:
 CHART = "Chart"
 
 
-@dataclass(frozen=True)
 class DownloadChart(Step):
     """Downloads the chart of one command of the plan unless it is there, and renders it. A rollback leaves it in place."""
 
-    kind: ClassVar[str] = "download-chart"
-    verbs: ClassVar[tuple[str, ...]] = ()
-    timeout: ClassVar[float] = 600.0
+    kind = "download-chart"
+    undoes_nothing = True
+    verbs = ()
+    timeout = 600.0
     task: str
     number: int  # of the command in the task's `run`, from 1
     command: Words
@@ -206,9 +197,6 @@ class DownloadChart(Step):
 
     def sent_only(self, context: Context) -> Fields:
         return {"chart": self.command, "kubernetes": _kubernetes(context), "timeout": self.timeout}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         (installation,) = helm.installations([self.command])

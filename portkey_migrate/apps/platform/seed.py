@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any
 
 from portkey_migrate.apps.objects.namespace import CopySecret, MakeNamespace
 from portkey_migrate.core.cluster.context import Context
@@ -25,11 +24,10 @@ _CERT_MANAGER, _WEBHOOK_CA = "cert-manager", "cert-manager.io/allow-direct-injec
 _SOPS_KEYS, _SEALED_SECRETS_KEY = (".agekey", ".asc"), "sealedsecrets.bitnami.com/sealed-secrets-key"
 
 
-@dataclass(frozen=True)
 class SeedSecret(CopySecret):
     """Copies one Secret, also with the annotations of cert-manager."""
 
-    kind: ClassVar[str] = "seed-secret"
+    kind = "seed-secret"
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         """They include the list from which `find` selects."""
@@ -42,18 +40,14 @@ class SeedSecret(CopySecret):
         return {**wanted, **{f"metadata.annotations.{escape_key(key)}": value for key, value in annotations if key.startswith(_ISSUED)}}
 
 
-@dataclass(frozen=True)
 class SeedConfigMap(Step):
     """Copies one ConfigMap."""
 
-    kind: ClassVar[str] = "seed-config-map"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    kind = "seed-config-map"
+    name_format = "config-map:target/{namespace}/{config_map}"
+    verbs = ("get", "create", "delete")
     namespace: str
     config_map: str
-
-    @property
-    def name(self) -> str:
-        return f"config-map:target/{self.namespace}/{self.config_map}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "ConfigMap", self.namespace, self.config_map)

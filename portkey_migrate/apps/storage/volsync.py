@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from itertools import islice
-from typing import Any, ClassVar
+from typing import Any
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from cronsim import CronSim, CronSimError
@@ -125,19 +124,15 @@ REQUESTED_AT = "metadata.annotations.portkey-migrate\\.io/asked-at"
 _ROUNDING = 2.0  # seconds by which the start of a sync can look too early (facts/volsync#start-of-a-sync)
 
 
-@dataclass(frozen=True)
 class SafetyBackup(Step):
     """Takes a backup while the app still runs on the source."""
 
-    kind: ClassVar[str] = "safety-backup"
-    timeout: ClassVar[float] = 1800.0
+    kind = "safety-backup"
+    name_format = "safety-backup:source/{source}"
+    timeout = 1800.0
     namespace: str
     source: str
     required_checks: tuple[str, ...] = ()
-
-    @property
-    def name(self) -> str:
-        return f"safety-backup:source/{self.source}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "ReplicationSource", self.namespace, self.source)
@@ -186,7 +181,6 @@ _NOT_RECONCILED = {
 }
 
 
-@dataclass(frozen=True)
 class CopyBackupRepository(Step):
     """Copies the Secret that names the repository of a backup, with `-talos` added to the repository's path.
 
@@ -194,15 +188,12 @@ class CopyBackupRepository(Step):
     has created on the target is used as it is.
     """
 
-    kind: ClassVar[str] = "backup-repository"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
-    shared: ClassVar[bool] = True
+    kind = "backup-repository"
+    name_format = "backup-repository:target/{namespace}/{replication_source}"
+    verbs = ("get", "create", "delete")
+    shared = True
     namespace: str
     replication_source: str
-
-    @property
-    def name(self) -> str:
-        return f"backup-repository:target/{self.namespace}/{self.replication_source}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "Secret", self.namespace, secret_on_target(context, self.namespace, self._original(context)))
@@ -233,11 +224,10 @@ class CopyBackupRepository(Step):
         return (change.inverse,) if change.before is not None else (Change(change.ref, before={MADE_BY_FIELD: context.key}, after=None),)
 
 
-@dataclass(frozen=True)
 class CopyBackupSchedule(CopyObject):
     """Creates the target's ReplicationSource. It comes last because it starts a backup at once (facts/volsync#first-sync)."""
 
-    kind: ClassVar[str] = "backup-schedule"
+    kind = "backup-schedule"
 
     @property
     def effect(self) -> str:

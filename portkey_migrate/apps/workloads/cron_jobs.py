@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from datetime import UTC
-from typing import ClassVar
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import LAST_RUN
@@ -15,21 +13,19 @@ from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import Step
 
 
-@dataclass(frozen=True)
 class CarryLastRun(Step):
     """Gives a suspended CronJob the time of the last run on the other cluster, where it is suspended too."""
 
-    kind: ClassVar[str] = "last-run"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "patch-status")
+    kind = "last-run"
+    name_format = "{kind}:{side}/{namespace}/{member}"
+    #: The run has happened, whichever cluster keeps the app.
+    undoes_nothing = True
+    verbs = ("get", "patch-status")
     side: Side
     namespace: str
     member: str
     start_on_target: str  # the name of the step that lets it run on Talos
     other_has_ended: bool = False  # the other cluster cannot be asked
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}/{self.namespace}/{self.member}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "CronJob", self.namespace, self.member)
@@ -45,10 +41,6 @@ class CarryLastRun(Step):
         last_run = self._last_run_elsewhere(context)
         is_news = last_run > str(value_at(observed.object, LAST_RUN) or "")
         return {LAST_RUN: last_run} if is_news and self._is_allowed(context) else {}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """The run has happened, whichever cluster keeps the app."""
-        return ()
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.after:

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, ClassVar
+from typing import Any
 
 from portkey_migrate.apps.nodes.node_liveness import allow_silent_node, nodes_of, on_lost_nodes, record_nodes
 from portkey_migrate.apps.storage.postgres import takes_writes
@@ -29,13 +28,12 @@ from portkey_migrate.core.text import count
 _MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"
 
 
-@dataclass(frozen=True)
 class Scale(Step):
     """Sets the replicas of a workload."""
 
-    kind: ClassVar[str] = "scale"
-    timeout: ClassVar[float] = 300.0
-    starts_together: ClassVar[bool] = True
+    kind = "scale"
+    timeout = 300.0
+    starts_together = True
     side: Side
     workload: str  # a kind with replicas
     namespace: str
@@ -75,12 +73,11 @@ class Scale(Step):
         return log_excerpts(context, change.ref, context.pods(change.ref)) if starts else ()
 
 
-@dataclass(frozen=True)
 class Suspend(Step):
     """Stops a workload that has no replicas, such as a CronJob or an object of an operator, or lets it run again."""
 
-    kind: ClassVar[str] = "suspend"
-    timeout: ClassVar[float] = 900.0  # a Job that is running is not interrupted
+    kind = "suspend"
+    timeout = 900.0  # a Job that is running is not interrupted
     side: Side
     workload: str
     namespace: str
@@ -117,13 +114,12 @@ class Suspend(Step):
         return _pods_match(change, context, 0)
 
 
-@dataclass(frozen=True)
 class SuspendDaemonSet(Suspend):
     """Takes a DaemonSet off all nodes with a node selector, or lets it run again."""
 
-    kind: ClassVar[str] = "suspend-daemonset"
-    timeout: ClassVar[float] = Scale.timeout
-    starts_together: ClassVar[bool] = True
+    kind = "suspend-daemonset"
+    timeout = Scale.timeout
+    starts_together = True
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         found = next((one for one in context.list(self.side, self.workload, self.namespace) if one["metadata"]["name"] == self.member), None)
@@ -162,14 +158,13 @@ class SuspendDaemonSet(Suspend):
         return log_excerpts(context, change.ref, context.pods(change.ref)) if starts else ()
 
 
-@dataclass(frozen=True)
 class KeepOff(Suspend):
     """Hands over a workload that was switched off, without starting it. From here on somebody may start it, so its undo stops it.
 
     It writes an annotation, because a step that changes nothing has no undo and cannot be the switchover.
     """
 
-    kind: ClassVar[str] = "keep-off"
+    kind = "keep-off"
 
     @property
     def name(self) -> str:
@@ -189,11 +184,10 @@ class KeepOff(Suspend):
         return _pods_match(change, context, 0)
 
 
-@dataclass(frozen=True)
 class Operate(Suspend):
     """Tells an operator to end the Pods of its object, or to run them again."""
 
-    kind: ClassVar[str] = "operate"
+    kind = "operate"
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         result = Step.verify(self, change, context)
@@ -270,17 +264,13 @@ def _scale(side: Side, member: Member, *, up: bool, required_checks: tuple[str, 
 # ---- What the steps share that change the Pod template of a workload on Talos.
 
 
-@dataclass(frozen=True)
 class TargetWorkloadStep(Step):
     """A step whose object is one workload on Talos."""
 
+    name_format = "{kind}:target/{workload}/{namespace}/{member}"
     workload: str  # its kind
     namespace: str
     member: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:target/{self.workload}/{self.namespace}/{self.member}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", self.workload, self.namespace, self.member)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import ClassVar
 
 from portkey_migrate.apps.storage import postgres
@@ -24,21 +24,19 @@ from portkey_migrate.traffic.relays.policies import admit_relay
 from portkey_migrate.traffic.relays.steps import MakeRelay, MakeRelaySecret, MakeToService
 
 
-@dataclass(frozen=True)
 class MakeSenderService(MakeToService):
     """Lets the replica on the other side reach the primary. It is always open: its relay has no label that it selects, so nothing can circle."""
 
-    kind: ClassVar[str] = "sender-service"
+    kind = "sender-service"
 
     def sent_only(self, context: Context) -> Fields:
         return to_service(self.relay, is_open=True)
 
 
-@dataclass(frozen=True)
 class MakeFollowerService(MakeToService):
     """Gives the relay a name, at which a replica on this side finds the primary."""
 
-    kind: ClassVar[str] = "follower-service"
+    kind = "follower-service"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Service", self.relay.namespace, relay_name(self.relay.name))
@@ -47,18 +45,15 @@ class MakeFollowerService(MakeToService):
         return {"spec": {"selector": {RELAY_LABEL: self.relay.name}, "ports": [{"name": "postgres", "port": postgres.PORT}]}}
 
 
-@dataclass(frozen=True)
 class OfCluster(Step):
     """A step for one cluster on one side. A rollback has it if the cluster on Talos may have taken writes."""
 
+    name_format = "{kind}:{side}/{namespace}/{cluster}"
+    undoes_nothing = True
     action: ClassVar[str] = ""  # a kind of `data/cloudnative_pg/system.py`
     side: Side
     namespace: str
     cluster: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}/{self.namespace}/{self.cluster}"
 
     @property
     def copies_back(self) -> bool:
@@ -78,9 +73,6 @@ class OfCluster(Step):
     def desired(self, observed: Observation, context: Context) -> Fields:
         return DONE
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
-
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         promotion = recorded_changes.get(Promote("target", self.namespace, self.cluster).name)
         is_admitted = AdmitClients("target", self.namespace, self.cluster).name in recorded_changes
@@ -95,15 +87,14 @@ class OfCluster(Step):
         return context.rolling_back and not postgres.is_fenced(context.get(self.on("source")).object)
 
 
-@dataclass(frozen=True)
 class Follow(OfCluster):
     """Empties the stopped cluster of a side, and lets it follow the running one. A replica that is not promoted harms nothing, so it has no undo."""
 
-    kind: ClassVar[str] = "follow"
+    kind = "follow"
     action: ClassVar[str] = REPLICA
-    timeout: ClassVar[float] = 24 * 3600.0
-    send_timeout: ClassVar[float] = 300.0
-    needs_target: ClassVar[bool] = True
+    timeout = 24 * 3600.0
+    send_timeout = 300.0
+    needs_target = True
     host: str = ""  # the Service that leads to the other side
     tries_room: bool = False  # as in `ReplicatedCluster`
 
@@ -136,12 +127,11 @@ class Follow(OfCluster):
         return postgres.follows(context, self.on(self.side))
 
 
-@dataclass(frozen=True)
 class StopWrites(OfCluster):
     """Shuts PostgreSQL down, and proves that the replica on the other side has every transaction."""
 
-    kind: ClassVar[str] = "stop-writes"
-    timeout: ClassVar[float] = 300.0
+    kind = "stop-writes"
+    timeout = 300.0
 
     @property
     def copies_back(self) -> bool:
@@ -172,23 +162,21 @@ class StopWrites(OfCluster):
         return postgres.is_complete(context, receiver)
 
 
-@dataclass(frozen=True)
 class EndInstances(OfCluster):
     """Deletes the Pods of a cluster behind a closed fence. The operator would do it only for a healthy cluster."""
 
-    kind: ClassVar[str] = "end-instances"
+    kind = "end-instances"
     action: ClassVar[str] = SHUTDOWN
-    needs_target: ClassVar[bool] = True  # a rollback has it only for Talos
+    needs_target = True  # a rollback has it only for Talos
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return Promote("target", self.namespace, self.cluster).name in recorded_changes
 
 
-@dataclass(frozen=True)
 class Promote(OfCluster):
     """Gives a replica its own settings back. Its Pod is replaced by one that takes writes."""
 
-    kind: ClassVar[str] = "promote"
+    kind = "promote"
     action: ClassVar[str] = PROMOTION
     refuses_clients: bool = False  # until `AdmitClients`
 
@@ -196,24 +184,22 @@ class Promote(OfCluster):
         return {"refuses_clients": self.refuses_clients}
 
 
-@dataclass(frozen=True)
 class AdmitClients(OfCluster):
     """Opens a promoted cluster once it runs. Until then K3s has every transaction, so a rollback needs nothing of one that never starts."""
 
-    kind: ClassVar[str] = "admit-clients"
+    kind = "admit-clients"
     action: ClassVar[str] = ADMISSION
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         return postgres.admits_clients(context, self.on(self.side))
 
 
-@dataclass(frozen=True)
 class ReleaseServices(OfCluster):
     """Before a rollback deletes the cluster on Talos. Its Services would go with it, and other apps there still call them."""
 
-    kind: ClassVar[str] = "release-services"
+    kind = "release-services"
     action: ClassVar[str] = RELEASE
-    needs_target: ClassVar[bool] = True
+    needs_target = True
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return MakeFollowerService.kind in {name.partition(":")[0] for name in recorded_changes}

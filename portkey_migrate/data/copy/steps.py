@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.images import images_of_app
@@ -48,15 +47,15 @@ _IDLE = 3600  # seconds for which a sender waits for the next pass, if it keeps 
 _MIB = 1024 * 1024
 
 
-@dataclass(frozen=True)
 class CopyVolume(Step):
     """One pass of the copy of a volume. The pass `last` is made while the app is stopped, and ends when both volumes have the same files."""
 
-    kind: ClassVar[str] = "copy"
-    verbs: ClassVar[tuple[str, ...]] = ()
-    timeout: ClassVar[float] = 86_400.0
-    send_timeout: ClassVar[float] = PATIENCE
-    renews_sent_only: ClassVar[bool] = True
+    kind = "copy"
+    name_format = "copy-{copy}:{sender}/{label}"
+    verbs = ()
+    timeout = 86_400.0
+    send_timeout = PATIENCE
+    renews_sent_only = True
     namespace: str
     claim: str
     sender: Side
@@ -67,10 +66,6 @@ class CopyVolume(Step):
     @property
     def label(self) -> str:
         return f"{self.namespace}/{self.claim}" if self.qualified else self.claim
-
-    @property
-    def name(self) -> str:
-        return f"copy-{self.copy}:{self.sender}/{self.label}"
 
     @property
     def effect(self) -> str:
@@ -301,11 +296,12 @@ class CopyVolume(Step):
         return f". If the volume on Talos is as it should be, confirm it: {command}"
 
 
-@dataclass(frozen=True)
 class EndCopy(Step):
     """Deletes what the passes in one direction have created in both clusters, apart from the files."""
 
-    kind: ClassVar[str] = "end-copy"
+    kind = "end-copy"
+    name_format = "end-copy-{copy}:{sender}/{label}"
+    undoes_nothing = True
     verbs: ClassVar[tuple[str, ...]] = ()
     namespace: str
     claim: str
@@ -318,10 +314,6 @@ class EndCopy(Step):
         return f"{self.namespace}/{self.claim}" if self.qualified else self.claim
 
     @property
-    def name(self) -> str:
-        return f"end-copy-{self.copy}:{self.sender}/{self.label}"
-
-    @property
     def _removal(self) -> Change:
         return Pass(self.namespace, self.claim, self.sender, self.copy).removal(HELPERS)
 
@@ -330,9 +322,6 @@ class EndCopy(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         """After a pass that was interrupted, or that the rollback itself makes."""
@@ -349,41 +338,32 @@ class EndCopy(Step):
         return ok("its Pods have ended")
 
 
-@dataclass(frozen=True)
 class EndReceiver(EndCopy):
     """Deletes what a pass has created on the side that receives, while the other cluster may not answer."""
 
-    kind: ClassVar[str] = "end-receiver"
-
-    @property
-    def name(self) -> str:
-        return f"end-receiver-{self.copy}:{self.sender}/{self.label}"
+    kind = "end-receiver"
+    name_format = "end-receiver-{copy}:{sender}/{label}"
 
     @property
     def _removal(self) -> Change:
         return Pass(self.namespace, self.claim, self.sender, self.copy).removal(RECEIVER)
 
 
-@dataclass(frozen=True)
 class EndPull(EndCopy):
     """Deletes the Pod that has pulled the images of the app. It counts as failed, which monitoring would report."""
 
-    kind: ClassVar[str] = "end-pull"
-
-    @property
-    def name(self) -> str:
-        return f"end-pull-{self.copy}:{self.sender}/{self.label}"
+    kind = "end-pull"
+    name_format = "end-pull-{copy}:{sender}/{label}"
 
     @property
     def _removal(self) -> Change:
         return Pass(self.namespace, self.claim, self.sender, self.copy).removal(PULL)
 
 
-@dataclass(frozen=True)
 class MakeEmptyClaim(MakeClaim):
     """Creates a claim like that on the source, with the class and size that the plan names. Its first Pod gives it a volume."""
 
-    kind: ClassVar[str] = "empty-claim"
+    kind = "empty-claim"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         ref = self.ref(context)
@@ -434,11 +414,10 @@ def _mib(number: int) -> str:
 # ---- Creates a claim for an app that Talos has already.
 
 
-@dataclass(frozen=True)
 class MakeMissingClaim(MakeEmptyClaim):
     """Creates an empty claim unless the app has one of this name. A copy into that one keeps the files that it replaces."""
 
-    kind: ClassVar[str] = "missing-claim"
+    kind = "missing-claim"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {} if observed.object is not None else super().desired(observed, context)

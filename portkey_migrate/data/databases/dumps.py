@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import ClassVar
 
 from portkey_migrate.core.cluster.context import Context
@@ -18,21 +17,18 @@ _NOBODY = 65534  # `initdb` needs a user with a name, and this one has a name in
 _FOLDER = "/portkey-migrate-trial"
 
 
-@dataclass(frozen=True)
 class DumpDatabase(Step):
     """Saves one complete dump. It is a copy for emergencies: the move itself does not use it."""
 
-    kind: ClassVar[str] = "dump-database"
+    kind = "dump-database"
+    name_format = "dump:source/{member}/{container}"
+    undoes_nothing = True
     verbs: ClassVar[tuple[str, ...]] = ()
-    timeout: ClassVar[float] = 3600.0
-    stays: ClassVar[bool] = True
+    timeout = 3600.0
+    stays = True
     namespace: str
     member: str
     container: str
-
-    @property
-    def name(self) -> str:
-        return f"dump:source/{self.member}/{self.container}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(SYSTEM, DUMP, "", f"{context.key}-{self.member.replace('/', '-')}-{self.container}.sql")
@@ -43,9 +39,6 @@ class DumpDatabase(Step):
     def sent_only(self, context: Context) -> Fields:
         return place_of(context, "source", self.member, self.container)
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
-
     def verify(self, change: Change, context: Context) -> CheckResult:
         result = super().verify(change, context)
         return ok(self._summary(change.ref, context)) if result.passes and change.after is not None else result
@@ -55,18 +48,14 @@ class DumpDatabase(Step):
         return f"{size / 2**20:.1f} MiB in {file.name}, in the folder that `database-dumps` names"
 
 
-@dataclass(frozen=True)
 class TryDump(DumpDatabase):
     """Restores the dump into a new server, in a Pod with the database's image. Its undo deletes a Pod that an interruption has left."""
 
-    kind: ClassVar[str] = "try-dump"
-    timeout: ClassVar[float] = TRIAL_TIMEOUT
-    stays: ClassVar[bool] = False
-    creates_helper: ClassVar[bool] = True
-
-    @property
-    def name(self) -> str:
-        return f"try-dump:source/{self.member}/{self.container}"
+    kind = "try-dump"
+    name_format = "try-dump:source/{member}/{container}"
+    timeout = TRIAL_TIMEOUT
+    stays = False
+    creates_helper = True
 
     def ref(self, context: Context) -> Ref:
         return Ref(SYSTEM, TRIAL, "", f"{super().ref(context).name}.restored")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.storage.helper_pods import may_be_anywhere, node_of_app, place_of_app
@@ -24,17 +24,16 @@ _MIB = 1024 * 1024
 class _Job(Step):
     """Runs restic in a Pod."""
 
+    name_format = "{kind}-{copy}:{namespace}/{claim}"
+    #: `EndExport` removes the Pod. What was exported stays.
+    undoes_nothing = True
     verbs: ClassVar[tuple[str, ...]] = ()
-    timeout: ClassVar[float] = 86_400.0
-    send_timeout: ClassVar[float] = PATIENCE
+    timeout = 86_400.0
+    send_timeout = PATIENCE
     what: ClassVar[str] = ""
     namespace: str
     claim: str
     copy: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}-{self.copy}:{self.namespace}/{self.claim}"
 
     @property
     def _job(self) -> Job:
@@ -48,10 +47,6 @@ class _Job(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {MADE_BY_FIELD: context.key}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """`EndExport` removes the Pod. What was exported stays."""
-        return ()
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         """A Pod that has failed counts as missing, so that a repeated command starts another one."""
@@ -82,11 +77,10 @@ class _Job(Step):
         raise NotImplementedError
 
 
-@dataclass(frozen=True)
 class BackUpVolume(_Job):
     """Saves the files of a volume. restic sends only what the repository does not have yet."""
 
-    kind: ClassVar[str] = "back-up-volume"
+    kind = "back-up-volume"
     what: ClassVar[str] = BACKUP
     namespace: str
     claim: str
@@ -115,11 +109,10 @@ def snapshot_of(context: Context, job: Job) -> str:
     return str(result.values["snapshot"])
 
 
-@dataclass(frozen=True)
 class TryRestore(_Job):
     """Restores the backup to a volume beside the original, and reads it again to compare it. The next time only changes are restored."""
 
-    kind: ClassVar[str] = "try-restore"
+    kind = "try-restore"
     what: ClassVar[str] = TRIAL
     namespace: str
     claim: str
@@ -136,11 +129,11 @@ class TryRestore(_Job):
         return ok(f"{files} files and folders are equal", files=files, bytes=line.get("total_bytes", 0) + line.get("bytes_skipped", 0))
 
 
-@dataclass(frozen=True)
 class RestoreVolume(TryRestore):
     """Restores the files of a volume on Talos, and reads them again to compare them."""
 
-    kind: ClassVar[str] = "restore-volume"
+    kind = "restore-volume"
+    name_format = "{kind}:{namespace}/{claim}"
     what: ClassVar[str] = RESTORE
     copy: str = LAST
 
@@ -149,28 +142,21 @@ class RestoreVolume(TryRestore):
         return {**super().sent_only(context), "place": place_of_app(context, "source", self.namespace, self.claim)}
 
     @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.namespace}/{self.claim}"
-
-    @property
     def effect(self) -> str:
         return "copies:target"
 
 
-@dataclass(frozen=True)
 class EndExport(Step):
     """Deletes what an export has created in its cluster. The volume of the trial stays for the next one, unless `copy` is `all`."""
 
-    kind: ClassVar[str] = "end-export"
-    repeats: ClassVar[bool] = True  # one of the objects can have changed meanwhile
-    verbs: ClassVar[tuple[str, ...]] = ()
+    kind = "end-export"
+    name_format = "end-export-{copy}:{namespace}/{claim}"
+    undoes_nothing = True
+    repeats = True  # one of the objects can have changed meanwhile
+    verbs = ()
     namespace: str
     claim: str
     copy: str
-
-    @property
-    def name(self) -> str:
-        return f"end-export-{self.copy}:{self.namespace}/{self.claim}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(EXPORTS, HELPERS, self.namespace, f"{self.claim}.{self.copy}")
@@ -178,24 +164,19 @@ class EndExport(Step):
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
-
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return any(name.startswith(f"{BackUpVolume.kind}-") and name.endswith(f":{self.namespace}/{self.claim}") for name in recorded_changes)
 
 
-@dataclass(frozen=True)
 class ExportObjects(Step):
     """Saves the objects of K3s, with the values of its Secrets. After its end, they are read from there."""
 
-    kind: ClassVar[str] = "export-objects"
-    verbs: ClassVar[tuple[str, ...]] = ()
-    timeout: ClassVar[float] = 300.0
-
-    @property
-    def name(self) -> str:
-        return self.kind
+    kind = "export-objects"
+    name_format = "{kind}"
+    #: The export stays.
+    undoes_nothing = True
+    verbs = ()
+    timeout = 300.0
 
     def ref(self, context: Context) -> Ref:
         return Ref(EXPORTS, OBJECTS, "", "k3s")
@@ -207,10 +188,6 @@ class ExportObjects(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"saved": context.key}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """The export stays."""
-        return ()
 
 
 def _bytes_done(line: Mapping[str, Any]) -> int:

@@ -7,8 +7,6 @@ An image without a watcher may still have a writer: a client that was frozen for
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import ClassVar
 
 from portkey_migrate.apps.nodes.node_liveness import node_was_silent, writer_addresses
 from portkey_migrate.core.cluster.context import Context
@@ -19,19 +17,16 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.systems.ceph import NOBODY
 
 
-@dataclass(frozen=True)
 class RestorePoint(Step):
     """Takes an RBD snapshot of one image. A rollback does not delete it; `migrate` lists it as a leftover."""
 
-    kind: ClassVar[str] = "restore-point"
-    verbs: ClassVar[tuple[str, ...]] = ()
+    kind = "restore-point"
+    name_format = "restore-point-{tag}:ceph/{image}"
+    undoes_nothing = True
+    verbs = ()
     pool: str
     image: str
     tag: str  # t0: during the move; rb: during a rollback
-
-    @property
-    def name(self) -> str:
-        return f"restore-point-{self.tag}:ceph/{self.image}"
 
     @property
     def effect(self) -> str:
@@ -43,28 +38,21 @@ class RestorePoint(Step):
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"name": f"{context.key}-{self.tag}"}
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
-
     def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change:
         name = f"by-hand-{self.tag}"
         return Change(Ref("ceph", "Snapshot", self.pool, f"{self.image}@{name}"), None, {"name": name})
 
 
-@dataclass(frozen=True)
 class Blocklist(Step):
     """Blocks the source's writer in Ceph if its node does not respond. Otherwise it does nothing.
 
     The check `writer-is-known` has recorded the writer's address while the app was running, because Ceph does not show that of a frozen writer.
     """
 
-    kind: ClassVar[str] = "blocklist"
-    verbs: ClassVar[tuple[str, ...]] = ()
+    kind = "blocklist"
+    name_format = "blocklist:ceph/{image}"
+    verbs = ()
     image: str
-
-    @property
-    def name(self) -> str:
-        return f"blocklist:ceph/{self.image}"
 
     @property
     def effect(self) -> str:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, ClassVar
 
 from portkey_migrate.core.checks import WITH_DATA, check
@@ -34,17 +34,13 @@ def _volume(context: Context, claim: str) -> Volume:
     raise Blocked(f"the source has no claim {claim} of this app")
 
 
-@dataclass(frozen=True)
 class Retain(Step):
     """Sets the reclaim policy Retain on the source's PersistentVolume, so that deleting its claim does not delete the image."""
 
-    kind: ClassVar[str] = "retain"
-    shared: ClassVar[bool] = True
+    kind = "retain"
+    name_format = "retain:source/{claim}"
+    shared = True
     claim: str  # its `Volume.label`
-
-    @property
-    def name(self) -> str:
-        return f"retain:source/{self.claim}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "PersistentVolume", "", _volume(context, self.claim).volume)
@@ -57,21 +53,17 @@ class Retain(Step):
         return (replace(change.inverse, uid=context.get(change.ref).uid),)
 
 
-@dataclass(frozen=True)
 class MakeVolume(Step):
     """Copies the source's PersistentVolume to the target and reserves it for the app's claim.
 
     It stays a dynamically provisioned volume, since a static one cannot be resized or have snapshots (facts/ceph#copy-the-dynamic-volume).
     """
 
-    kind: ClassVar[str] = "volume"
-    shared: ClassVar[bool] = True
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    kind = "volume"
+    name_format = "volume:target/{claim}"
+    shared = True
+    verbs = ("get", "create", "delete")
     claim: str  # its `Volume.label`
-
-    @property
-    def name(self) -> str:
-        return f"volume:target/{self.claim}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "PersistentVolume", "", _volume(context, self.claim).volume)
@@ -106,21 +98,17 @@ class MakeVolume(Step):
         )
 
 
-@dataclass(frozen=True)
 class MakeClaim(Step):
     """Creates the same claim as on the source, with the name of its volume.
 
     Most fields of a claim cannot be changed later, so Argo CD must find no difference (facts/kubernetes#fields-that-cannot-change).
     """
 
-    kind: ClassVar[str] = "claim"
-    shared: ClassVar[bool] = True
+    kind = "claim"
+    name_format = "claim:target/{claim}"
+    shared = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     claim: str  # its `Volume.label`
-
-    @property
-    def name(self) -> str:
-        return f"claim:target/{self.claim}"
 
     def ref(self, context: Context) -> Ref:
         volume = _volume(context, self.claim)

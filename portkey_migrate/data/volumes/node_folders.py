@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import ClassVar
 
 from portkey_migrate.apps.assignment.reading import refuse
@@ -90,18 +89,14 @@ def _other_user(folder: str, names: set[str], nodes: set[str], ways: Ways) -> st
 # On K3s the folder gets a claim too, through which it is copied like any other volume. The app itself keeps its `hostPath` there.
 
 
-@dataclass(frozen=True)
 class MakeFolderVolume(Step):
     """Creates a PersistentVolume on K3s for the folder. Deleting it deletes no file."""
 
-    kind: ClassVar[str] = "folder-volume"
+    kind = "folder-volume"
+    name_format = "{kind}:source{folder}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     namespace: str
     folder: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:source{self.folder}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "PersistentVolume", "", self._volume(context).volume)
@@ -141,11 +136,10 @@ class MakeFolderVolume(Step):
             raise Blocked(f"{self.ref(context)} exists already, and the folder {self.folder} needs that name", why="`migrate` has not created it")
 
 
-@dataclass(frozen=True)
 class MakeFolderClaim(MakeFolderVolume):
     """Creates the claim for that volume. It has the name of the claim on Talos, so a definition of the app that names it works on both."""
 
-    kind: ClassVar[str] = "folder-claim"
+    kind = "folder-claim"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "PersistentVolumeClaim", self.namespace, self._volume(context).claim)
@@ -166,21 +160,18 @@ class MakeFolderClaim(MakeFolderVolume):
         return undo
 
 
-@dataclass(frozen=True)
 class MountClaims(TargetWorkloadStep):
     """Lets a stopped workload on Talos mount the claims in place of the folders, if GitOps has created it as it is on K3s."""
 
-    kind: ClassVar[str] = "mount-claims"
+    kind = "mount-claims"
+    #: A rollback deletes the workload.
+    undoes_nothing = True
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         path = f"{WORKLOADS[self.workload].template}.spec.volumes"
         volumes = value_at(observed.object, path) or []
         wanted = with_claims(volumes, self.namespace, context.inventory)
         return {} if wanted == volumes else {path: wanted}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """A rollback deletes the workload."""
-        return ()
 
 
 def _default_class(context: Context) -> dict[str, str]:

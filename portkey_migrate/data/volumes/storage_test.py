@@ -6,8 +6,7 @@ They are in a Namespace of their own, and are removed after the test.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.storage.helper_pods import why_it_failed
@@ -76,19 +75,15 @@ def _objects(key: str, storage_class: str = "") -> Mapping[str, tuple[str, dict[
     }
 
 
-@dataclass(frozen=True)
 class MakeTestObject(Step):
     """Creates one object of the test, and waits until it has shown its result."""
 
-    kind: ClassVar[str] = "storage-test"
-    timeout: ClassVar[float] = 300.0  # a node may have to pull the image
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    kind = "storage-test"
+    name_format = "storage-test:{object}"
+    timeout = 300.0  # a node may have to pull the image
+    verbs = ("get", "create", "delete")
     object: str
     storage_class: str = ""
-
-    @property
-    def name(self) -> str:
-        return f"storage-test:{self.object}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", _objects("", self.storage_class)[self.object][0], NAMESPACE, self.object)
@@ -128,16 +123,13 @@ class MakeTestObject(Step):
         return f"{f'StorageClass {self.storage_class}' if self.storage_class else 'the default StorageClass'} has created no volume"
 
 
-@dataclass(frozen=True)
 class DeleteVolumeWithClaim(Step):
     """Sets the reclaim policy Delete on the volume of a claim of the test. With Retain, its image would stay in Ceph."""
 
-    kind: ClassVar[str] = "storage-test-policy"
+    kind = "storage-test-policy"
+    name_format = "storage-test-policy:{claim}"
+    undoes_nothing = True
     claim: str
-
-    @property
-    def name(self) -> str:
-        return f"storage-test-policy:{self.claim}"
 
     def ref(self, context: Context) -> Ref:
         claim = context.get(Ref("target", "PersistentVolumeClaim", NAMESPACE, self.claim)).object
@@ -149,17 +141,14 @@ class DeleteVolumeWithClaim(Step):
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None if observed.object is None else {"spec.persistentVolumeReclaimPolicy": "Delete"}
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
-
-@dataclass(frozen=True)
 class RemoveTestObject(Step):
     """Deletes one object of the test, and waits until its volume is gone too. "": the Namespace."""
 
-    kind: ClassVar[str] = "storage-test-remove"
-    timeout: ClassVar[float] = 300.0
-    verbs: ClassVar[tuple[str, ...]] = ("get", "delete")
+    kind = "storage-test-remove"
+    undoes_nothing = True
+    timeout = 300.0
+    verbs = ("get", "delete")
     object: str = ""
     storage_class: str = ""
 
@@ -173,9 +162,6 @@ class RemoveTestObject(Step):
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         ours = observed.object is None or value_at(observed.object, MADE_BY_FIELD) == context.key
         return None if ours else {}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         policy = context.changes.get(DeleteVolumeWithClaim(self.object).name)

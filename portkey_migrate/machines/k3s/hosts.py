@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import ClassVar
 from urllib.parse import urlsplit
@@ -31,13 +30,10 @@ class HostStep(Step):
 class _Service(HostStep):
     """Changes one property of the systemd unit of K3s."""
 
-    timeout: ClassVar[float] = 300.0  # the machine may have been started just now
+    name_format = "{kind}:{node}"
+    timeout = 300.0  # the machine may have been started just now
     node: str
     changes: ClassVar[Fields] = {}
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.node}"
 
     def ref(self, context: Context) -> Ref:
         """The first step on a machine finds the unit. The others use its record, because the machine can be off or still booting."""
@@ -51,38 +47,34 @@ class _Service(HostStep):
         return self.changes
 
 
-@dataclass(frozen=True)
 class DisableK3s(_Service):
     """K3s does not start when the machine boots. A running K3s goes on."""
 
-    kind: ClassVar[str] = "disable-k3s"
+    kind = "disable-k3s"
     changes: ClassVar[Fields] = {"enabled": False}
     node: str
 
 
-@dataclass(frozen=True)
 class KeepK3sStopped(_Service):
     """systemd does not start K3s again when it ends. A removed etcd member could otherwise rejoin, or found a second cluster."""
 
-    kind: ClassVar[str] = "keep-k3s-stopped"
+    kind = "keep-k3s-stopped"
     changes: ClassVar[Fields] = {"restarts": False}
     node: str
 
 
-@dataclass(frozen=True)
 class StopK3s(_Service):
     """Stops K3s cleanly. Its containers go on until the machine is off."""
 
-    kind: ClassVar[str] = "stop-k3s"
+    kind = "stop-k3s"
     changes: ClassVar[Fields] = {"active": False}
     node: str
 
 
-@dataclass(frozen=True)
 class StartK3s(_Service):
     """Starts K3s. Part of a rollback, after which K3s does not start by itself."""
 
-    kind: ClassVar[str] = "start-k3s"
+    kind = "start-k3s"
     changes: ClassVar[Fields] = {"active": True}
     node: str
 
@@ -90,12 +82,11 @@ class StartK3s(_Service):
         return f"{DisableK3s.kind}:{self.node}" in recorded_changes
 
 
-@dataclass(frozen=True)
 class StartAllOfK3s(StartK3s):
     """The same after the end of K3s. With the last machine that returns, its API has to answer again."""
 
-    kind: ClassVar[str] = "start-all-of-k3s"
-    timeout: ClassVar[float] = 900.0
+    kind = "start-all-of-k3s"
+    timeout = 900.0
     node: str
 
     def verify(self, change: Change, context: Context) -> CheckResult:
@@ -107,21 +98,19 @@ class StartAllOfK3s(StartK3s):
         return result if unit["state"] == "active" else not_yet("K3s is starting", waits_for="its API to answer")
 
 
-@dataclass(frozen=True)
 class JoinThrough(HostStep):
     """Moves the database of a removed K3s server aside, so that it joins the cluster of another server again.
 
     Part of a rollback. The last server keeps its database: it is the cluster (facts/k3s#joining-again).
     """
 
-    kind: ClassVar[str] = "join-through"
-    timeout: ClassVar[float] = 300.0
-    verbs: ClassVar[tuple[str, ...]] = ("create",)
+    kind = "join-through"
+    name_format = "join-through:{node}"
+    #: The old database belongs to a member that etcd has removed. It stays on the disk under its new name.
+    undoes_nothing = True
+    timeout = 300.0
+    verbs = ("create",)
     node: str
-
-    @property
-    def name(self) -> str:
-        return f"join-through:{self.node}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(SYSTEM, "Database", machine_of(context, self.node), context.key)
@@ -135,26 +124,20 @@ class JoinThrough(HostStep):
             raise Blocked(f"no other K3s server is Ready, through which {self.node} could join", hint="kubectl get nodes")
         return {"server": next(iter(others.values())), "service": dict(service_of(context, self.node))}
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """The old database belongs to a member that etcd has removed. It stays on the disk under its new name."""
-        return ()
-
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return any(name in recorded_changes for name in (f"remove-etcd-member:{self.node}", f"delete-node:source/{self.node}"))
 
 
-@dataclass(frozen=True)
 class K3sEtcdSnapshot(HostStep):
     """Saves a snapshot of K3s' etcd on the first of its servers that is Ready."""
 
-    kind: ClassVar[str] = "k3s-etcd-snapshot"
-    timeout: ClassVar[float] = 300.0
+    kind = "k3s-etcd-snapshot"
+    name_format = "{kind}"
+    #: A snapshot is kept.
+    undoes_nothing = True
+    timeout = 300.0
     verbs: ClassVar[tuple[str, ...]] = ("create",)
     object_kind: ClassVar[str] = "EtcdSnapshot"
-
-    @property
-    def name(self) -> str:
-        return self.kind
 
     def ref(self, context: Context) -> Ref:
         saved = context.changes.get(K3sEtcdSnapshot.kind)
@@ -168,22 +151,17 @@ class K3sEtcdSnapshot(HostStep):
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {}
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """A snapshot is kept."""
-        return ()
-
     def verify(self, change: Change, context: Context) -> CheckResult:
         found = context.get(change.ref).object
         watch = Ref(SYSTEM, self.object_kind, change.ref.namespace, "")
         return ok(f"{found['file']}", file=found["file"]) if found else not_yet("the snapshot is not usable yet", watch, "the snapshot")
 
 
-@dataclass(frozen=True)
 class CopyK3sEtcdSnapshot(K3sEtcdSnapshot):
     """Copies the snapshot and K3s' server token to the operator's machine, and compares size and SHA-256."""
 
-    kind: ClassVar[str] = "copy-k3s-etcd-snapshot"
-    timeout: ClassVar[float] = 1200.0
+    kind = "copy-k3s-etcd-snapshot"
+    timeout = 1200.0
     object_kind: ClassVar[str] = "SnapshotCopy"
 
 

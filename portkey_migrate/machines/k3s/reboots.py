@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import ClassVar
-
 from portkey_migrate.apps.nodes.k3s_servers import machine_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import KURED_LOCK, UPDATE_TIMERS, is_kured
@@ -15,15 +12,11 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.machines.k3s.hosts import HostStep
 
 
-@dataclass(frozen=True)
 class LockKured(Step):
     """Takes the lock of kured, so that it reboots no node."""
 
-    kind: ClassVar[str] = "lock-kured"
-
-    @property
-    def name(self) -> str:
-        return self.kind
+    kind = "lock-kured"
+    name_format = "{kind}"
 
     def ref(self, context: Context) -> Ref:
         found = next((one["metadata"] for one in context.list("source", "DaemonSet") if is_kured(one)), {"namespace": "kube-system", "name": "kured"})
@@ -35,17 +28,13 @@ class LockKured(Step):
         return {f"metadata.annotations.{escape_key(KURED_LOCK)}": '{"nodeID":"portkey-migrate"}'}
 
 
-@dataclass(frozen=True)
 class StopUpdates(HostStep):
     """Stops a timer that installs updates on a machine. Does nothing if the machine does not have it."""
 
-    kind: ClassVar[str] = "stop-updates"
+    kind = "stop-updates"
+    name_format = "{kind}:{node}/{timer}"
     node: str
     timer: str = UPDATE_TIMERS[0]
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.node}/{self.timer}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("hosts", "Unit", machine_of(context, self.node), self.timer)

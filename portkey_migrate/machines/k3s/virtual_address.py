@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import ClassVar
-
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.model import Change, Ref, value_at
@@ -16,18 +13,14 @@ from portkey_migrate.machines.talos.steps import TalosStep
 from portkey_migrate.systems.talos.network import VIRTUAL_ADDRESS
 
 
-@dataclass(frozen=True)
 class TakeOverK3sAddress(TalosStep):
     """Adds the address to the configuration of one control plane, and to its certificates. The machine does not restart."""
 
-    kind: ClassVar[str] = "take-over-k3s-address"
-    timeout: ClassVar[float] = 300.0
+    kind = "take-over-k3s-address"
+    name_format = "{kind}:{machine}"
+    timeout = 300.0
     machine: str  # its own address
     address: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.machine}"
 
     @property
     def required_checks(self) -> tuple[str, ...]:

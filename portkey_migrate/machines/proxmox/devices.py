@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
-from typing import ClassVar
+from dataclasses import replace
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
@@ -20,11 +19,10 @@ from portkey_migrate.systems.proxmox.vm_configuration import EFI_DISK, free_key
 # signed with Microsoft's.
 
 
-@dataclass(frozen=True)
 class DetachEfiDisk(VmStep):
     """Detaches the EFI disk of K3s. Proxmox keeps it as `unusedN`, and the undo attaches it again."""
 
-    kind: ClassVar[str] = "detach-efi-disk"
+    kind = "detach-efi-disk"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if not _has_that_of_k3s(observed, context):
@@ -32,11 +30,10 @@ class DetachEfiDisk(VmStep):
         return {f"config.{EFI_DISK}": None}
 
 
-@dataclass(frozen=True)
 class AttachNewEfiDisk(VmStep):
     """Creates the EFI disk for Talos. The undo destroys it."""
 
-    kind: ClassVar[str] = "attach-new-efi-disk"
+    kind = "attach-new-efi-disk"
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         """An EFI disk has no serial number. If somebody has attached that of K3s again, the undo must not take it for the new one."""
@@ -51,11 +48,10 @@ class AttachNewEfiDisk(VmStep):
         return {f"config.{EFI_DISK}": f"{storage}:1,efitype=4m,pre-enrolled-keys=0"}  # Proxmox ignores the size
 
 
-@dataclass(frozen=True)
 class DeleteK3sEfiDisk(DeleteK3sDisk):
     """Destroys the EFI disk that a converted machine had with K3s. Does nothing for other machines."""
 
-    kind: ClassVar[str] = "delete-k3s-efi-disk"
+    kind = "delete-k3s-efi-disk"
 
     def volume(self, machine: NodeInventory) -> str:
         return machine.efi_volume
@@ -74,17 +70,13 @@ def _has_that_of_k3s(observed: Observation, context: Context) -> bool:
 # ---- USB devices that an app needs, such as a Zigbee stick. Proxmox gives a VM the device that a resource mapping names, while it is plugged in.
 
 
-@dataclass(frozen=True)
 class MapUsbDevice(Step):
     """Gives the VM of a node a USB device by the name of its resource mapping."""
 
-    kind: ClassVar[str] = "map-usb-device"
+    kind = "map-usb-device"
+    name_format = "{kind}:{node}/{mapping}"
     node: str
     mapping: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.node}/{self.mapping}"
 
     def ref(self, context: Context) -> Ref:
         node = context.plan.nodes.get(self.node) if context.plan is not None else None

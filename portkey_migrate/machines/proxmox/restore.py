@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import ClassVar
-
 from portkey_migrate.apps.nodes.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.errors import Unreachable
@@ -18,11 +15,11 @@ _LOOK_AGAIN = 3.0  # seconds
 _ELECTION = 300.0  # seconds in which a VM boots and K3s answers, if enough servers run
 
 
-@dataclass(frozen=True)
 class StopVm(PowerOff):
     """Shuts a VM down, and cuts its power if that takes too long: its system may be the reason for the restore."""
 
-    kind: ClassVar[str] = "stop-vm"
+    kind = "stop-vm"
+    undoes_nothing = True
 
     def sent_only(self, context: Context) -> Fields:
         return {"force": True}
@@ -30,16 +27,13 @@ class StopVm(PowerOff):
     def _result(self, change: Change, observed: Observation) -> str:
         return f"VM {self.vm} is off"
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
-
-@dataclass(frozen=True)
 class RestoreVm(VmStep):
     """Gives a VM the disks and the configuration of a snapshot. The VM stays off, so a repetition after a crash changes nothing."""
 
-    kind: ClassVar[str] = "restore-vm"
-    timeout: ClassVar[float] = 1800.0
+    kind = "restore-vm"
+    undoes_nothing = True
+    timeout = 1800.0
     snapshot: str
 
     def ref(self, context: Context) -> Ref:
@@ -47,9 +41,6 @@ class RestoreVm(VmStep):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"restored": True}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         task = context.ask(SYSTEM, "task", vm=self.vm, name=f"{self.snapshot}/rollback")
@@ -60,12 +51,11 @@ class RestoreVm(VmStep):
         return ok(f"VM {self.vm} has the content of {self.snapshot}")
 
 
-@dataclass(frozen=True)
 class StartRestoredVm(PowerOn):
     """Starts a restored VM. The next one starts only if these servers have elected a leader, or are too few (facts/etcd#restored-members)."""
 
-    kind: ClassVar[str] = "start-restored-vm"
-    timeout: ClassVar[float] = 1200.0
+    kind = "start-restored-vm"
+    timeout = 1200.0
     may_have_quorum: bool = False  # it is not the first one
     nodes: tuple[str, ...] = ()  # of the last one: all that were restored
 

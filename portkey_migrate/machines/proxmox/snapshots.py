@@ -5,9 +5,8 @@ See facts/proxmox#snapshots.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import Any, ClassVar
+from typing import Any
 
 from portkey_migrate.core import text
 from portkey_migrate.core.checks import WITH_DATA, check
@@ -27,18 +26,14 @@ SYSTEM, KIND = "proxmox", "Snapshot"
 _OWN_REQUEST_ERRORS = ("VM is locked (snapshot", "already used", "does not exist")
 
 
-@dataclass(frozen=True)
 class VmSnapshot(Step):
     """Takes a snapshot. Does nothing if the VM does not exist, or its storage cannot take snapshots."""
 
-    kind: ClassVar[str] = "vm-snapshot"
-    timeout: ClassVar[float] = 600.0  # a snapshot takes 5-60 s, and it may have to wait for a lock
-    verbs: ClassVar[tuple[str, ...]] = ("create", "delete")
+    kind = "vm-snapshot"
+    name_format = "snapshot:{vm}"
+    timeout = 600.0  # a snapshot takes 5-60 s, and it may have to wait for a lock
+    verbs = ("create", "delete")
     vm: int = 0
-
-    @property
-    def name(self) -> str:
-        return f"snapshot:{self.vm}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(SYSTEM, KIND, str(self.vm), context.key)
@@ -58,18 +53,16 @@ class VmSnapshot(Step):
         return _task_result(change, context)
 
 
-@dataclass(frozen=True)
 class DropOldSnapshot(Step):
     """Deletes the previous snapshot of the VM by `migrate`. Old snapshots use space and make the disk slower."""
 
-    kind: ClassVar[str] = "vm-snapshot-drop"
-    timeout: ClassVar[float] = 600.0
-    verbs: ClassVar[tuple[str, ...]] = ("delete",)
+    kind = "vm-snapshot-drop"
+    name_format = "drop-old-snapshot:{vm}"
+    #: A deleted snapshot cannot be restored.
+    undoes_nothing = True
+    timeout = 600.0
+    verbs = ("delete",)
     vm: int = 0
-
-    @property
-    def name(self) -> str:
-        return f"drop-old-snapshot:{self.vm}"
 
     def ref(self, context: Context) -> Ref:
         names = [snapshot["name"] for snapshot in context.list(SYSTEM, KIND, str(self.vm))]
@@ -83,10 +76,6 @@ class DropOldSnapshot(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """A deleted snapshot cannot be restored."""
-        return ()
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         return ok("there was no older snapshot") if change.is_noop else _task_result(change, context)

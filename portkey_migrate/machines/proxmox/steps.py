@@ -6,7 +6,7 @@ Each step changes the configuration once. All steps are undone in the reverse or
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from ipaddress import ip_address, ip_network
 from typing import Any, ClassVar
 
@@ -27,17 +27,13 @@ _OWN_REQUEST_ERRORS = ("already running", "not running", "already exists", "chec
 _EMPTY_DRIVE = "none,media=cdrom"
 
 
-@dataclass(frozen=True)
 class VmStep(Step):
     """A step for one VM."""
 
-    timeout: ClassVar[float] = 180.0
+    name_format = "{kind}:{vm}"
+    timeout = 180.0
     object_kind: ClassVar[str] = "VMConfig"
     vm: int
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.vm}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(SYSTEM, self.object_kind, "", str(self.vm))
@@ -62,12 +58,11 @@ class VmStep(Step):
 # ---- power ----
 
 
-@dataclass(frozen=True)
 class PowerOff(VmStep):
     """Shuts a VM with K3s down. `migrate` never cuts its power."""
 
-    kind: ClassVar[str] = "power-off"
-    timeout: ClassVar[float] = 360.0  # more than the time for which Proxmox waits
+    kind = "power-off"
+    timeout = 360.0  # more than the time for which Proxmox waits
     object_kind: ClassVar[str] = "VM"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
@@ -75,12 +70,11 @@ class PowerOff(VmStep):
         return {"status": "stopped"}
 
 
-@dataclass(frozen=True)
 class PowerOn(VmStep):
     """Starts a VM. Its undo cuts the power if the VM does not shut down: it may have found nothing to boot."""
 
-    kind: ClassVar[str] = "power-on"
-    timeout: ClassVar[float] = 360.0  # its undo shuts the VM down
+    kind = "power-on"
+    timeout = 360.0  # its undo shuts the VM down
     object_kind: ClassVar[str] = "VM"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
@@ -94,11 +88,10 @@ class PowerOn(VmStep):
 # ---- disks ----
 
 
-@dataclass(frozen=True)
 class DetachDisk(VmStep):
     """Detaches the disk with K3s. Proxmox keeps it as `unusedN`, and its undo attaches it again with all options."""
 
-    kind: ClassVar[str] = "detach-disk"
+    kind = "detach-disk"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         config, machine = _config(observed, self.vm), _machine(context)
@@ -113,15 +106,14 @@ class DetachDisk(VmStep):
         return {f"config.{machine.disk}": None, **boot}
 
 
-@dataclass(frozen=True)
 class AttachNewDisk(VmStep):
     """Creates the disk for Talos. Its serial number says which transition has made it, and the undo removes only that disk.
 
     The undo destroys the disk if it is known to have no data. Otherwise it stays as an unused one.
     """
 
-    kind: ClassVar[str] = "attach-new-disk"
-    timeout: ClassVar[float] = 600.0
+    kind = "attach-new-disk"
+    timeout = 600.0
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {f"drives.{free_key(_config(observed, self.vm), 'scsi')}.serial": context.key}
@@ -156,19 +148,17 @@ def _reason_to_keep(context: Context) -> str:
     return "it is not known whether it has data" if result is None else "" if result.verdict == "ok" else str(result.message)
 
 
-@dataclass(frozen=True)
 class DeleteK3sDisk(Step):
     """Destroys the K3s disk of a converted machine. Does nothing for a machine that was not converted."""
 
-    kind: ClassVar[str] = "delete-k3s-disk"
-    timeout: ClassVar[float] = 180.0
+    kind = "delete-k3s-disk"
+    name_format = "{kind}:{node}"
+    #: A destroyed disk cannot be restored.
+    undoes_nothing = True
+    timeout = 180.0
     verbs: ClassVar[tuple[str, ...]] = ("delete",)
-    one_way: ClassVar[bool] = True
+    one_way = True
     node: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.node}"
 
     def ref(self, context: Context) -> Ref:
         machine = context.recorded(f"node/{self.node}")
@@ -182,19 +172,14 @@ class DeleteK3sDisk(Step):
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """A destroyed disk cannot be restored."""
-        return ()
-
 
 # ---- what Talos needs ----
 
 
-@dataclass(frozen=True)
 class InsertIso(VmStep):
     """Inserts the Talos ISO into the CD drive, or into a new one."""
 
-    kind: ClassVar[str] = "insert-iso"
+    kind = "insert-iso"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         config = _config(observed, self.vm)
@@ -205,22 +190,20 @@ class InsertIso(VmStep):
         return {f"config.{drive}": f"{_settings(context).iso},media=cdrom", **boot}
 
 
-@dataclass(frozen=True)
 class EjectIso(VmStep):
     """Ejects the Talos ISO. With it, an installed Talos would not boot if its disk came second."""
 
-    kind: ClassVar[str] = "eject-iso"
+    kind = "eject-iso"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         iso = _settings(context).iso
         return {f"config.{drive}": _EMPTY_DRIVE for drive, value in _config(observed, self.vm).items() if iso and value.startswith(f"{iso},")}
 
 
-@dataclass(frozen=True)
 class AddCloudInitDrive(VmStep):
     """Adds a cloud-init drive, from which the Talos ISO reads its network. Does nothing if the VM has one."""
 
-    kind: ClassVar[str] = "add-cloudinit-drive"
+    kind = "add-cloudinit-drive"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {f"drives.{self._drive(_config(observed, self.vm))}.cloudinit": True}
@@ -234,11 +217,10 @@ class AddCloudInitDrive(VmStep):
         return next((key for key, drive in drives(config).items() if drive["cloudinit"]), "") or free_key(config, "ide")
 
 
-@dataclass(frozen=True)
 class ConfigureForTalos(VmStep):
     """Sets the boot order, the network and the hardware that Talos needs. The disk comes first: while it is empty, the VM boots from the ISO."""
 
-    kind: ClassVar[str] = "configure-for-talos"
+    kind = "configure-for-talos"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         config = _config(observed, self.vm)
@@ -248,13 +230,12 @@ class ConfigureForTalos(VmStep):
         return {**_hardware(), "config.boot": _order(devices), **_network(context, config), **legacy}
 
 
-@dataclass(frozen=True)
 class CreateVm(VmStep):
     """Creates the VM of a new node, with a disk and the Talos ISO. It is off."""
 
-    kind: ClassVar[str] = "create-vm"
-    timeout: ClassVar[float] = 600.0
-    verbs: ClassVar[tuple[str, ...]] = ("create", "delete")
+    kind = "create-vm"
+    timeout = 600.0
+    verbs = ("create", "delete")
     object_kind: ClassVar[str] = "VM"
 
     def desired(self, observed: Observation, context: Context) -> Fields:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, replace
 from typing import ClassVar
 
 from portkey_migrate.core.cluster.context import Context
@@ -47,7 +47,8 @@ def planned_node(context: Context, name: str) -> Node:
 class TalosStep(Step):
     """A step whose result stays in a rollback."""
 
-    stays: ClassVar[bool] = True
+    undoes_nothing = True
+    stays = True
     verbs: ClassVar[tuple[str, ...]] = ("create",)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
@@ -57,36 +58,25 @@ class TalosStep(Step):
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return _EXISTS
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
-
-@dataclass(frozen=True)
 class MakeSecrets(TalosStep):
     """Creates the certificate authorities and tokens of the new cluster. Existing ones are used."""
 
-    kind: ClassVar[str] = "talos-secrets"
-
-    @property
-    def name(self) -> str:
-        return "make-talos-secrets"
+    kind = "talos-secrets"
+    name_format = "make-talos-secrets"
 
     def ref(self, context: Context) -> Ref:
         return Ref("talos", "Secrets", "", context.plan.name if context.plan is not None else "")
 
 
-@dataclass(frozen=True)
 class ApplyConfig(TalosStep):
     """Sends a machine in maintenance its configuration. It then installs Talos on its disk and restarts."""
 
-    kind: ClassVar[str] = "talos-config"
+    kind = "talos-config"
+    name_format = "apply-config:{node}"
     verbs: ClassVar[tuple[str, ...]] = ("patch",)
-    timeout: ClassVar[float] = 1800.0  # the machine downloads the installer image, and does not answer until it has restarted
+    timeout = 1800.0  # the machine downloads the installer image, and does not answer until it has restarted
     node: str = ""
-
-    @property
-    def name(self) -> str:
-        return f"apply-config:{self.node}"
 
     @property
     def required_checks(self) -> tuple[str, ...]:
@@ -136,28 +126,23 @@ class ApplyConfig(TalosStep):
         return not_yet(f"{self.node} {state_of(machine)}", watch=Ref("talos", "Machine", "", ""), waits_for="Talos to be installed")
 
 
-@dataclass(frozen=True)
 class ReplaceK3s(ApplyConfig):
     """The same for a disk that K3s or its system needs. Talos overwrites it."""
 
-    kind: ClassVar[str] = "talos-config-over-k3s"
-    one_way: ClassVar[bool] = True
+    kind = "talos-config-over-k3s"
+    one_way = True
 
     @property
     def effect(self) -> str:
         return "destroys-k3s"
 
 
-@dataclass(frozen=True)
 class Bootstrap(TalosStep):
     """Creates the etcd cluster of Talos on the first control plane. All others join it."""
 
-    kind: ClassVar[str] = "talos-bootstrap"
-    timeout: ClassVar[float] = 600.0  # a machine that has just started refuses it for some seconds, and then downloads the image of etcd
-
-    @property
-    def name(self) -> str:
-        return "bootstrap-etcd"
+    kind = "talos-bootstrap"
+    name_format = "bootstrap-etcd"
+    timeout = 600.0  # a machine that has just started refuses it for some seconds, and then downloads the image of etcd
 
     @property
     def required_checks(self) -> tuple[str, ...]:
@@ -178,16 +163,12 @@ class Bootstrap(TalosStep):
         return result.changed(message=f"etcd on {change.ref.name} has no data yet ({service['state']}: {service['event']})")
 
 
-@dataclass(frozen=True)
 class FetchKubeconfig(TalosStep):
     """Writes the kubeconfig of the new cluster to a file of its own. `~/.kube/config` is not changed."""
 
-    kind: ClassVar[str] = "talos-kubeconfig"
-    stays: ClassVar[bool] = False
-
-    @property
-    def name(self) -> str:
-        return "fetch-kubeconfig"
+    kind = "talos-kubeconfig"
+    name_format = "fetch-kubeconfig"
+    stays = False
 
     def ref(self, context: Context) -> Ref:
         return Ref("talos", "Kubeconfig", "", context.plan.name if context.plan is not None else "")
@@ -199,16 +180,12 @@ class FetchKubeconfig(TalosStep):
         return (change.inverse,)
 
 
-@dataclass(frozen=True)
 class PinTarget(TalosStep):
     """Pins the cluster that `migrate` has just created. The operator is not asked, because there is no other one to confuse it with."""
 
-    kind: ClassVar[str] = "pin-target"
-    stays: ClassVar[bool] = False
-
-    @property
-    def name(self) -> str:
-        return "pin-target"
+    kind = "pin-target"
+    name_format = "pin-target"
+    stays = False
 
     def ref(self, context: Context) -> Ref:
         return Ref("pins", "Cluster", "", "target")
@@ -224,18 +201,14 @@ class PinTarget(TalosStep):
         return (change.inverse,)
 
 
-@dataclass(frozen=True)
 class LeaveEtcd(TalosStep):
     """Makes a control plane leave the etcd cluster of Talos, before it is switched off for good. The last member stays: the cluster ends with it."""
 
-    kind: ClassVar[str] = "talos-leave-etcd"
-    verbs: ClassVar[tuple[str, ...]] = ("delete",)
-    timeout: ClassVar[float] = 600.0
+    kind = "talos-leave-etcd"
+    name_format = "leave-etcd:{node}"
+    verbs = ("delete",)
+    timeout = 600.0
     node: str = ""
-
-    @property
-    def name(self) -> str:
-        return f"leave-etcd:{self.node}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("talos", "Etcd", address_of(context, planned_node(context, self.node)), self.node)
@@ -273,16 +246,12 @@ class LeaveEtcd(TalosStep):
         return f"apply-config:{self.node}" in recorded_changes
 
 
-@dataclass(frozen=True)
 class TalosEtcdSnapshot(TalosStep):
     """Saves a snapshot of Talos' etcd in the plan's folder for them. It contains all Secrets of the cluster."""
 
-    kind: ClassVar[str] = "talos-etcd-snapshot"
-    timeout: ClassVar[float] = 900.0
-
-    @property
-    def name(self) -> str:
-        return "talos-etcd-snapshot"
+    kind = "talos-etcd-snapshot"
+    name_format = "talos-etcd-snapshot"
+    timeout = 900.0
 
     def ref(self, context: Context) -> Ref:
         if context.plan is None or not context.plan.etcd_snapshots:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
-from typing import ClassVar
 
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.apps.storage.helper_pods import node_of_app, why_it_failed
@@ -36,11 +34,10 @@ if os.path.isdir(top) and not os.listdir(top):
 """
 
 
-@dataclass(frozen=True)
 class RemoveFromK3s(RemoveTemporary):
     """Deletes one temporary object of K3s. If K3s was switched off since the step was recorded, the object has ended with it."""
 
-    kind: ClassVar[str] = "remove-temporary-from-k3s"
+    kind = "remove-temporary-from-k3s"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", self.object_kind, self.namespace, self.object_name)
@@ -52,11 +49,10 @@ class RemoveFromK3s(RemoveTemporary):
         return super().verify(change, context) if "source" in context.sides else ok("K3s does not answer any more")
 
 
-@dataclass(frozen=True)
 class RemoveEmptyNamespace(RemoveTemporary):
     """Deletes the namespace of a stand-in whose app has not come, unless somebody has put something into it."""
 
-    kind: ClassVar[str] = "remove-empty-namespace"
+    kind = "remove-empty-namespace"
 
     def reason_to_leave(self, context: Context) -> str:
         others = other_contents(context, self.object_name, ())
@@ -86,20 +82,17 @@ def _ends_with_its_owner(metadata: Fields) -> bool:
     return any(owner["kind"] in ("ReplicaSet", "Service") for owner in metadata.get("ownerReferences") or ())
 
 
-@dataclass(frozen=True)
 class DiscardKeptFiles(Step):
     """Starts a Pod that deletes one folder in which a copy has kept replaced files. If that fails, the folder stays."""
 
-    kind: ClassVar[str] = "discard-kept-files"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
-    timeout: ClassVar[float] = _DISCARD_SECONDS + 60.0
+    kind = "discard-kept-files"
+    name_format = "{kind}:{namespace}/{claim}"
+    undoes_nothing = True
+    verbs = ("get", "create", "delete")
+    timeout = _DISCARD_SECONDS + 60.0
     namespace: str
     claim: str
     folder: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.namespace}/{self.claim}"
 
     @property
     def pod(self) -> str:
@@ -128,9 +121,6 @@ class DiscardKeptFiles(Step):
         }
         return flatten({**spec, **node_of_app(context, "target", self.namespace, self.claim)}, "spec")
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
-
     def verify(self, change: Change, context: Context) -> CheckResult:
         """A Pod that cannot be scheduled never reaches its deadline, so the time is also counted here."""
         pod, now = context.get(change.ref).object, context.clock.monotonic()
@@ -143,28 +133,22 @@ class DiscardKeptFiles(Step):
         return not_yet(f"{self.folder} is being deleted", Ref("target", "Pod", self.namespace, ""), "Pods to end", **{RETRY_AFTER: 5.0})
 
 
-@dataclass(frozen=True)
 class DropRestorePoint(Step):
     """Deletes an RBD snapshot that a move has taken. The image stays as it is."""
 
-    kind: ClassVar[str] = "drop-restore-point"
-    verbs: ClassVar[tuple[str, ...]] = ()
-    timeout: ClassVar[float] = 600.0
+    kind = "drop-restore-point"
+    name_format = "{kind}:ceph/{snapshot}"
+    undoes_nothing = True
+    verbs = ()
+    timeout = 600.0
     pool: str
     snapshot: str  # IMAGE@NAME
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:ceph/{self.snapshot}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("ceph", "Snapshot", self.pool, self.snapshot)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
 
 def discard_kept_files(namespace: str, claim: str, folder: str) -> Sequence[Step]:

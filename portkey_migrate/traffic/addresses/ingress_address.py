@@ -6,9 +6,6 @@ Cilium on each cluster does not know what the other one announces, so K3s releas
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import ClassVar
-
 from portkey_migrate.apps.network.route_addresses import ADDRESS_POOL, POOL_BLOCKS, addresses, moving_address, service_of
 from portkey_migrate.apps.platform.argocd import TRACKED_BY, PauseSync
 from portkey_migrate.core.checks import check
@@ -25,11 +22,10 @@ from portkey_migrate.traffic.answers.record import Comparison, Severity
 _IPS = f"metadata.annotations.{escape_key('lbipam.cilium.io/ips')}"
 
 
-@dataclass(frozen=True)
 class PauseIngressSync(PauseSync):
     """Argo CD on K3s must not give its ingress the address back."""
 
-    kind: ClassVar[str] = "pause-ingress-sync"
+    kind = "pause-ingress-sync"
     side: Side = "source"
     application: str = "ingress-nginx"  # for a Service that does not say which Application deploys it
 
@@ -41,16 +37,12 @@ class PauseIngressSync(PauseSync):
         return super().desired(observed, context) if observed.object is not None else None
 
 
-@dataclass(frozen=True)
 class AddressPool(Step):
     """Allows Cilium on Talos to use the address. Nothing asks for it yet."""
 
-    kind: ClassVar[str] = ADDRESS_POOL
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
-
-    @property
-    def name(self) -> str:
-        return self.kind
+    kind = ADDRESS_POOL
+    name_format = "{kind}"
+    verbs = ("get", "create", "delete")
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "CiliumLoadBalancerIPPool", "", "ingress-address")
@@ -60,15 +52,11 @@ class AddressPool(Step):
         return {POOL_BLOCKS: [{"start": address, "stop": address}]}
 
 
-@dataclass(frozen=True)
 class ReleaseAddress(Step):
     """The ingress of K3s gives up its address. It is only reachable inside its cluster from then on."""
 
-    kind: ClassVar[str] = "release-address"
-
-    @property
-    def name(self) -> str:
-        return self.kind
+    kind = "release-address"
+    name_format = "{kind}"
 
     def ref(self, context: Context) -> Ref:
         return service_of(context, "source")
@@ -90,16 +78,12 @@ class ReleaseAddress(Step):
         )
 
 
-@dataclass(frozen=True)
 class TakeAddress(Step):
     """The ingress of Talos gets the address, besides its own one."""
 
-    kind: ClassVar[str] = "take-address"
+    kind = "take-address"
+    name_format = "{kind}"
     required_checks: tuple[str, ...] = ("ingress-address-is-free",)
-
-    @property
-    def name(self) -> str:
-        return self.kind
 
     def ref(self, context: Context) -> Ref:
         return service_of(context, "target")

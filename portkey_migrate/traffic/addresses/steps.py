@@ -7,7 +7,6 @@ See facts/platform-components#one-address-on-two-clusters.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.network.route_addresses import published_addresses
@@ -41,15 +40,11 @@ def parked(service: Manifest) -> Fields:
     return {_TYPE: "NodePort" if has_node_ports else "ClusterIP", **dict.fromkeys(_OF_LOAD_BALANCERS), **policy}
 
 
-@dataclass(frozen=True)
 class _OfService(Step):
+    name_format = "{kind}:{side}/{namespace}/{service}"
     side: ClassVar[Side] = "target"
     namespace: str
     service: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}/{self.namespace}/{self.service}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Service", self.namespace, self.service)
@@ -67,13 +62,12 @@ class _OfService(Step):
         return [port for port in ports if (port.namespace, port.service) == (self.namespace, self.service)]
 
 
-@dataclass(frozen=True)
 class KeepNodePorts(_OfService):
     """Gives a Service on Talos the node ports that it has on K3s, as far as they are free. It parks a Service whose address moves later."""
 
-    kind: ClassVar[str] = "node-ports"
-    shared: ClassVar[bool] = True
-    stays_if_changed: ClassVar[bool] = True
+    kind = "node-ports"
+    shared = True
+    stays_if_changed = True
     parks: bool = False
 
     def desired(self, observed: Observation, context: Context) -> Fields:
@@ -101,7 +95,6 @@ class KeepNodePorts(_OfService):
         return result
 
 
-@dataclass(frozen=True)
 class _OfAddress(_OfService):
     address: str
 
@@ -113,11 +106,10 @@ class _OfAddress(_OfService):
         return not_yet(what, Ref(self.side, "Service", self.namespace, ""), f"the load balancer of {cluster}")
 
 
-@dataclass(frozen=True)
 class ReleaseServiceAddress(_OfAddress):
     """Parks a Service on K3s. It asks for its address from then on, so that a rollback gets the same one."""
 
-    kind: ClassVar[str] = "release-service-address"
+    kind = "release-service-address"
     side: ClassVar[Side] = "source"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
@@ -129,11 +121,10 @@ class ReleaseServiceAddress(_OfAddress):
         return (Change(change.ref, {_TYPE: (change.after or {})[_TYPE]}, before),)
 
 
-@dataclass(frozen=True)
 class TakeServiceAddress(_OfAddress):
     """Lets a Service on Talos ask for the address. `k3s_has_ended`: nobody can have it there, and the app starts also without it."""
 
-    kind: ClassVar[str] = "take-service-address"
+    kind = "take-service-address"
     k3s_has_ended: bool = False
 
     @property
@@ -168,16 +159,12 @@ class TakeServiceAddress(_OfAddress):
         return super().verify(change, context)
 
 
-@dataclass(frozen=True)
 class _ForAddress(Step):
     """Creates an object of the load balancer of Talos, if that needs one."""
 
+    name_format = "{kind}:target/{address}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "list", "create", "delete")
     address: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:target/{self.address}"
 
     def _spec(self, context: Context) -> Manifest | None:
         """The spec of the object, or None if the load balancer needs none. Each subclass gives its own."""
@@ -204,11 +191,10 @@ class _ForAddress(Step):
         return ok("Talos does not need it") if change.is_noop else super().verify(change, context)
 
 
-@dataclass(frozen=True)
 class ServiceAddressPool(_ForAddress):
     """Allows the load balancer of Talos to give the address to the Services of the app, and to no other Service that does not ask for it."""
 
-    kind: ClassVar[str] = "service-address-pool"
+    kind = "service-address-pool"
 
     def ref(self, context: Context) -> Ref:
         model = next(iter(pools.pools_of(context, "target")), pools.Pool(pools.CILIUM, {}))
@@ -232,11 +218,10 @@ class ServiceAddressPool(_ForAddress):
         return {"blocks": [{"start": self.address, "stop": self.address}], "serviceSelector": {"matchExpressions": terms}}
 
 
-@dataclass(frozen=True)
 class AdvertiseAddress(_ForAddress):
     """Lets MetalLB announce that pool in the way in which it announces another one, unless it announces all of them."""
 
-    kind: ClassVar[str] = "advertise-address"
+    kind = "advertise-address"
     _CHOOSES: ClassVar[tuple[str, ...]] = ("ipAddressPools", "ipAddressPoolSelectors", "serviceSelectors")
 
     def ref(self, context: Context) -> Ref:

@@ -7,7 +7,6 @@ address to the Service of the same name. The Service itself is not changed (fact
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
@@ -26,19 +25,15 @@ _NODE_PORTS = "spec.allocateLoadBalancerNodePorts"
 _ADDRESS_TIMEOUT = 15.0
 
 
-@dataclass(frozen=True)
 class _CallStep(Step):
     """A step for one Service, which several apps can call."""
 
-    shared: ClassVar[bool] = True
-    stays_if_changed: ClassVar[bool] = True
+    name_format = "{kind}:{side}/{namespace}/{service}"
+    shared = True
+    stays_if_changed = True
     side: Side
     namespace: str
     service: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}/{self.namespace}/{self.service}"
 
     def _ports(self, context: Context, *fields: str) -> Fields:
         """The ports are sent but not compared, because the API server adds fields to them."""
@@ -52,12 +47,11 @@ class _CallStep(Step):
         return found
 
 
-@dataclass(frozen=True)
 class OpenToCalls(_CallStep):
     """Gives a Service an address on the local network. Only the nodes of the other cluster may use it."""
 
-    kind: ClassVar[str] = "open-to-calls"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    kind = "open-to-calls"
+    verbs = ("get", "create", "delete")
     node_ports: bool = True  # as earlier releases have recorded it, whose recipes have no `OpenNodePorts`
 
     def ref(self, context: Context) -> Ref:
@@ -90,11 +84,11 @@ class OpenToCalls(_CallStep):
         return not_yet("has no address yet", watch, "an address for the Service", **{RETRY_AFTER: _ADDRESS_TIMEOUT})
 
 
-@dataclass(frozen=True)
 class OpenNodePorts(_CallStep):
     """Gives node ports to a Service of `OpenToCalls` that has got no address. Unlike the address, they admit everybody."""
 
-    kind: ClassVar[str] = "open-node-ports"
+    kind = "open-node-ports"
+    undoes_nothing = True  # the Service is deleted, unless another app needs it
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Service", self.namespace, calls_name(self.service))
@@ -106,19 +100,15 @@ class OpenNodePorts(_CallStep):
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {} if _address(context, self.side, self.namespace, self.service) else {_NODE_PORTS: True}
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()  # the Service is deleted, unless another app needs it
-
     def verify(self, change: Change, context: Context) -> CheckResult:
         ports = ", ".join(map(str, _node_ports(context, self.side, self.namespace, self.service).values()))
         return warn(f"everybody in your network can reach it at port {ports} of each node") if ports else ok("none is needed")
 
 
-@dataclass(frozen=True)
 class LeadCalls(_CallStep):
     """Leads the callers of a Service on this side to the other cluster. Callers on the target are not led away from an app that has moved there."""
 
-    kind: ClassVar[str] = "lead-calls"
+    kind = "lead-calls"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
 
     def ref(self, context: Context) -> Ref:
@@ -164,11 +154,10 @@ class LeadCalls(_CallStep):
         }
 
 
-@dataclass(frozen=True)
 class LeadCallsBack(LeadCalls):
     """In a rollback: leads callers that came to Talos after the app to K3s. Their preparation has opened the Service there."""
 
-    kind: ClassVar[str] = "lead-calls-back"
+    kind = "lead-calls-back"
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is not None:
@@ -177,12 +166,11 @@ class LeadCallsBack(LeadCalls):
         return self._endpoints(context) if has_callers else None
 
 
-@dataclass(frozen=True)
 class StopLeadingCalls(_CallStep):
     """Ends that the callers of the app on Talos are led to K3s, because the app starts on Talos. It does nothing if there are no such callers."""
 
-    kind: ClassVar[str] = "stop-leading-calls"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    kind = "stop-leading-calls"
+    verbs = ("get", "create", "delete")
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "EndpointSlice", self.namespace, calls_name(self.service))
@@ -200,12 +188,12 @@ class StopLeadingCalls(_CallStep):
         return (Change(change.ref, None, {**fields, **labels}),)
 
 
-@dataclass(frozen=True)
 class EndLeadingCalls(_CallStep):
     """In a rollback: deletes the EndpointSlice on Talos when no app needs it. A rollback of the called app creates it, and no undo knows that one."""
 
-    kind: ClassVar[str] = "end-leading-calls"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "delete")
+    kind = "end-leading-calls"
+    undoes_nothing = True
+    verbs = ("get", "delete")
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "EndpointSlice", self.namespace, calls_name(self.service))
@@ -217,16 +205,12 @@ class EndLeadingCalls(_CallStep):
         is_ours = lineage_of(value_at(observed.object, MADE_BY_FIELD) or "") == lineage_of(context.key)
         return None if observed.object is None or (is_ours and not context.other_users(self.ref(context))) else {}
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
-
-@dataclass(frozen=True)
 class MakeCalledService(_CallStep):
     """Creates a Service without a selector on the target, for an app that has not moved yet. GitOps completes it when that app moves."""
 
-    kind: ClassVar[str] = "called-service"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    kind = "called-service"
+    verbs = ("get", "create", "delete")
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Service", self.namespace, self.service)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 from typing import Any, ClassVar
 from urllib.parse import unquote
 
@@ -54,17 +53,13 @@ def tls(hosts: Iterable[Host]) -> dict[str, Any]:
     return {"spec.tls": entries} if entries else {}
 
 
-@dataclass(frozen=True)
 class ProxyService(Step):
     """Creates a Service without a selector on the source. It represents the target's ingress."""
 
-    kind: ClassVar[str] = "proxy-service"
+    kind = "proxy-service"
+    name_format = "proxy-service:source/{namespace}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     namespace: str
-
-    @property
-    def name(self) -> str:
-        return f"proxy-service:source/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "Service", self.namespace, own(context, PROXY))
@@ -74,17 +69,13 @@ class ProxyService(Step):
         return {"spec.ports": ports, MADE_BY_FIELD: context.key}
 
 
-@dataclass(frozen=True)
 class ProxyEndpoints(Step):
     """Gives that Service the address of the target's ingress."""
 
-    kind: ClassVar[str] = "proxy-endpoints"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    kind = "proxy-endpoints"
+    name_format = "proxy-endpoints:source/{namespace}"
+    verbs = ("get", "create", "delete")
     namespace: str
-
-    @property
-    def name(self) -> str:
-        return f"proxy-endpoints:source/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "EndpointSlice", self.namespace, own(context, PROXY))
@@ -102,17 +93,13 @@ class ProxyEndpoints(Step):
         }
 
 
-@dataclass(frozen=True)
 class ClosedService(Step):
     """Creates a Service without endpoints on the source. An Ingress that uses it answers 503, after which clients retry."""
 
-    kind: ClassVar[str] = "closed-service"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    kind = "closed-service"
+    name_format = "closed-service:source/{namespace}"
+    verbs = ("get", "create", "delete")
     namespace: str
-
-    @property
-    def name(self) -> str:
-        return f"closed-service:source/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "Service", self.namespace, own(context, CLOSED))
@@ -125,18 +112,14 @@ class ClosedService(Step):
         }
 
 
-@dataclass(frozen=True)
 class ProbeIngress(Step):
     """Creates Ingresses that test the path before users need it: a redirect with a unique URL on the target, and a path to it on the source."""
 
-    kind: ClassVar[str] = "probe"
+    kind = "probe"
+    name_format = "probe:{side}/{namespace}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     side: Side
     namespace: str
-
-    @property
-    def name(self) -> str:
-        return f"probe:{self.side}/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Ingress", self.namespace, own(context, PROBE))
@@ -169,18 +152,14 @@ def _any_of(paths: Iterable[str]) -> str:
     return "|".join(re.sub(r"[^\w/-]", ".", unquote(path).removeprefix("/")) for path in paths)
 
 
-@dataclass(frozen=True)
 class Route(Step):
     """The switchover: makes the target's ingress the backend of the source's Ingress. From its first attempt, new writes may land on Talos."""
 
-    kind: ClassVar[str] = "route"
-    switchover: ClassVar[bool] = True
+    kind = "route"
+    name_format = "route:source/{ingress}"
+    switchover = True
     namespace: str
     ingress: str
-
-    @property
-    def name(self) -> str:
-        return f"route:source/{self.ingress}"
 
     @property
     def effect(self) -> str:
@@ -194,17 +173,13 @@ class Route(Step):
         return {"spec.rules": redirected(observed.object or {}, own(context, PROXY), host.public_port), **_upstream(host)}
 
 
-@dataclass(frozen=True)
 class CloseRoute(Step):
     """Answers users with 503 while a rollback moves the app back to the source. It changes the same fields as `Route`."""
 
-    kind: ClassVar[str] = "close"
+    kind = "close"
+    name_format = "close:source/{ingress}"
     namespace: str
     ingress: str
-
-    @property
-    def name(self) -> str:
-        return f"close:source/{self.ingress}"
 
     @property
     def effect(self) -> str:

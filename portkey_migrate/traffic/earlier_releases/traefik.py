@@ -6,8 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url
@@ -25,17 +24,13 @@ _FIRST = "1000000"
 _HTTPS = 443
 
 
-@dataclass(frozen=True)
 class ProxyTransport(Step):
     """Lets the source's Traefik use HTTPS to the target's ingress, whose address is not in its certificate (facts/traefik#https-to-the-backend)."""
 
-    kind: ClassVar[str] = "traefik-transport"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    kind = "traefik-transport"
+    name_format = "{kind}:source/{namespace}"
+    verbs = ("get", "create", "delete")
     namespace: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:source/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "ServersTransport", self.namespace, own(context, PROXY))
@@ -45,28 +40,23 @@ class ProxyTransport(Step):
         return {"spec.insecureSkipVerify": True, "spec.serverName": name, MADE_BY_FIELD: context.key}
 
 
-@dataclass(frozen=True)
 class TraefikProxyService(ProxyService):
     """Creates a Service without a selector on the source. It represents the target's ingress, with the transport of `ProxyTransport`."""
 
-    kind: ClassVar[str] = "traefik-proxy-service"
+    kind = "traefik-proxy-service"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {**super().desired(observed, context), _TRANSPORT: _global_name(self.namespace, own(context, PROXY))}
 
 
-@dataclass(frozen=True)
 class ProbeMiddleware(Step):
     """Creates the Middleware of a probe: on the target a redirect to a unique URL, on the source the removal of a part of the path."""
 
-    kind: ClassVar[str] = "traefik-probe-middleware"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    kind = "traefik-probe-middleware"
+    name_format = "{kind}:{side}/{namespace}"
+    verbs = ("get", "create", "delete")
     side: Side
     namespace: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Middleware", self.namespace, own(context, PROBE))
@@ -78,11 +68,10 @@ class ProbeMiddleware(Step):
         return {"spec.stripPrefix": {"prefixes": [probe_checks.new_prefix(context, self.namespace)]}, MADE_BY_FIELD: context.key}
 
 
-@dataclass(frozen=True)
 class TraefikProbe(ProbeIngress):
     """Creates the Ingresses that test the path before users need it. They use the Middlewares of `ProbeMiddleware`."""
 
-    kind: ClassVar[str] = "traefik-probe"
+    kind = "traefik-probe"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         hosts = inventory_of(context).hosts_in(self.namespace)
@@ -103,17 +92,13 @@ class TraefikProbe(ProbeIngress):
         }
 
 
-@dataclass(frozen=True)
 class _Backend(Step):
     """Changes the backend of an Ingress or an IngressRoute of the source."""
 
+    name_format = "{kind}:source/{route_kind}/{route}"
     route_kind: str
     namespace: str
     route: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:source/{self.route_kind}/{self.route}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", self.route_kind, self.namespace, self.route)
@@ -122,12 +107,11 @@ class _Backend(Step):
         return next(host for host in inventory_of(context).hosts_in(self.namespace) if (host.kind, host.ingress) == (self.route_kind, self.route))
 
 
-@dataclass(frozen=True)
 class TraefikRoute(_Backend):
     """The switchover: makes the target's ingress the backend of a route of the source. From its first attempt, new writes may land on Talos."""
 
-    kind: ClassVar[str] = "traefik-route"
-    switchover: ClassVar[bool] = True
+    kind = "traefik-route"
+    switchover = True
 
     @property
     def effect(self) -> str:
@@ -137,11 +121,10 @@ class TraefikRoute(_Backend):
         return _with_backend(self.route_kind, observed.object or {}, own(context, PROXY), self._host(context).public_port)
 
 
-@dataclass(frozen=True)
 class TraefikCloseRoute(_Backend):
     """Answers users with 503 while a rollback moves the app back to the source. It changes the same fields as `TraefikRoute`."""
 
-    kind: ClassVar[str] = "traefik-close"
+    kind = "traefik-close"
 
     @property
     def effect(self) -> str:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
@@ -21,20 +20,16 @@ _EXPRESSIONS = "spec.selector.matchExpressions"
 _RESTART_SECONDS = 45.0  # for which a rollback waits for a relay
 
 
-@dataclass(frozen=True)
 class ExcludeRelays(Step):
     """Takes relays out of a PodDisruptionBudget of their app. It would count them as the app, and keep a drain from evicting them."""
 
-    kind: ClassVar[str] = "exclude-relays"
-    stays_if_changed: ClassVar[bool] = True
+    kind = "exclude-relays"
+    name_format = "{kind}:{side}/{namespace}/{budget}"
+    stays_if_changed = True
     excludes: ClassVar[bool] = True
     side: Side
     namespace: str
     budget: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}/{self.namespace}/{self.budget}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "PodDisruptionBudget", self.namespace, self.budget)
@@ -46,20 +41,18 @@ class ExcludeRelays(Step):
         return {_EXPRESSIONS: [*others, NOT_A_RELAY] if self.excludes else others or None}
 
 
-@dataclass(frozen=True)
 class RestoreBudget(ExcludeRelays):
     """Gives a budget its own selector again, when the relays are on standby."""
 
-    kind: ClassVar[str] = "restore-budget"
+    kind = "restore-budget"
     excludes: ClassVar[bool] = False
 
 
-@dataclass(frozen=True)
 class StopRelay(OfRelay):
     """Ends the Pods of a relay on standby, because a node has room for only about a hundred Pods. Its undo starts them again."""
 
-    kind: ClassVar[str] = "stop-relay"
-    stays_if_changed: ClassVar[bool] = True
+    kind = "stop-relay"
+    stays_if_changed = True
 
     def ref(self, context: Context) -> Ref:
         return self.object_ref("ReplicaSet")
@@ -81,11 +74,10 @@ class StopRelay(OfRelay):
         return not_yet("no Pod of the relay is ready", Ref(self.side, "Pod", self.relay.namespace, ""), "Pods to be ready", **{RETRY_AFTER: left})
 
 
-@dataclass(frozen=True)
 class BridgeToRelay(OfRelay):
     """Keeps a Service on the Pods of a relay while they are on standby, so that the scheduler can place an app that avoids Pods with its labels."""
 
-    kind: ClassVar[str] = "bridge-to-relay"
+    kind = "bridge-to-relay"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     service: str
 
@@ -130,11 +122,11 @@ class BridgeToRelay(OfRelay):
         return context.get(Ref(self.side, "Service", self.relay.namespace, self.service)).object
 
 
-@dataclass(frozen=True)
 class EndBridge(BridgeToRelay):
     """Deletes that slice when the app is ready."""
 
-    kind: ClassVar[str] = "end-bridge"
+    kind = "end-bridge"
+    undoes_nothing = True
     settle: float = 0.0  # seconds that it waits afterwards, as a switch does
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
@@ -142,9 +134,6 @@ class EndBridge(BridgeToRelay):
 
     def sent_only(self, context: Context) -> Fields:
         return {}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         result = super().verify(change, context)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from itertools import count
 from typing import ClassVar
 
@@ -20,11 +19,10 @@ from portkey_migrate.traffic.relays import objects
 SIDES: tuple[Side, ...] = ("source", "target")
 
 
-@dataclass(frozen=True)
 class MakeOnce(Step):
     """Creates an object that several moves can need. If it exists, it stays as it is: another move may have switched it since."""
 
-    shared: ClassVar[bool] = True
+    shared = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     side: Side
 
@@ -38,24 +36,19 @@ class MakeOnce(Step):
         return {}
 
 
-@dataclass(frozen=True)
 class _OfEntrance(MakeOnce):
+    name_format = "{kind}:{side}"
     object_kind: ClassVar[str]
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, self.object_kind, ENTRANCE, ENTRANCE)
 
 
-@dataclass(frozen=True)
 class MakeEntranceNamespace(_OfEntrance):
     """Creates the namespace of an entrance."""
 
-    kind: ClassVar[str] = "entrance-namespace"
-    timeout: ClassVar[float] = 180.0  # it waits for an earlier one that is being deleted
+    kind = "entrance-namespace"
+    timeout = 180.0  # it waits for an earlier one that is being deleted
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Namespace", "", ENTRANCE)
@@ -64,11 +57,10 @@ class MakeEntranceNamespace(_OfEntrance):
         return {f"metadata.labels.{escape_key(ENFORCE)}": "restricted"}
 
 
-@dataclass(frozen=True)
 class MakeAuthority(_OfEntrance):
     """Creates the key that signs the certificates of all entrances and relays. No Pod mounts it, and it ends with K3s."""
 
-    kind: ClassVar[str] = "entrance-authority"
+    kind = "entrance-authority"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Secret", ENTRANCE, AUTHORITY)
@@ -77,22 +69,20 @@ class MakeAuthority(_OfEntrance):
         return objects.authority_secret()
 
 
-@dataclass(frozen=True)
 class MakeEntranceSecret(_OfEntrance):
     """Creates the certificate and the configuration of an entrance."""
 
-    kind: ClassVar[str] = "entrance-secret"
+    kind = "entrance-secret"
     object_kind: ClassVar[str] = "Secret"
 
     def sent_only(self, context: Context) -> Fields:
         return objects.entrance_secret(self.side)
 
 
-@dataclass(frozen=True)
 class MakeEntranceService(_OfEntrance):
     """Opens a node port for an entrance."""
 
-    kind: ClassVar[str] = "entrance-service"
+    kind = "entrance-service"
     object_kind: ClassVar[str] = "Service"
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
@@ -107,11 +97,10 @@ class MakeEntranceService(_OfEntrance):
         return objects.entrance_service(next(port for port in count(objects.NODE_PORTS[self.side]) if port not in taken))
 
 
-@dataclass(frozen=True)
 class MakeEntrance(_OfEntrance):
     """Starts the Pods of an entrance. The check `relays-are-ready` waits for them."""
 
-    kind: ClassVar[str] = "entrance-deployment"
+    kind = "entrance-deployment"
     object_kind: ClassVar[str] = "Deployment"
 
     def sent_only(self, context: Context) -> Fields:

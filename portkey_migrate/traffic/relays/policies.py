@@ -7,7 +7,6 @@ An active relay has the app's labels, so the caller's own cluster applies the ap
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import ClassVar
 
 from portkey_migrate.apps.network.network_policies import Manifest, is_other_policy, policies_of, restricts_callers
@@ -25,7 +24,6 @@ from portkey_migrate.traffic.relays.steps import OfRelay
 COPY_POLICY, EXPORT_POLICY = "pm-copy", "pm-export"
 
 
-@dataclass(frozen=True)
 class _Policy(OfRelay, MakeOnce):
     verbs: ClassVar[tuple[str, ...]] = ("get", "list", "create", "delete")
 
@@ -36,11 +34,10 @@ class _Policy(OfRelay, MakeOnce):
         return [policy for policy in of_apps if restricts_callers([policy], self.relay.labels)]
 
 
-@dataclass(frozen=True)
 class MakeRelayPolicy(_Policy):
     """Lets a relay reach the other entrance. The relay of a guarded app admits only whom another policy names."""
 
-    kind: ClassVar[str] = "relay-policy"
+    kind = "relay-policy"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "NetworkPolicy", self.relay.namespace, self.object_ref("ReplicaSet").name)
@@ -56,11 +53,10 @@ class MakeRelayPolicy(_Policy):
         }
 
 
-@dataclass(frozen=True)
 class MakeToPolicy(_Policy):
     """Admits the entrance to a guarded workload. For any other it would shut out all callers but the entrance."""
 
-    kind: ClassVar[str] = "to-policy"
+    kind = "to-policy"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "NetworkPolicy", self.relay.namespace, self.object_ref("Service").name)
@@ -81,14 +77,13 @@ class MakeToPolicy(_Policy):
         }
 
 
-@dataclass(frozen=True)
 class MakeStandbyPolicy(_Policy):
     """Lets a relay on standby admit the callers of its app, which reach it until they have learned of the switch.
 
     The rules of a network plugin cannot be translated, so the relay of an app that has any admits nobody.
     """
 
-    kind: ClassVar[str] = "standby-policy"
+    kind = "standby-policy"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "NetworkPolicy", self.relay.namespace, standby_name(self.relay.name))
@@ -120,16 +115,12 @@ def _of_plugins(inventory: AppInventory, relay: Relay) -> Sequence[tuple[str, st
     return [(kind, name) for kind, namespace, name in policies_of(inventory) if is_other_policy(kind) and namespace == relay.namespace]
 
 
-@dataclass(frozen=True)
 class MakeCopyPolicy(MakeOnce):
     """Lets the Pods of a copy reach each other, in a namespace whose policies select all its Pods. They prove a key to each other."""
 
-    kind: ClassVar[str] = "copy-policy"
+    kind = "copy-policy"
+    name_format = "{kind}:{side}/{namespace}"
     namespace: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}/{self.namespace}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "NetworkPolicy", self.namespace, COPY_POLICY)
@@ -144,11 +135,10 @@ class MakeCopyPolicy(MakeOnce):
         }
 
 
-@dataclass(frozen=True)
 class MakeExportPolicy(MakeCopyPolicy):
     """Lets the Pods of restic reach the repository for exports, and DNS."""
 
-    kind: ClassVar[str] = "export-policy"
+    kind = "export-policy"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "NetworkPolicy", self.namespace, EXPORT_POLICY)

@@ -7,7 +7,7 @@ relay is on standby. Otherwise a connection could circle between the clusters.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from datetime import datetime
 from typing import Any, ClassVar
 
@@ -26,16 +26,12 @@ from portkey_migrate.traffic.relays.entrance import MakeOnce, image_of, node_por
 from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, entrance_addresses, relay_pods, resources_beside
 
 
-@dataclass(frozen=True)
 class OfRelay(Step):
     """A step for one relay on one side."""
 
+    name_format = "{kind}:{side}/{relay.namespace}/{relay.name}"
     side: Side
     relay: Relay
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}/{self.relay.namespace}/{self.relay.name}"
 
     def data(self) -> dict[str, Any]:
         return {"kind": self.kind, "args": asdict(self)}
@@ -52,11 +48,10 @@ class OfRelay(Step):
 # ---- while the app is prepared ----
 
 
-@dataclass(frozen=True)
 class MakeToService(OfRelay, MakeOnce):
     """Creates the Service through which the entrance reaches a workload. It is open on K3s, and closed on Talos."""
 
-    kind: ClassVar[str] = "to-service"
+    kind = "to-service"
 
     def ref(self, context: Context) -> Ref:
         return self.object_ref("Service")
@@ -65,11 +60,10 @@ class MakeToService(OfRelay, MakeOnce):
         return objects.to_service(self.relay, is_open=self.side == "source")
 
 
-@dataclass(frozen=True)
 class MakeRelaySecret(OfRelay, MakeOnce):
     """Creates the certificate and the configuration of a relay."""
 
-    kind: ClassVar[str] = "relay-secret"
+    kind = "relay-secret"
 
     def ref(self, context: Context) -> Ref:
         return self.object_ref("Secret")
@@ -79,15 +73,11 @@ class MakeRelaySecret(OfRelay, MakeOnce):
         return objects.relay_secret(self.relay, self.side, entrance_addresses(context, far_side), node_port_of(context, far_side))
 
 
-@dataclass(frozen=True)
 class MakeRelayPriority(MakeOnce):
     """Creates the PriorityClass by which a quota that is a fence tells relays from the app. Its priority is that of any Pod."""
 
-    kind: ClassVar[str] = "relay-priority"
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}"
+    kind = "relay-priority"
+    name_format = "{kind}:{side}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "PriorityClass", "", RELAY_PRIORITY)
@@ -96,11 +86,10 @@ class MakeRelayPriority(MakeOnce):
         return {"value": 0}
 
 
-@dataclass(frozen=True)
 class MakeRelay(OfRelay, MakeOnce):
     """Starts the Pods of a relay, active on Talos and on standby on K3s. The check `relays-are-ready` waits for them."""
 
-    kind: ClassVar[str] = "relay"
+    kind = "relay"
 
     def ref(self, context: Context) -> Ref:
         return self.object_ref("ReplicaSet")
@@ -138,10 +127,9 @@ class MakeRelay(OfRelay, MakeOnce):
 # ---- switches ----
 
 
-@dataclass(frozen=True)
 class _Switch(OfRelay):
-    fills_wait_for_stop: ClassVar[bool] = True
-    stays_if_changed: ClassVar[bool] = True  # only a deleted object stays, see `undoes_any_value`
+    fills_wait_for_stop = True
+    stays_if_changed = True  # only a deleted object stays, see `undoes_any_value`
     #: Seconds that it waits afterwards. No object shows when each kube-proxy and ingress controller has followed a change.
     settle: float = 0.0
     effect: str = ""
@@ -162,11 +150,10 @@ class _Switch(OfRelay):
         return result if left <= 0 else not_yet(result.message, None, "all nodes and ingress controllers to follow", **{RETRY_AFTER: left})
 
 
-@dataclass(frozen=True)
 class OpenTo(_Switch):
     """Lets the relays of the other cluster reach a workload. On Talos this is the switchover."""
 
-    kind: ClassVar[str] = "open-to"
+    kind = "open-to"
     closed: ClassVar[str | None] = None
 
     @property
@@ -186,22 +173,20 @@ class OpenTo(_Switch):
         return ok("closed") if (change.after or {}).get(CLOSED_FIELD) else self._settled(change, context, ok("open"))
 
 
-@dataclass(frozen=True)
 class CloseTo(OpenTo):
     """Refuses new connections of the other cluster's relays. Its undo waits for Talos, whose own `pm-to` has to be closed first."""
 
-    kind: ClassVar[str] = "close-to"
+    kind = "close-to"
     closed: ClassVar[str | None] = "true"
-    switchover: ClassVar[bool] = False
-    needs_target: ClassVar[bool] = True
+    switchover = False
+    needs_target = True
 
 
-@dataclass(frozen=True)
 class ActivateRelay(_Switch):
     """Gives the running Pods of a relay the labels of its workload. All Services of the workload lead to the other cluster from then on."""
 
-    kind: ClassVar[str] = "activate-relay"
-    repeats: ClassVar[bool] = True
+    kind = "activate-relay"
+    repeats = True
     states: ClassVar[tuple[str, str]] = (STANDBY, ACTIVE)
 
     def ref(self, context: Context) -> Ref:
@@ -234,11 +219,10 @@ class ActivateRelay(_Switch):
         return not_yet(problem, watch, "Pods to be ready")
 
 
-@dataclass(frozen=True)
 class StandByRelay(ActivateRelay):
     """Takes the labels of its workload from the Pods of a relay. Connections that it carries stay open."""
 
-    kind: ClassVar[str] = "stand-by-relay"
+    kind = "stand-by-relay"
     states: ClassVar[tuple[str, str]] = (ACTIVE, STANDBY)
 
 
@@ -260,21 +244,17 @@ def prepare_way_to_target(relay: Relay) -> list[Step]:
 _ONLY_RELAYS = f"spec.selector.{escape_key(RELAY_STATE_LABEL)}"
 
 
-@dataclass(frozen=True)
 class SelectOnlyRelays(Step):
     """Adds the label of active relays to the selector of a Service that selects one."""
 
-    kind: ClassVar[str] = "select-only-relays"
-    exclusive: ClassVar[bool] = True
-    stays_if_changed: ClassVar[bool] = True
+    kind = "select-only-relays"
+    name_format = "{kind}:{side}/{namespace}/{service}"
+    exclusive = True
+    stays_if_changed = True
     side: Side
     namespace: str
     service: str
     settle: float = 0.0  # seconds that it waits for kube-proxy and the ingress controllers
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:{self.side}/{self.namespace}/{self.service}"
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Service", self.namespace, self.service)
@@ -296,17 +276,14 @@ class SelectOnlyRelays(Step):
         return ok() if left <= 0 else not_yet("the app may still get requests", waits_for="ingress controllers to follow", **{RETRY_AFTER: left})
 
 
-@dataclass(frozen=True)
 class RestoreSelector(SelectOnlyRelays):
     """Gives the Service its own selector back."""
 
-    kind: ClassVar[str] = "restore-selector"
+    kind = "restore-selector"
+    undoes_nothing = True
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None if observed.object is None else {_ONLY_RELAYS: None}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         return Step.verify(self, change, context)

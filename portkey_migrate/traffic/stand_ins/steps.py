@@ -7,9 +7,8 @@ every app that has begun needs them, and the last rollback to `planned` removes 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from functools import cached_property
-from typing import Any, ClassVar
+from typing import Any
 
 from portkey_migrate.apps.network.network_policies import digest_of_rules, is_stale_copy, rules_of
 from portkey_migrate.apps.objects.namespace import MakeNamespace
@@ -30,15 +29,11 @@ _VERBS = ("get", "create", "delete")
 _STEPS_OF_RELAYS = {step.kind: step for step in (MakeToPolicy, MakeRelayPolicy, MakeToService, MakeRelaySecret, MakeRelay)}
 
 
-@dataclass(frozen=True)
 class AddStandIns(Step):
     """Marks the place in a recipe at which the engine records the steps of the stand-ins that Talos lacks."""
 
-    kind: ClassVar[str] = "add-stand-ins"
-
-    @property
-    def name(self) -> str:
-        return self.kind
+    kind = "add-stand-ins"
+    name_format = "{kind}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "Service", "", "")
@@ -54,15 +49,11 @@ class AddStandIns(Step):
         ]
 
 
-@dataclass(frozen=True)
 class RemoveStandIns(Step):
     """Marks the place in a rollback at which the engine records the undos of all stand-ins, if no other app needs them."""
 
-    kind: ClassVar[str] = "remove-stand-ins"
-
-    @property
-    def name(self) -> str:
-        return self.kind
+    kind = "remove-stand-ins"
+    name_format = "{kind}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "Service", "", "")
@@ -71,21 +62,19 @@ class RemoveStandIns(Step):
         return [(verb, Ref("target", kind, "", "")) for kind in ("Namespace", "ResourceQuota") for verb in (*_VERBS, "patch")]
 
 
-@dataclass(frozen=True)
 class StandInNamespace(MakeNamespace):
     """Creates the namespace of another app."""
 
-    kind: ClassVar[str] = "stand-in-namespace"
+    kind = "stand-in-namespace"
 
 
-@dataclass(frozen=True)
 class StandIn(Step):
     """Runs a step that creates an object of a relay, unless the object exists: its app may have begun its own move since this row was recorded."""
 
-    kind: ClassVar[str] = "stand-in"
-    shared: ClassVar[bool] = True
-    stays_if_changed: ClassVar[bool] = True
-    verbs: ClassVar[tuple[str, ...]] = _VERBS
+    kind = "stand-in"
+    shared = True
+    stays_if_changed = True
+    verbs = _VERBS
     step: Mapping[str, Any]  # as the journal stores it
 
     @cached_property
@@ -109,21 +98,17 @@ class StandIn(Step):
         return _deletion(change, context)
 
 
-@dataclass(frozen=True)
 class StandInCopy(Step):
     """Creates a Service or a NetworkPolicy of a planned app on Talos. The Service gets no port or address that the network could reach."""
 
-    kind: ClassVar[str] = "stand-in-copy"
-    shared: ClassVar[bool] = True
-    stays_if_changed: ClassVar[bool] = True
-    verbs: ClassVar[tuple[str, ...]] = _VERBS
+    kind = "stand-in-copy"
+    name_format = "stand-in:target/{object_kind}/{namespace}/{object}"
+    shared = True
+    stays_if_changed = True
+    verbs = _VERBS
     object_kind: str
     namespace: str
     object: str
-
-    @property
-    def name(self) -> str:
-        return f"stand-in:target/{self.object_kind}/{self.namespace}/{self.object}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", self.object_kind, self.namespace, self.object)
@@ -155,17 +140,14 @@ class StandInCopy(Step):
         return context.get(Ref("source", self.object_kind, self.namespace, self.object)).object
 
 
-@dataclass(frozen=True)
 class ReturnToStandIn(Step):
     """In a rollback to `planned`: a Service stays on Talos for the other apps, without the node ports, address and annotations of its app."""
 
-    kind: ClassVar[str] = "return-to-stand-in"
+    kind = "return-to-stand-in"
+    name_format = "{kind}:target/{namespace}/{service}"
+    undoes_nothing = True
     namespace: str
     service: str
-
-    @property
-    def name(self) -> str:
-        return f"{self.kind}:target/{self.namespace}/{self.service}"
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "Service", self.namespace, self.service)
@@ -196,9 +178,6 @@ class ReturnToStandIn(Step):
             "loadBalancerSourceRanges",
         )
         return {"spec.ports": _ports(found), **{f"spec.{key}": None for key in (*of_its_type, "loadBalancerIP")}}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
 
 
 def is_stand_in(item: Mapping[str, Any]) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Any, ClassVar
 
 import pytest
@@ -23,7 +22,6 @@ NODE = Ref("source", "Node", "", "metal1")
 PODS = 3
 
 
-@dataclass(frozen=True)
 class Drain(Step):
     """Evicts the Pods of a node. Each call evicts one."""
 
@@ -44,7 +42,6 @@ class Drain(Step):
         return ()
 
 
-@dataclass(frozen=True)
 class RemoveMember(toy_system.Put):
     kind: ClassVar[str] = "toy-remove-member"
     one_way: ClassVar[bool] = True
@@ -114,7 +111,6 @@ def test_step_without_an_undo_prevents_a_rollback(node: Harness) -> None:
 VM = Ref("proxmox", "VM", "", "104")
 
 
-@dataclass(frozen=True)
 class PowerOn(toy_system.Put):
     kind: ClassVar[str] = "toy-power-on"
 
@@ -146,7 +142,6 @@ def test_rollback_waits_for_a_delayed_request_to_an_object_without_a_version(
     assert node.toy.objects[VM][0] == {"value": 0}
 
 
-@dataclass(frozen=True)
 class CopyForHours(toy_system.Put):
     kind: ClassVar[str] = "toy-copy"
     timeout: ClassVar[float] = 86_400.0

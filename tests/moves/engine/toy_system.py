@@ -131,7 +131,6 @@ class ToySystem:
         return True
 
 
-@dataclass(frozen=True)
 class Make(Step):
     kind: ClassVar[str] = "toy-make"
     verbs: ClassVar[tuple[str, ...]] = ("create", "delete")
@@ -148,7 +147,6 @@ class Make(Step):
         return {"by": context.key}
 
 
-@dataclass(frozen=True)
 class Put(Step):
     kind: ClassVar[str] = "toy-put"
     thing: str
@@ -165,7 +163,6 @@ class Put(Step):
         return {"value": self.value}
 
 
-@dataclass(frozen=True)
 class Switchover(Put):
     kind: ClassVar[str] = "toy-switchover"
     switchover: ClassVar[bool] = True

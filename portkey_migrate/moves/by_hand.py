@@ -17,6 +17,7 @@ from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import MADE_BY, own_name, relay_name
 from portkey_migrate.core.cluster.workloads import BUILT_IN, WORKLOADS
 from portkey_migrate.core.errors import Blocked, NotServed, Refused
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, AppInventory, Host, Ref, Selector, matches
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import BY_POLICY, NO_FENCE, Adoption
@@ -176,7 +177,9 @@ def _as_if_talos_were_k3s(context: Context) -> Context:
     plan = replace(context.plan, source=context.plan.target) if context.plan is not None else None
     systems = dict.fromkeys(("source", "target"), context.systems["target"])
     products = dict.fromkeys(systems, context.products.get("target", ()))
-    return Context(context.subject, context.key, context.clock, systems, context.fetcher, context.runner, plan=plan, products=products)
+    return Context(
+        context.subject, context.key, context.clock, systems, context.fetcher, context.runner, migration=NothingBegun(), plan=plan, products=products
+    )
 
 
 def _named(workloads: Sequence[ObjectKey]) -> str:

@@ -122,7 +122,7 @@ def names_lead_to_the_app(context: Context) -> CheckResult:
 def no_name_needs_talos(context: Context) -> CheckResult:
     """Before the routes and relays of an app are deleted on Talos, none of its names leads there."""
     inventory = inventory_of(context)
-    if not inventory.has_relays or not context.reached(context.subject, "prepared"):
+    if not inventory.has_relays or not context.migration.reached(context.subject, "prepared"):
         return skip("Talos leads no users to the app")
     wrong = [name for name in look_up(context, [inventory], as_recorded=True) if name.leads_to("target")]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "target"}
@@ -139,7 +139,7 @@ def no_name_ends_with_k3s(context: Context) -> CheckResult:
         return unknown("the apps of the plan are not known here")
     if context.machine is not None and not context.machine.is_last_server:
         return _no_name_leads_to_the_machine(context, context.machine.address)
-    if context.machine is not None and not all(context.reached(f"app/{name}", "committed") for name in context.plan.apps):
+    if context.machine is not None and not all(context.migration.reached(f"app/{name}", "committed") for name in context.plan.apps):
         return skip("the names are checked when all apps have moved")
     inventories = begun_apps(context)
     names = look_up(context, inventories)
@@ -158,7 +158,7 @@ def _no_name_leads_to_the_machine(context: Context, address: str) -> CheckResult
     inventories = []
     for app in context.plan.apps if context.plan is not None and address else ():
         with suppress(Blocked):  # `plan-can-finish` names an app that cannot be read
-            inventories.append(context.recorded(f"app/{app}") or context.expected(f"app/{app}"))
+            inventories.append(context.migration.recorded(f"app/{app}") or context.migration.expected(f"app/{app}"))
     names = look_up(context, (inventory for inventory in inventories if isinstance(inventory, AppInventory)), as_recorded=True)
     wrong = [name.name for name in names if address in name.sides]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "source"}

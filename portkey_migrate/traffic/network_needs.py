@@ -20,6 +20,7 @@ from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses.pools import ipv4_network
+from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
 
 _ADDRESS = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?:/\d{1,2}(?!\d))?(?!\.?\w)")
 _API_SERVER = ObjectKey("Service", "default", "kubernetes")
@@ -168,7 +169,7 @@ def target_enforces_policies(context: Context) -> CheckResult:
     inventory = inventory_of(context)
     policies = [name.partition("/")[2] for name in (*inventory.owned, *inventory.shared) if name.startswith("NetworkPolicy/")]
     if inventory.has_relays and inventory.strategy == ROLLING:  # K3s admits the entrance, so only Talos can refuse its own callers
-        copied = (ref for stand_in in context.stand_ins() if not stand_in.problem for ref in stand_in.objects)
+        copied = (ref for stand_in in read_stand_ins(context) if not stand_in.problem for ref in stand_in.objects)
         policies = list(dict.fromkeys([*policies, *(f"{ref.namespace}/{ref.name}" for ref in copied if ref.kind == "NetworkPolicy")]))
     if not policies:
         return ok("the app has no NetworkPolicy", value=0, threshold=0, cluster="target")

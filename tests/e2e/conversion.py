@@ -4,6 +4,7 @@ from dataclasses import asdict
 from json import dumps, loads
 
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Cluster, Node, Observation, Plan
 from portkey_migrate.machines.talos.steps import ApplyConfig, MakeSecrets
 from portkey_migrate.moves import methods, registry
@@ -47,7 +48,9 @@ class Conversion:
         target = Cluster("talos", facts={**FACTS, **(facts or {})})
         plan = Plan("home", "UTC", Cluster("k3s"), target, {node.name: node}, {}, {}, (), {}, "", str(folder))
         systems = {"source": K3s(machine), "hosts": connect(host, folder, "admin", "sudo"), "talos": connect_talos(talos, plan, folder)}
-        self.context = Context(f"node/{node.name}", "pm-1a2b-3", RealClock(), systems, None, RealRun(), plan=plan, node=node)
+        self.context = Context(
+            f"node/{node.name}", "pm-1a2b-3", RealClock(), systems, None, RealRun(), migration=NothingBegun(), plan=plan, node=node
+        )
         self.context.machine = NODES.restore(loads(dumps(asdict(NODES.discover(node, self.context, "")))))
         self.recipe = methods.METHODS["convert"].forward(node, self.context.machine)
         (self.step,) = (item for item in self.recipe["installed"] if isinstance(item, ApplyConfig))

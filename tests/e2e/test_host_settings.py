@@ -4,6 +4,7 @@ import pytest
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Cluster, MachineSettings, Node, Observation, Plan, Volume
 from portkey_migrate.machines.talos.disks import _used_bytes
 from portkey_migrate.moves import registry
@@ -52,7 +53,7 @@ def context(request, k3s_host, tmp_path):
     node = Node(k3s_host.machine.name, 0, "controlplane", machine=MachineSettings(patches=("patch.yaml",)))
     plan = Plan("home", "UTC", Cluster("k3s"), Cluster("talos"), {node.name: node}, {}, {}, (), {}, "", str(tmp_path))
     systems = {"source": K3s(k3s_host.machine), "hosts": connect(k3s_host, tmp_path, *request.param)}
-    return Context("K3s", "", RealClock(), systems, None, RealRun(), plan=plan)
+    return Context("K3s", "", RealClock(), systems, None, RealRun(), migration=NothingBegun(), plan=plan)
 
 
 def write(host, path, text):

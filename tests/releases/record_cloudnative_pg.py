@@ -10,6 +10,7 @@ from dataclasses import asdict, replace
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.commands.session import session
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.data.cloudnative_pg.replication import OfCluster
@@ -51,7 +52,7 @@ def write_journal(home, state):
     plan = session.load_plan(home)
     app, method = plan.apps[APP], methods.METHODS["copy"]
     systems = {"source": Manifests(objects_on_k3s()), "target": Manifests(controller("traefik", "192.0.2.20"))}
-    context = Context(SUBJECT, "", None, systems, None, None, app, plan=plan, products=platforms.names(plan.platforms))
+    context = Context(SUBJECT, "", None, systems, None, None, app, migration=NothingBegun(), plan=plan, products=platforms.names(plan.platforms))
     inventory = read_inventory(app, context, "copied")
     recorded = {"direction": "forward", "method": method.name, "plan_hash": plan.hash, "found": asdict(inventory)}
     recorded |= {"guarantee": asdict(method.guarantee), "recipe": RollbackRecipe.of(method, app, inventory).data()}

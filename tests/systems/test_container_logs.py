@@ -11,6 +11,7 @@ import pytest
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.pod_problems import log_excerpts
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Ref
 from portkey_migrate.systems.kube.secret import masked_text
 from tests.systems.conftest import Api, error_reply, reply
@@ -80,7 +81,7 @@ def test_masking_takes_little_time_for_any_text() -> None:
 def view(api: Api) -> Context:
     systems: Any = {"target": api.kube("target")}
     unused: Any = None
-    return Context("app/a", "", api.clock, systems, unused, unused)
+    return Context("app/a", "", api.clock, systems, unused, unused, migration=NothingBegun())
 
 
 def pod(**status: Any) -> dict[str, Any]:

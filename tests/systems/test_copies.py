@@ -17,6 +17,7 @@ from portkey_migrate.apps.workloads.scaling import KeepOff
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FENCE, FENCE_ON, MADE_BY, MARK
 from portkey_migrate.core.errors import SendRefused, Unreachable
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, Change, Observation, Ref, Volume, unflatten, value_at
 from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult
 from portkey_migrate.data.copy.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
@@ -123,7 +124,18 @@ class Home:
         inventory = replace(make_inventory(APP), volumes=(Volume(APP, APP, "pv", "1Gi", "local-path", way="copy"),))
         systems = {**self.clusters, "copies": self.copies}
         return Context(
-            f"app/{APP}", key, self.clock, systems, unused, unused, self.app, None, inventory, self.changes, observations=self.observations
+            f"app/{APP}",
+            key,
+            self.clock,
+            systems,
+            unused,
+            unused,
+            self.app,
+            None,
+            inventory,
+            self.changes,
+            migration=NothingBegun(),
+            observations=self.observations,
         )
 
     def start(self, step: CopyVolume, key: str = KEY) -> Change:

@@ -11,6 +11,7 @@ import pytest
 from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Ref
 
 WORKLOAD = Ref("target", "Deployment", "a", "web")
@@ -72,7 +73,7 @@ def event(name: str, reason: str, message: str, when: str, type_: str = "Warning
 def context(cluster: Cluster, clock: Clock) -> Context:
     systems: Any = {"target": cluster}
     unused: Any = None
-    return Context("app/a", "", clock, systems, unused, unused)  # type: ignore[arg-type] # only monotonic() is called
+    return Context("app/a", "", clock, systems, unused, unused, migration=NothingBegun())  # type: ignore[arg-type] # only monotonic() is called
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,7 @@ import pytest
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_pod_of
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Ref
 
 WORKLOAD = Ref("source", "Deployment", "a", "web")
@@ -38,7 +39,7 @@ def pod_names(view: Context) -> list[str]:
 def view_of(cluster: Cluster) -> Context:
     unused: Any = None
     systems: Any = {"source": cluster}
-    return Context("app/a", "", unused, systems, unused, unused)
+    return Context("app/a", "", unused, systems, unused, unused, migration=NothingBegun())
 
 
 def owned(name: str, phase: str = "Running") -> dict[str, Any]:

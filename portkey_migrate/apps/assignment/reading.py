@@ -42,7 +42,9 @@ def unassigned_objects(context: Context) -> list[str]:
     """
     require_all_kinds(context)
     assignment, recorded = read_assignment(context), _recorded_objects(context)
-    forgotten = {name: frozenset[ObjectKey]() for name in assignment.apps if context.reached(f"app/{name}", "forgotten") and name not in recorded}
+    forgotten = {
+        name: frozenset[ObjectKey]() for name in assignment.apps if context.migration.reached(f"app/{name}", "forgotten") and name not in recorded
+    }
     added = {
         key
         for name, keys in {**recorded, **forgotten}.items()
@@ -58,8 +60,8 @@ def _recorded_objects(context: Context, *, with_shared: bool = True) -> Mapping[
 
     A shared object would look like the app's own to the apps that have not begun.
     """
-    begun = (name for name in (context.plan.apps if context.plan is not None else ()) if context.reached(f"app/{name}", "prepared"))
-    inventories = {name: context.recorded(f"app/{name}") for name in begun}
+    begun = (name for name in (context.plan.apps if context.plan is not None else ()) if context.migration.reached(f"app/{name}", "prepared"))
+    inventories = {name: context.migration.recorded(f"app/{name}") for name in begun}
     return {
         name: frozenset(_objects_of(inventory)).difference(() if with_shared else map(ObjectKey.parse, inventory.shared))
         for name, inventory in inventories.items()

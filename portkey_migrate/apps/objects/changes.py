@@ -92,7 +92,7 @@ def objects_are_as_prepared(context: Context) -> CheckResult:
     inventory = inventory_of(context)
     if not inventory.versions:
         return skip("Talos has the app from elsewhere" if inventory.installed else "the preparation has not recorded the versions of the objects")
-    changes = context.changed_objects()
+    changes = changes_since_prepared(context)
     values = {"value": len(changes), "threshold": 0, "cluster": "both"}
     if changes:
         again = f"prepare it again: migrate rollback {context.subject.replace('/', ' ')} --to planned"

@@ -50,7 +50,9 @@ class CopyObject(Step):
         if value_at(observed.object, STAND_IN_FIELD):
             return {STAND_IN_FIELD: None}  # the same patch sends the whole content
         is_ours = bool(value_at(observed.object, MADE_BY_FIELD))
-        if rule_of(self.object_kind).target_may_differ or (is_ours and context.uses("target", ARGOCD) and context.other_users(self.ref(context))):
+        if rule_of(self.object_kind).target_may_differ or (
+            is_ours and context.uses("target", ARGOCD) and context.migration.other_users(self.ref(context))
+        ):
             return {}  # in the second case, Argo CD has given it the values in Git
         content = self.content(context)
         if self.object_kind == "Service" and is_ours and not value_at(observed.object, "spec.selector"):

@@ -97,7 +97,7 @@ class CloseNamespace(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         namespace = Ref("target", "Namespace", "", self.namespace)
-        if context.other_users(namespace):
+        if context.migration.other_users(namespace):
             return None if observed.object is None else {}
         if observed.object is None:
             if lineage_of(value_at(context.get(namespace).object, MADE_BY_FIELD) or "") != lineage_of(context.key):
@@ -236,7 +236,9 @@ def _has_room(context: Context, namespace: str) -> CheckResult:
 
 def _is_taken(context: Context, ref: Ref) -> bool:
     """Whether the object exists, and no other app has brought it as one that they share."""
-    return any(found["metadata"]["name"] == ref.name for found in context.list(ref.system, ref.kind, ref.namespace)) and not context.other_users(ref)
+    return any(
+        found["metadata"]["name"] == ref.name for found in context.list(ref.system, ref.kind, ref.namespace)
+    ) and not context.migration.other_users(ref)
 
 
 @check(scenario="namespace-not-empty", when="moving", reads=("target",), sources="facts/kubernetes#deleted-namespaces")

@@ -11,10 +11,11 @@ from portkey_migrate.apps.objects.object_rules import is_unknown, rule_of
 from portkey_migrate.apps.platform.product import GitOps, chosen_name, listing
 from portkey_migrate.apps.platform.shared_deployers import objects_of, others_among, resource_name, waiting_for
 from portkey_migrate.apps.storage.volsync import CopyBackupRepository, CopyBackupSchedule
-from portkey_migrate.core.cluster.context import Context, PlannedCall
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MARK_FIELD
 from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.items import Check, Item
+from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.plan import PlatformNames
@@ -316,7 +317,7 @@ def _recorded_policy(application: str, context: Context) -> Fields | None:
     """The policy of an Application that the move of another app has paused."""
     namespace = context.names("source").argocd_namespace
     for subject in (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ())):
-        inventory = context.recorded(subject) if context.reached(subject, "prepared") else None
+        inventory = context.migration.recorded(subject) if context.migration.reached(subject, "prepared") else None
         shared = inventory.shared_deployer("Application", namespace, application) if isinstance(inventory, AppInventory) else None
         if shared is not None and shared.automated is not None:
             return shared.automated

@@ -15,11 +15,12 @@ from portkey_migrate.apps.platform.no_gitops import NoGitOps
 from portkey_migrate.apps.platform.product import listing
 from portkey_migrate.apps.platform.shared_deployers import others_among, waiting_for
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import Context, PlannedCall
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FLUX, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, ON_NO_NODE, OWNERS, REPLICAS, containers_of, is_off, pod_spec
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Check, Confirm, Item
+from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, contains, escape_key, value_at
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.kind_names import kind_name
@@ -322,7 +323,9 @@ def _consequences(context: Context, copied: Sequence[str]) -> Iterator[tuple[str
 def _pinned_workloads_of_others(context: Context, deployer: str) -> list[str]:
     """The workloads with which other apps of a Kustomization or HelmRelease still run the digests that their moves have added."""
     subjects = (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ()))
-    inventories = (context.recorded(subject) for subject in subjects if subject != context.subject and context.reached(subject, "committed"))
+    inventories = (
+        context.migration.recorded(subject) for subject in subjects if subject != context.subject and context.migration.reached(subject, "committed")
+    )
     members = (member for app in inventories if isinstance(app, AppInventory) and deployer in app.deployed_by for member in app.members)
     return [
         f"{member.kind} {member.name}"

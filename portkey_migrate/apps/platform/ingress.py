@@ -6,7 +6,8 @@ from collections.abc import Iterable, Mapping
 
 from portkey_migrate.apps.network.route_addresses import service_of
 from portkey_migrate.apps.platform.product import Ingress, chosen_name, product_named
-from portkey_migrate.core.cluster.context import Context, PlannedCall
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import Ref, Side
 
 # ---- ingress-nginx, with a Service of type LoadBalancer.

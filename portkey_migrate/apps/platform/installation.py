@@ -128,7 +128,7 @@ class RunCommands(Step):
             return unknown("the plan no longer says when the task is done")
         if isinstance(self.done, str):
             try:
-                return context.run_check(self.done)
+                return context.migration.run_check(self.done)
             except (Unreachable, NotServed) as error:
                 return unknown(error.what)
         ended = self._exit(context)

@@ -14,8 +14,9 @@ from portkey_migrate.apps.platform.flux import Flux
 from portkey_migrate.apps.platform.ingress import INGRESS_CONTROLLERS, ingress_of
 from portkey_migrate.apps.platform.no_gitops import NoGitOps
 from portkey_migrate.apps.platform.product import DEFAULTS, GitOps, Ingress, Product, chosen_name, product_named
-from portkey_migrate.core.cluster.context import Context, PlannedCall
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.items import Item
+from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import AppInventory, Side
 
 GITOPS_ENGINES: Mapping[str, type[GitOps]] = {engine.name: engine for engine in (ArgoCd, Flux, NoGitOps)}

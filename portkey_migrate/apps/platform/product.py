@@ -7,10 +7,11 @@ from dataclasses import dataclass
 from typing import ClassVar, TypeVar
 
 from portkey_migrate.apps.network.route_addresses import controller_address
-from portkey_migrate.core.cluster.context import Context, PlannedCall
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.items import Item
+from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import AppInventory, Ref, Side
 from portkey_migrate.core.model.inventory import SharedDeployer
 

@@ -38,10 +38,10 @@ def waiting_for(context: Context, deployer: Ref, resuming_step: str) -> list[str
     if shared is None:
         return []
     # Apps that are committed side by side would each wait for the other.
-    committing = context.other_users(deployer, resuming_step)
+    committing = context.migration.other_users(deployer, resuming_step)
     waiting = set(shared.others)
     for subject in (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ())):
-        if (subject in committing or context.reached(subject, "committed")) and not context.has_open_rollback(subject):
-            inventory = context.recorded(subject)
+        if (subject in committing or context.migration.reached(subject, "committed")) and not context.migration.has_open_rollback(subject):
+            inventory = context.migration.recorded(subject)
             waiting -= objects_of(inventory) if isinstance(inventory, AppInventory) else set()
     return sorted(waiting)

@@ -35,7 +35,7 @@ def app_is_as_planned(context: Context) -> CheckResult:
     if context.app is None:
         return unknown("the plan does not name this app")
     try:
-        inventory = context.discover()
+        inventory = context.migration.discover()
     except Blocked as error:
         return block(error.what, error.why, cluster="source")
     if not isinstance(inventory, AppInventory):

@@ -25,6 +25,7 @@ from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError, NoKubeconfig, NoTarget, Unreachable
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import CLUSTERS, Plan
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.ports import Attended, CommandResult, RunAttended
@@ -176,7 +177,7 @@ class Examination:
         if not self.plan.nodes:
             return [Finding("talosctl", skip("the plan installs no machine"))]
         ports, talos = self.connections.ports, self.connections.system("talos")
-        context = Context("doctor", "", ports.clock, {"talos": talos}, ports.transport.fetch, ports.run, plan=self.plan)
+        context = Context("doctor", "", ports.clock, {"talos": talos}, ports.transport.fetch, ports.run, migration=NothingBegun(), plan=self.plan)
         secrets = (
             registry.check_by_id("talos-secrets-are-backed-up").run(context)
             if talos.ask("secrets")["exists"]

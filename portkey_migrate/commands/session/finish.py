@@ -134,7 +134,7 @@ class Finisher:
             if not last_server(self.journal):
                 yield "K3s cannot be reached, so it was not checked. If it still runs, its relays stop working, and its objects of `migrate` stay"
             return
-        moved = [inventory for app in self._apps() if isinstance(inventory := context.recorded(app.id), AppInventory) and inventory.relays]
+        moved = [inventory for app in self._apps() if isinstance(inventory := context.migration.recorded(app.id), AppInventory) and inventory.relays]
         ports = (port for inventory in moved for port in inventory.open_ports if port.node_port or not port.moves)
         if named := [f"{port.namespace}/{port.service}:{port.port}" for port in ports]:
             yield f"Clients that reach these ports at an address of K3s are cut off: {listed(named, _SHOWN)}"

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
-from functools import partial
+from dataclasses import dataclass, replace
 from typing import Any
 
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun, PlannedCall
 from portkey_migrate.core.model import App, Node, Observation, Plan, Ref
+from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.machines.proxmox.checks import privileges_for
 from portkey_migrate.machines.proxmox.devices import MapUsbDevice
@@ -28,13 +29,16 @@ def typical_context(entry: App | Node, plan: Plan) -> Context:
         custom = tuple(f"{kind}/{entry.name}/{entry.name}" for kind in plan.copy_kinds)
         context.inventory = replace(context.inventory, platforms=plan.platforms, objects=(*context.inventory.objects, *custom))
     context.products = platforms.names(plan.platforms)
-    context.planned_calls = partial(calls_of, method, entry, context)
+    context.migration = _TypicalMove(method, entry, context)
     return context
 
 
 def privileges_of(plan: Plan) -> list[str]:
     """The Proxmox privileges for the nodes, tasks and apps that work on VMs; [] if there are none. Checks of a move read the same VMs."""
-    calls = [*calls_of_tasks(plan), *((call.verb, call.ref) for node in plan.nodes.values() for call in typical_context(node, plan).planned_calls())]
+    calls = [
+        *calls_of_tasks(plan),
+        *((call.verb, call.ref) for node in plan.nodes.values() for call in typical_context(node, plan).migration.planned_calls()),
+    ]
     calls += (call for app in plan.apps.values() if app.usb for call in MapUsbDevice(*app.usb).possible_calls(_empty_context(app.name, plan)))
     on_proxmox = {(verb, ref.kind) for verb, ref in calls if ref.system == "proxmox"}
     return privileges_for(on_proxmox) if on_proxmox else []
@@ -57,7 +61,26 @@ def _empty_context(subject: str, plan: Plan) -> Context:
         raise AssertionError("permissions are derived without a call")
 
     nothing: Any = _EmptySystem()
-    return Context(subject, "pm", RealClock(), dict.fromkeys(("source", "target", "proxmox", "ceph"), nothing), refuse, refuse, plan=plan)
+    return Context(
+        subject,
+        "pm",
+        RealClock(),
+        dict.fromkeys(("source", "target", "proxmox", "ceph"), nothing),
+        refuse,
+        refuse,
+        migration=NothingBegun(),
+        plan=plan,
+    )
+
+
+@dataclass
+class _TypicalMove(NothingBegun):
+    method: Method
+    entry: App | Node
+    context: Context
+
+    def planned_calls(self) -> Sequence[PlannedCall]:
+        return calls_of(self.method, self.entry, self.context)
 
 
 class _EmptySystem:

@@ -26,6 +26,7 @@ from portkey_migrate.commands.session.recovery.unrestored import mark_restored, 
 from portkey_migrate.commands.session.viewer import PlannedJournal, Viewer
 from portkey_migrate.core.cluster.shared_context import sharing
 from portkey_migrate.core.errors import Locked, MigrateError, NoKubeconfig, Refused, Unreachable, Usage
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.tasks import ADOPTED, NOWHERE
 from portkey_migrate.core.ports import Clock
@@ -332,7 +333,9 @@ def view(folder: Path, state: Path, options: Options, other_migration: Callable[
 
     def listed(side: str, kind: str) -> Sequence[Mapping[str, Any]]:
         ports = connections.ports
-        context: Context = subjects.new_context("", "", ports.clock, connections.connect()[0], ports.transport.fetch, ports.run)
+        context: Context = subjects.new_context(
+            "", "", ports.clock, connections.connect()[0], ports.transport.fetch, ports.run, migration=NothingBegun()
+        )
         return context.list(side, kind)
 
     clusters.on_use = other_migrations.watcher(journal, connections.ports.clock, other_migration, listed)

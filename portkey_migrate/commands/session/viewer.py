@@ -121,7 +121,7 @@ class Viewer:
     def _of_machines(self, context: Context) -> list[CheckRecord]:
         """Whether Talos fits all machines, until the first one leaves K3s. One by one, they only warn here, and block the machine's own move."""
         machines, records = self.plan.k3s_machines, list[CheckRecord]()
-        if not machines or context.has_target or any(context.reached(f"node/{name}", "detached") for name in machines):
+        if not machines or context.has_target or any(context.migration.reached(f"node/{name}", "detached") for name in machines):
             return []
         for id_ in ("machine-firmware-fits", "network-fits-talos", "talos-gets-the-registries", "talos-disks-have-room"):
             check = replace(registry.check_by_id(id_), blocks=self.plan.all_at_once is not None)

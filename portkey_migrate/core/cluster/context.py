@@ -13,10 +13,9 @@ from functools import partial
 from typing import Any, TypeVar
 
 from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, WORKLOADS, by_owner, is_owned, is_pod_of, own_pods, pod_labels
+from portkey_migrate.core.migration import Migration
 from portkey_migrate.core.model import App, AppInventory, Change, Inventory, Node, NodeInventory, Observation, Plan, Ref, Side, Task, value_at
 from portkey_migrate.core.model.plan import PlatformNames
-from portkey_migrate.core.model.relays import AppStandIn
-from portkey_migrate.core.model.results import CheckResult, unknown
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.ports import Clock, CommandResult, HttpReply, PortReply, Ports, System
 
@@ -24,14 +23,6 @@ from portkey_migrate.core.ports import Clock, CommandResult, HttpReply, PortRepl
 RETRY_AFTER = "look-again"
 Result = TypeVar("Result")
 _THREADS = 32
-
-
-@dataclass(frozen=True)
-class PlannedCall:
-    """One call that a recipe can send, or a read that it needs, for `permissions-suffice`."""
-
-    verb: str
-    ref: Ref
 
 
 @dataclass
@@ -42,38 +33,22 @@ class Context:
     systems: Mapping[str, System]  # "source", "target", …; connected when the transition needs them
     fetcher: Callable[[str, str, str, float, int], HttpReply]  # Transport.fetch
     runner: Callable[[Sequence[str], float], CommandResult]
+    migration: Migration = field(kw_only=True)
     app: App | None = None
     task: Task | None = None
     inventory: AppInventory | None = None
     changes: Mapping[str, Change] = field(default_factory=dict)  # step name → its change, from the forward transitions of this subject
-    planned_calls: Callable[[], Sequence[PlannedCall]] = tuple  # computed on first use, because that reads from the clusters
     identity: Mapping[str, tuple[str, str]] = field(default_factory=dict)  # side → (UID of kube-system, SHA-256 of the CA), as read now
     results: Mapping[str, Any] = field(default_factory=dict)  # check id → its newest result in this move
     rolling_back: bool = False  # part of a rollback
     plan: Plan | None = None  # all apps and nodes, for checks that are about all of them
     observations: dict[str, Any] = field(default_factory=dict)  # what earlier checks observed, for comparison; kept in memory, never recorded
-    discover: Callable[[], Inventory | None] = lambda: None  # the inventory as the source cluster has it, not as it was recorded
-    run_check: Callable[[str], CheckResult] = lambda id_: unknown(f"{id_} cannot be run here")  # runs a check once, by its id
     node: Node | None = None
     machine: NodeInventory | None = None  # of a node, what `inventory` is of an app
     #: side → the names of its products and of those that they extend (`platforms.names`)
     products: Mapping[str, Collection[str]] = field(default_factory=dict)
-    recorded: Callable[[str], Inventory | None] = lambda _: None  # the inventory of any subject, as its latest transition recorded it
-    sent_rows: Callable[[], Sequence[Any]] = tuple  # the journal's attempted rows of all subjects, the oldest first
-    expected: Callable[[str], Inventory | None] = lambda _: None  # the same, but read from K3s for a subject that was not begun; can raise `Blocked`
-    stranded: Callable[[], Mapping[str, str]] = dict  # the apps of the plan that are on K3s and cannot move, each with the reason
-    unassigned: Callable[[], Sequence[str]] = tuple  # the workloads, claims and routes that would end with K3s; can raise `Blocked`
-    changed_objects: Callable[[], Sequence[str]] = tuple  # what has changed in the app on K3s since it was prepared; can raise `Blocked`
-    stand_ins: Callable[[], Sequence[AppStandIn]] = tuple  # of the apps that are still planned
-    reached: Callable[[str, str], bool] = lambda *_: False  # whether any subject has reached a state
-    has_open_rollback: Callable[[str], bool] = lambda _: False  # of any subject, which keeps its state until that rollback ends
-    target_has_writes: Callable[[], bool] = lambda: False  # whether a rollback has left writes on the volumes of Talos that K3s lacks
-    #: The other apps whose moves need an object, or with a second argument the step of that name on it (`moves/engine/shared_steps.py`).
-    other_users: Callable[..., Sequence[str]] = lambda *_: ()
     rollback_seconds: float = 0.0  # the part of the limit for the downtime that the method keeps for a rollback
     copies: CopiedObjects | None = None  # of a task that copies objects
-    #: The newest result with which an entry check of any subject has passed.
-    passed_entry_check: Callable[[str, str], CheckResult | None] = lambda *_: None
     ports: Ports | None = None  # None: only `fetcher` reaches the network, and nothing runs in parallel
     changing: Ref | None = None  # the object that is changed next, for a check that runs immediately before
     _lists: dict[tuple[str, str, str], tuple[Sequence[Mapping[str, Any]], str]] = field(default_factory=dict)
@@ -219,7 +194,7 @@ class Context:
 
 def begun_apps(context: Context) -> list[AppInventory]:
     """The recorded inventories of the apps of the plan."""
-    recorded = (context.recorded(f"app/{name}") for name in (context.plan.apps if context.plan is not None else ()))
+    recorded = (context.migration.recorded(f"app/{name}") for name in (context.plan.apps if context.plan is not None else ()))
     return [inventory for inventory in recorded if isinstance(inventory, AppInventory)]
 
 

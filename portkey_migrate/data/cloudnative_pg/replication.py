@@ -115,7 +115,7 @@ class Follow(OfCluster):
         return [*super().possible_calls(context), *parts, *services, ("patch", volumes), *(room if self.tries_room else ())]
 
     def sent_only(self, context: Context) -> Fields:
-        return {"host": self.host, "keeps_volumes": self.side == "source" or context.target_has_writes(), "tries_room": self.tries_room}
+        return {"host": self.host, "keeps_volumes": self.side == "source" or context.migration.target_has_writes(), "tries_room": self.tries_room}
 
     def reason_to_leave(self, context: Context) -> str:
         """A rollback that replaces an interrupted one must not empty the cluster that the first one has filled."""

@@ -118,7 +118,7 @@ class CopyVolume(Step):
     def _options(self, context: Context) -> dict[str, Any]:
         """A copy keeps what it replaces, unless the receiver only has an earlier copy."""
         if not self.copies_back:
-            has_own_files = context.target_has_writes() or (context.inventory is not None and context.inventory.installed)
+            has_own_files = context.migration.target_has_writes() or (context.inventory is not None and context.inventory.installed)
             return {**({"mark": context.key} if self.copy == LAST else {}), **({"keep": context.key} if has_own_files else {})}
         filled = context.changes.get(f"copy-{LAST}:source/{self.label}")
         has_mark = filled is not None and ("request" in filled.sent_only or "--mark" in filled.sent_only.get("options", ()))

@@ -92,7 +92,7 @@ class StartAllOfK3s(StartK3s):
     def verify(self, change: Change, context: Context) -> CheckResult:
         """Systemd calls K3s active when its API answers. For that, a server can need others that are not back yet."""
         result, nodes = super().verify(change, context), context.plan.nodes if context.plan is not None else ()
-        if not result.passes or any(context.reached(f"node/{name}", "removed") for name in nodes if name != self.node):
+        if not result.passes or any(context.migration.reached(f"node/{name}", "removed") for name in nodes if name != self.node):
             return result
         unit = context.get(change.ref).object or {}
         return result if unit["state"] == "active" else not_yet("K3s is starting", waits_for="its API to answer")
@@ -190,7 +190,7 @@ def _of_machines(context: Context, look: Callable[[Context, Node], CheckResult])
         return look(context, context.node) if context.node.new is None else ok("the machine is new", cluster="source")
     if context.plan is None:
         return unknown("the machine is not known here", cluster="source")
-    nodes = [node for node in context.plan.nodes.values() if node.new is None and not context.reached(f"node/{node.name}", "removed")]
+    nodes = [node for node in context.plan.nodes.values() if node.new is None and not context.migration.reached(f"node/{node.name}", "removed")]
     failures = (result for node in nodes if not (result := look(context, node)).passes)
     return next(failures, ok(f"machines checked: {len(nodes)}", cluster="source"))
 

@@ -33,8 +33,8 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     # If everything moves at once, K3s ends with the first machine, and nothing can be read from the others any more.
     machines = plan.k3s_machines if plan is not None and node.all_at_once else {node.name}
     state = EXPORTED if node.all_at_once else "committed"
-    moved = [name for name in (plan.apps if plan is not None else ()) if context.reached(f"app/{name}", state)]
-    found, inventories = _data_on(context, machines), {name: context.recorded(f"app/{name}") for name in moved}
+    moved = [name for name in (plan.apps if plan is not None else ()) if context.migration.reached(f"app/{name}", state)]
+    found, inventories = _data_on(context, machines), {name: context.migration.recorded(f"app/{name}") for name in moved}
     result = _judge(context, found, machines, inventories)
     if result.passes or plan is None:
         return result
@@ -64,7 +64,7 @@ def _expected(context: Context, apps: Iterable[str]) -> tuple[dict[str, Inventor
     inventories, refused = dict[str, Inventory | None](), []
     for name in apps:
         try:
-            inventories[name] = context.expected(f"app/{name}")
+            inventories[name] = context.migration.expected(f"app/{name}")
         except Blocked as error:
             refused.append(error.what)
     return inventories, refused
@@ -150,7 +150,7 @@ def k3s_serves_nothing(context: Context) -> CheckResult:
     """Every app of the plan has moved, and no Ingress of K3s leads users to a Pod there, unless the plan leaves it behind."""
     if context.plan is None:
         return unknown("the apps of the plan are not known here", cluster="source")
-    left = [f"app/{name}" for name in context.plan.apps if not context.reached(f"app/{name}", "committed")]
+    left = [f"app/{name}" for name in context.plan.apps if not context.migration.reached(f"app/{name}", "committed")]
     if left:
         return block(f"not moved yet: {listed(left, _SHOWN)}", "migrate status", value=len(left), threshold=0, cluster="source")
     given_up = {*context.plan.leave_behind.get("objects", ()), *(name for app in context.plan.apps.values() for name in app.objects_left_behind)}
@@ -169,7 +169,7 @@ def everything_has_moved(context: Context) -> CheckResult:
     if context.plan is None:
         return unknown("the plan is not known here", cluster="source")
     wanted = {**dict.fromkeys((f"app/{name}" for name in context.plan.apps), "committed"), **_nodes(context.plan)}
-    left = [subject for subject, state in wanted.items() if not context.reached(subject, state)]
+    left = [subject for subject, state in wanted.items() if not context.migration.reached(subject, state)]
     if left:
         return block(f"not moved yet: {listed(left, _SHOWN)}", "migrate status", value=len(left), threshold=0, cluster="source")
     folders = (folder for app in context.plan.apps.values() for folder in app.leave_behind)

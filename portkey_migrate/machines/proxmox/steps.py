@@ -161,7 +161,7 @@ class DeleteK3sDisk(Step):
     node: str
 
     def ref(self, context: Context) -> Ref:
-        machine = context.recorded(f"node/{self.node}")
+        machine = context.migration.recorded(f"node/{self.node}")
         node = context.plan.nodes.get(self.node) if context.plan is not None else None
         volume = self.volume(machine) if isinstance(machine, NodeInventory) else ""
         return Ref(SYSTEM, "Disk", str(node.vm if node is not None else 0), volume or "none")

@@ -253,11 +253,11 @@ def target_is_unused(context: Context) -> CheckResult:
         return ok("the target does not exist", cluster="target")
     plan, first = context.plan, context.changes.get("bootstrap-etcd")
     kept = {first.ref.name} if first is not None else set[str]()
-    apps = [name for name in (plan.apps if plan is not None else ()) if context.reached(f"app/{name}", "prepared")]
+    apps = [name for name in (plan.apps if plan is not None else ()) if context.migration.reached(f"app/{name}", "prepared")]
     try:
         nodes = {str(one["metadata"]["name"]) for one in context.list("target", "Node")}
     except Unreachable:  # its last machine may be gone
-        nodes = {name for name in (plan.nodes if plan is not None else ()) if context.reached(f"node/{name}", "joined")}
+        nodes = {name for name in (plan.nodes if plan is not None else ()) if context.migration.reached(f"node/{name}", "joined")}
     others = sorted(nodes - kept) if kept else sorted(nodes)[1:]
     values = {"value": len(apps) + len(others), "threshold": 0, "cluster": "target"}
     if apps or others:
@@ -364,7 +364,7 @@ def talos_keeps_quorum(context: Context) -> CheckResult:
     try:
         members, answering = _etcd(context)
     except Unreachable as error:
-        apps = [app for app in (context.plan.apps if context.plan is not None else ()) if context.reached(f"app/{app}", "quiesced")]
+        apps = [app for app in (context.plan.apps if context.plan is not None else ()) if context.migration.reached(f"app/{app}", "quiesced")]
         # No app can return to K3s before its last server has.
         if apps and not (context.machine is not None and context.machine.is_last_server):
             fix = f"if Talos will not answer again: migrate rollback app {apps[0]} --talos-is-off"
@@ -386,14 +386,14 @@ def talos_keeps_quorum(context: Context) -> CheckResult:
 def _ends_cluster(context: Context, name: str) -> CheckResult:
     """The last member of etcd may leave if no node and no app would lose its cluster."""
     plan = context.plan
-    nodes = [node for node in (plan.nodes if plan is not None else ()) if node != name and context.reached(f"node/{node}", "joined")]
+    nodes = [node for node in (plan.nodes if plan is not None else ()) if node != name and context.migration.reached(f"node/{node}", "joined")]
     if nodes and plan is not None:
         phase = plan.phase_of(f"node/{name}")  # also rolls back what creates the cluster
         return block(
             f"no other control plane of Talos answers, and these nodes would lose their cluster: {', '.join(nodes)}",
             f"migrate rollback phase {phase}",
         )
-    apps = [app for app in (plan.apps if plan is not None else ()) if context.reached(f"app/{app}", "prepared")]
+    apps = [app for app in (plan.apps if plan is not None else ()) if context.migration.reached(f"app/{app}", "prepared")]
     if apps:
         why = f"no other control plane of Talos answers, and these apps are there: {', '.join(apps)}"
         return block(why, f"migrate rollback app {apps[0]} --to planned")

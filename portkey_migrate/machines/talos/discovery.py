@@ -71,7 +71,7 @@ def survey(context: Context, node: Node, address: str) -> Hardware:
 
 def _inventory(context: Context, node: Node) -> NodeInventory | None:
     own = context.machine if context.node is not None and context.node.name == node.name else None
-    found = own or context.recorded(f"node/{node.name}")
+    found = own or context.migration.recorded(f"node/{node.name}")
     return found if isinstance(found, NodeInventory) else None
 
 
@@ -143,7 +143,7 @@ def control_planes(context: Context) -> list[Ref]:
     return [
         Ref("talos", "Etcd", address_of(context, node), node.name)
         for node in nodes
-        if node.becomes == CONTROL_PLANE and context.reached(f"node/{node.name}", "installed")
+        if node.becomes == CONTROL_PLANE and context.migration.reached(f"node/{node.name}", "installed")
     ]
 
 

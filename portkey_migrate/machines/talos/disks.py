@@ -81,10 +81,10 @@ def talos_disks_have_room(context: Context) -> CheckResult:
 
 def _volumes(context: Context, plan: Plan) -> Iterator[Volume]:
     """Those that still have to move from the disks of K3s to those of Talos."""
-    for app in (f"app/{name}" for name, entry in plan.apps.items() if entry.copies and not context.reached(f"app/{name}", "routed")):
+    for app in (f"app/{name}" for name, entry in plan.apps.items() if entry.copies and not context.migration.reached(f"app/{name}", "routed")):
         on_machines = context.remembered("volumes on machines", lambda: {data.volume for data in MachineData(context).on_machines()})
         with suppress(Blocked):  # `plan-can-finish` names an app that is refused
-            inventory = context.expected(app)
+            inventory = context.migration.expected(app)
             for volume in inventory.copied if isinstance(inventory, AppInventory) else ():
                 if (volume.folder or volume.volume in on_machines) and volume.target_class in ("", LOCAL_PATH, "longhorn"):
                     yield volume

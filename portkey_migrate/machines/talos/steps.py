@@ -273,7 +273,11 @@ def task_of(plan: Plan) -> str:
 def has_lost_all_machines(plan: Plan, context: Context) -> bool:
     """Whether the plan has created the target, and no machine has Talos any more."""
     task = task_of(plan)
-    return bool(task) and context.reached(f"task/{task}", "done") and not any(context.reached(f"node/{node}", "installed") for node in plan.nodes)
+    return (
+        bool(task)
+        and context.migration.reached(f"task/{task}", "done")
+        and not any(context.migration.reached(f"node/{node}", "installed") for node in plan.nodes)
+    )
 
 
 def bootstrap_items(task: Task, inventory: None) -> Recipe:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, SendRefused, UnknownName, Usage, WrongCluster
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation, Plan, Ref
 from portkey_migrate.core.ports import Clock, Ports, System
 from portkey_migrate.journal.rows import Pin
@@ -97,7 +98,19 @@ class Clusters:
     def _pin(self, systems: Mapping[str, System], identity: Identity, why: str, command: str, *, replace: bool = False) -> str:
         """Checks that the clusters are K3s and Talos, asks the operator to confirm them with the plan's name, and pins them."""
         check = registry.check_by_id("clusters-are-different")
-        result = check.run(Context("", "", self.ports.clock, systems, self.ports.transport.fetch, self.ports.run, identity=identity, plan=self.plan))
+        result = check.run(
+            Context(
+                "",
+                "",
+                self.ports.clock,
+                systems,
+                self.ports.transport.fetch,
+                self.ports.run,
+                migration=NothingBegun(),
+                identity=identity,
+                plan=self.plan,
+            )
+        )
         if not result.passes:
             raise Blocked(f"{check.id}: {result.message}", why=result.fix, hint="migrate preflight", check=check.id, result=result)
         connections = {side: {**systems[side].ask("connection"), "version": str(result.values[f"{side}-version"])} for side in identity}

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cache, partial
+from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.apps.assignment.reading import unassigned_objects
 from portkey_migrate.apps.nodes.node_liveness import KEPT_OBSERVATIONS
-from portkey_migrate.apps.objects.changes import changes_since_prepared
 from portkey_migrate.apps.platform import platforms
-from portkey_migrate.core import items as core_items
+from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.shared_context import sharing
 from portkey_migrate.core.errors import NoMethod, UnknownName, Usage
-from portkey_migrate.core.model import App, Entry, Inventory, Node, Plan, Task, aliases
+from portkey_migrate.core.migration import PlannedCall, WithoutMove
+from portkey_migrate.core.model import App, Entry, Inventory, Node, Plan, Ref, Task, aliases
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import NOWHERE
 from portkey_migrate.core.recipes import Method
@@ -28,7 +28,6 @@ from portkey_migrate.moves.rollback.copies_back import target_has_writes
 from portkey_migrate.moves.rollback.rows import step_without_undo, switchover_attempted
 from portkey_migrate.moves.rollback.stored_recipes import RollbackRecipe, decode
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
-from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
 
 if TYPE_CHECKING:
     from portkey_migrate.core.ports import Ports, System
@@ -125,14 +124,10 @@ class Subjects:
         subject = self.find(id_)
         return self.full_lifecycle(subject).reached(subject.state, state)
 
-    def _has_open_rollback(self, id_: str) -> bool:
-        transition = self.journal.open_transition(id_)
-        return transition is not None and transition.direction == "back"
-
     def goal(self, id_: str) -> str | None:
         """The next state to which the plan takes a subject."""
-        items = (item for phase in self.plan.phases for row in phase.items for item in row if item.subject == id_)
-        return next((item.to for item in items if not self.reached(id_, item.to)), None)
+        planned = (item for phase in self.plan.phases for row in phase.items for item in row if item.subject == id_)
+        return next((item.to for item in planned if not self.reached(id_, item.to)), None)
 
     def entry(self, subject: Subject) -> Entry:
         """What the plan says about the subject. If it is no longer in the plan: what its transitions recorded."""
@@ -144,13 +139,6 @@ class Subjects:
         """The objects of the subject, as its latest transition recorded them."""
         return kinds.by_name(subject.kind).restore(self._recorded(subject))
 
-    def _inventory_of(self, id_: str) -> Inventory | None:
-        subject = self.find(id_)
-        return None if subject.serves == NOWHERE else self.inventory(subject)
-
-    def _expected_inventory(self, id_: str) -> Inventory | None:
-        return self.context(self.find(id_)).subject_inventory
-
     def of_source(self) -> Subjects:
         """The same subjects with K3s alone, for questions about all apps. All their contexts share one reading, which they never renew."""
 
@@ -160,21 +148,6 @@ class Subjects:
 
         shares = self.new_context if self.new_context is not Context else sharing(all_namespaces=True)
         return replace(self, connect=cache(connect), new_context=shares)
-
-    def _about_all_apps(self) -> dict[str, Any]:
-        """The arguments of a context for questions about other subjects. K3s is read when the first is asked, so a later context reads it anew."""
-        source = cache(self.of_source)
-        return {
-            "recorded": self._inventory_of,
-            "passed_entry_check": self.journal.passed_entry_check,
-            "sent_rows": self.journal.sent_rows,
-            "ports": self.ports,
-            "reached": self.reached,
-            "has_open_rollback": self._has_open_rollback,
-            "expected": lambda id_: source()._expected_inventory(id_),  # noqa: SLF001 (of this class)
-            "stranded": lambda: self.stranded_apps(source()),
-            "unassigned": lambda: unassigned_objects(source().phase_context("K3s")),
-        }
 
     def _recorded(self, subject: Subject) -> Mapping[str, Any]:
         return next((transition.found for transition in reversed(self.journal.transitions(subject.id)) if transition.found), {})
@@ -232,22 +205,16 @@ class Subjects:
             changes={row.name: row.change for _, row in started_rows if row.change is not None},
             results=self._results(subject, started_rows), observations=self._node_observations(subject),
             node=entry if isinstance(entry, Node) else None,
-            **self._about_all_apps(),
+            ports=self.ports, migration=_RecordedMigration(self),
         )  # fmt: skip
-        context.discover = cache(partial(kind.discover, entry, context, self.method(subject).guarantee.data))
-        context.target_has_writes = partial(target_has_writes, self.journal, subject.id, self.full_lifecycle(subject).first)
+        context.migration = _MigrationOfSubject(self, subject, entry, context)
         context.rollback_seconds = method.rollback_seconds if method is not None else 0.0
-        context.changed_objects = partial(changes_since_prepared, context)
-        context.stand_ins = partial(read_stand_ins, context)
-        context.other_users = partial(self.shared_steps.other_users, subject.id)
-        context.run_check = lambda id_: registry.check_by_id(id_).run(context.refresh())
         recorded = kind.restore(transition.found) if transition is not None else None
         if recorded is None and (subject.state != self.full_lifecycle(subject).first or transition is not None):
             recorded = self.inventory(subject)
-        context.subject_inventory = recorded or context.discover()
+        context.subject_inventory = recorded or context.migration.discover()
         platforms_of = context.inventory.platforms if context.inventory is not None else self.plan.platforms
         context.products = platforms.names(platforms_of)
-        context.planned_calls = cache(lambda: calls_of(self.method(subject), entry, context))
         return context
 
     def phase_context(self, id_: str) -> Context:
@@ -256,7 +223,7 @@ class Subjects:
         return self.new_context(
             id_, "", self.ports.clock, systems, self.ports.transport.fetch, self.ports.run, identity=identity, plan=self.plan,
             products=platforms.names(self.plan.platforms),
-            **self._about_all_apps(),
+            ports=self.ports, migration=_RecordedMigration(self),
         )  # fmt: skip
 
     def has_expired(self, subject: Subject) -> bool:
@@ -299,7 +266,7 @@ class Subjects:
                 for row in self.journal.rows(transition.id):
                     if row.result is not None:
                         item = stored_items.from_data(row.item)
-                        out[item.check if isinstance(item, core_items.Check) else row.name] = row.result
+                        out[item.check if isinstance(item, items.Check) else row.name] = row.result
         return out
 
     def _node_observations(self, subject: Subject) -> dict[str, Any]:
@@ -308,3 +275,63 @@ class Subjects:
         for key in [key for key in kept if not key.startswith(KEPT_OBSERVATIONS)]:
             del kept[key]
         return kept
+
+
+class _RecordedMigration(WithoutMove):
+    """Answers the questions of checks and steps from the journal."""
+
+    def __init__(self, subjects: Subjects) -> None:
+        self._subjects = subjects
+        self._source = cache(subjects.of_source)  # K3s is read at the first question, so a later context reads it anew
+
+    def reached(self, subject: str, state: str) -> bool:
+        return self._subjects.reached(subject, state)
+
+    def has_open_rollback(self, subject: str) -> bool:
+        transition = self._subjects.journal.open_transition(subject)
+        return transition is not None and transition.direction == "back"
+
+    def recorded(self, subject: str) -> Inventory | None:
+        found = self._subjects.find(subject)
+        return None if found.serves == NOWHERE else self._subjects.inventory(found)
+
+    def expected(self, subject: str) -> Inventory | None:
+        return self._source().context(self._subjects.find(subject)).subject_inventory
+
+    def passed_entry_check(self, subject: str, check: str) -> CheckResult | None:
+        return self._subjects.journal.passed_entry_check(subject, check)
+
+    def sent_rows(self) -> Sequence[Row]:
+        return self._subjects.journal.sent_rows()
+
+    def stranded(self) -> Mapping[str, str]:
+        return self._subjects.stranded_apps(self._source())
+
+    def unassigned(self) -> Sequence[str]:
+        return unassigned_objects(self._source().phase_context("K3s"))
+
+
+class _MigrationOfSubject(_RecordedMigration):
+    """Also answers the questions about the move of one subject. Its inventory and its calls are read once."""
+
+    def __init__(self, subjects: Subjects, subject: Subject, entry: Entry, context: Context) -> None:
+        super().__init__(subjects)
+        self._subject, self._context = subject, context
+        data = subjects.method(subject).guarantee.data
+        self._discover = cache(lambda: kinds.by_name(subject.kind).discover(entry, context, data))
+        self._calls = cache(lambda: calls_of(subjects.method(subject), entry, context))
+
+    def discover(self) -> Inventory | None:
+        return self._discover()
+
+    def planned_calls(self) -> Sequence[PlannedCall]:
+        return self._calls()
+
+    def target_has_writes(self) -> bool:
+        return target_has_writes(self._subjects.journal, self._subject.id, self._subjects.full_lifecycle(self._subject).first)
+
+    def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:
+        return self._subjects.shared_steps.other_users(self._subject.id, ref, step)
+
+    def run_check(self, id_: str) -> CheckResult:
+        return registry.check_by_id(id_).run(self._context.refresh())

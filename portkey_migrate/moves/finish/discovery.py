@@ -53,7 +53,7 @@ def sent_steps(context: Context) -> list[tuple[Step, Row]]:
     """Each step that any move or rollback has attempted, the oldest first."""
 
     def read() -> list[tuple[Step, Row]]:
-        return [(item, row) for row in context.sent_rows() if isinstance(item := stored_items.from_data(row.item), Step)]
+        return [(item, row) for row in context.migration.sent_rows() if isinstance(item := stored_items.from_data(row.item), Step)]
 
     return context.remembered("sent steps", read)
 
@@ -196,6 +196,8 @@ def can_be_discarded(folder: Ref, context: Context) -> bool:
 
 def _k3s_disks(task: Task, context: Context) -> list[Ref]:
     """Each as the kind of its step, its node and its volume."""
-    steps = [delete(node) for node in task.nodes if context.reached(f"node/{node}", "joined") for delete in (DeleteK3sDisk, DeleteK3sEfiDisk)]
+    steps = [
+        delete(node) for node in task.nodes if context.migration.reached(f"node/{node}", "joined") for delete in (DeleteK3sDisk, DeleteK3sEfiDisk)
+    ]
     disks = [(step, step.ref(context)) for step in steps]
     return [Ref("proxmox", step.kind, step.node, ref.name) for step, ref in disks if ref.name != "none" and context.exists(ref)]

@@ -194,7 +194,7 @@ class CatchUp:
             expected = self._with_true_key(expected, observed)
         found = expected.change.compare(observed)
         is_partial = found == "elsewhere" and observed.object is not None and (step.repeats or step.effect == "starts:target")
-        is_of_others = step.shared and bool(self._context.other_users(expected.change.ref, step.name))
+        is_of_others = step.shared and bool(self._context.migration.other_users(expected.change.ref, step.name))
         return _Item(ahead, expected, found, was_sent=expected.shows and (found == "after" or is_partial) and not is_of_others)
 
     def _read(self, ref: Ref) -> Observation | None:

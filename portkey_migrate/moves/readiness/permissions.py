@@ -13,9 +13,10 @@ from portkey_migrate.apps.nodes.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.apps.objects.namespace import RUNS
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import Context, PlannedCall
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import OPERATED
 from portkey_migrate.core.errors import NoTarget
+from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import Entry, Node, Ref
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.core.model.tasks import ROLLING
@@ -87,7 +88,7 @@ def removes_blocklist_entries(context: Context) -> bool:
 
 
 def _sent(context: Context) -> Iterator[Permission]:
-    for call in context.planned_calls():
+    for call in context.migration.planned_calls():
         side, kind, namespace = call.ref.system, call.ref.kind, call.ref.namespace
         if side not in SIDES:
             continue
@@ -107,7 +108,7 @@ def _sent(context: Context) -> Iterator[Permission]:
             yield Permission("patch", side, kind, namespace, "status", "" if is_needed else "a CronJob can repeat its last run on the other cluster")
             continue
         if call.verb == "patch-stand-in":  # only a preparation sends it, and the role for a move of an earlier release lacks it
-            if context.recorded(context.subject) is None:
+            if context.migration.recorded(context.subject) is None:
                 yield Permission("patch", side, kind, namespace)
             continue
         if kind == "Drain":
@@ -217,7 +218,7 @@ def _changed_machine(context: Context) -> Node | None:
 
 def _privileges(context: Context) -> list[str]:
     """What the subject needs in Proxmox."""
-    calls = {(call.verb, call.ref.kind) for call in context.planned_calls() if call.ref.system == "proxmox"}
+    calls = {(call.verb, call.ref.kind) for call in context.migration.planned_calls() if call.ref.system == "proxmox"}
     return privileges_for(calls) if calls else []
 
 

@@ -18,7 +18,7 @@ _CASE = "test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot
 def everything_is_assigned(context: Context) -> CheckResult:
     """Each workload, claim and route of K3s moves with an app, is part of the platform, or is left behind by the plan."""
     try:
-        unassigned = context.unassigned()
+        unassigned = context.migration.unassigned()
     except Blocked as error:
         return unknown(error.what, error.why, cluster="source")
     if unassigned:
@@ -41,9 +41,9 @@ def plan_can_finish(context: Context) -> CheckResult:
         return unknown("the plan is not known here", cluster="source")
     if context.node is not None and context.node.new is not None:
         return skip("a new machine takes nothing from K3s", cluster="source")
-    if any(context.reached(f"node/{name}", "detached") for name in plan.k3s_machines):
+    if any(context.migration.reached(f"node/{name}", "detached") for name in plan.k3s_machines):
         return skip("a machine has left K3s already", cluster="source")
-    if refused := context.stranded():
+    if refused := context.migration.stranded():
         what = f"the plan cannot finish, because these apps cannot move: {listed([f'{name} ({why})' for name, why in refused.items()], _SHOWN)}"
         return block(what, "migrate preflight", value=len(refused), threshold=0, cluster="source")
     if ends_k3s(plan, context) and not (assigned := everything_is_assigned(context)).passes:

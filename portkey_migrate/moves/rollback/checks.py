@@ -57,4 +57,4 @@ def _task_that_took_the_address(context: Context) -> str:
     if context.plan is None or (inventory_of(context).has_relays and "target" in context.identity):
         return ""
     tasks = (name for name, task in context.plan.tasks.items() if task.method == MOVE_INGRESS_ADDRESS)
-    return next((name for name in tasks if context.reached(f"task/{name}", "done")), "")
+    return next((name for name in tasks if context.migration.reached(f"task/{name}", "done")), "")

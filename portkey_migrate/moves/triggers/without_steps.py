@@ -112,7 +112,7 @@ class Adopt(_ByHand):
     @computed_once
     def _context(self) -> Context:
         context = self.subjects.context(self._adopted)
-        context.subject_inventory = context.discover()
+        context.subject_inventory = context.migration.discover()
         return context
 
     def runs_only_on_talos(self) -> None:

@@ -127,7 +127,7 @@ def apps_answer_at_the_ingress_address(context: Context) -> CheckResult:
     """Each host that users have reached at the address of K3s' ingress answers there again."""
     address, requests = moving_address(context), []
     for subject in (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ())):
-        if isinstance(inventory := context.recorded(subject), AppInventory):
+        if isinstance(inventory := context.migration.recorded(subject), AppInventory):
             comparison = Comparison(context, inventory, subject, in_downtime=True)
             places = [place for place in comparison.places if place.host is not None and inventory.address_of(place.host, "source") == address]
             requests += [comparison.at_address(place, "target", address) for place in places]

@@ -219,9 +219,9 @@ def record_of(context: Context, subject: str) -> Record | None:
     """The newest record of an app. None: an earlier release began its move."""
     name = f"{RECORDED_ANSWERS}:{subject}"
     if name not in context.observations:
-        inventory = context.inventory if subject == context.subject else context.recorded(subject)
+        inventory = context.inventory if subject == context.subject else context.migration.recorded(subject)
         is_adopted = isinstance(inventory, AppInventory) and inventory.adoption is not None
-        result = context.passed_entry_check(subject, "talos-serves-the-app" if is_adopted else RECORDING_CHECK)
+        result = context.migration.passed_entry_check(subject, "talos-serves-the-app" if is_adopted else RECORDING_CHECK)
         stored = result.values.get(RECORDED_ANSWERS) if result is not None else None
         context.observations[name] = None if stored is None else {key: Answer.restored(answer) for key, answer in stored.items()}
     record: Record | None = context.observations[name]

@@ -124,7 +124,7 @@ class LeadCalls(_CallStep):
         if context.get(Ref("source", "EndpointSlice", self.namespace, calls_name(self.service))).object is not None:
             return True
         apps = (f"app/{name}" for name in (context.plan.apps if context.plan else ()))
-        inventories = (context.recorded(app) for app in apps if context.reached(app, "routed"))
+        inventories = (context.migration.recorded(app) for app in apps if context.migration.reached(app, "routed"))
         return any(isinstance(inventory, AppInventory) and self._belongs_to(inventory) for inventory in inventories)
 
     def _belongs_to(self, inventory: AppInventory) -> bool:
@@ -203,7 +203,7 @@ class EndLeadingCalls(_CallStep):
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         is_ours = lineage_of(value_at(observed.object, MADE_BY_FIELD) or "") == lineage_of(context.key)
-        return None if observed.object is None or (is_ours and not context.other_users(self.ref(context))) else {}
+        return None if observed.object is None or (is_ours and not context.migration.other_users(self.ref(context))) else {}
 
 
 class MakeCalledService(_CallStep):

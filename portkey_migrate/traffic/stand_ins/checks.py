@@ -15,6 +15,7 @@ from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_word
 from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS
+from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
 
 _NOT_CALLED = "give the apps that no other app calls `called: false` in phases/apps.yaml"
 _WITHOUT_RELAYS = "the move has no relays"
@@ -25,7 +26,7 @@ def _has_stand_ins(context: Context) -> bool:
 
 
 def _of_others(context: Context) -> Sequence[AppStandIn]:
-    return [stand_in for stand_in in context.stand_ins() if f"app/{stand_in.app}" != context.subject]
+    return [stand_in for stand_in in read_stand_ins(context) if f"app/{stand_in.app}" != context.subject]
 
 
 @check(blocks=False, scenario="called-by-service-name", sources="facts/kubernetes#endpoints")
@@ -69,7 +70,7 @@ def relays_fit(context: Context) -> CheckResult:
     inventory = inventory_of(context)
     missing = sum(len(stand_in.relays) for stand_in in _of_others(context) if not stand_in.is_complete and not stand_in.problem)
     own = sum(relay.replicas for relay in inventory.relays)
-    has_own = any(f"app/{stand_in.app}" == context.subject and stand_in.is_complete for stand_in in context.stand_ins())
+    has_own = any(f"app/{stand_in.app}" == context.subject and stand_in.is_complete for stand_in in read_stand_ins(context))
     needs = {"source": own, "target": missing + (0 if has_own else own) + sum(member.replicas for member in inventory.members)}
     for side, pods in needs.items():
         needed = pods + (0 if context.exists(Ref(side, "Namespace", "", ENTRANCE)) else ENTRANCE_REPLICAS)
@@ -92,7 +93,7 @@ def _free_pods(context: Context, side: str) -> int | None:
 @check(real_case="test_calls.py::test_calls_follow_each_move_and_rollback", sources="facts/kubernetes#endpoints")
 def stand_in_is_current(context: Context) -> CheckResult:
     """The relays that the target has had for the app since another app moved still match its workloads, labels, ports and policies."""
-    own = [stand_in for stand_in in context.stand_ins() if f"app/{stand_in.app}" == context.subject] if _has_stand_ins(context) else []
+    own = [stand_in for stand_in in read_stand_ins(context) if f"app/{stand_in.app}" == context.subject] if _has_stand_ins(context) else []
     if outdated := [ref for stand_in in own for ref in stand_in.outdated]:
         fix = [command for ref in outdated for command in _deletion(ref, context)]
         what = f"the app has changed on K3s since {listed([str(ref) for ref in outdated])} was created for it. Delete it before the move"

@@ -56,7 +56,7 @@ def called_by_earlier_moves(inventory: AppInventory, context: Context) -> tuple[
 
     def read() -> dict[str, CalledService]:
         subjects = (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ()))
-        begun = (context.recorded(subject) for subject in subjects if context.reached(subject, "prepared"))
+        begun = (context.migration.recorded(subject) for subject in subjects if context.migration.reached(subject, "prepared"))
         return {f"Service/{called.namespace}/{called.name}": called for other in begun if isinstance(other, AppInventory) for called in other.calls}
 
     return tuple(called for name, called in context.remembered("calls of earlier moves", read).items() if name in inventory.owned)
@@ -80,9 +80,9 @@ def _with_one_pod(relay: Relay) -> Relay:
 
 def _stand_in_of(app: App, assignment: Assignment, context: Context) -> AppStandIn | None:
     assigned, subject = assignment.apps[app.name], f"app/{app.name}"
-    if context.reached(subject, "prepared"):
-        inventory = context.recorded(subject)
-        is_unreachable = isinstance(inventory, AppInventory) and not inventory.has_relays and not context.reached(subject, "routed")
+    if context.migration.reached(subject, "prepared"):
+        inventory = context.migration.recorded(subject)
+        is_unreachable = isinstance(inventory, AppInventory) and not inventory.has_relays and not context.migration.reached(subject, "routed")
         return AppStandIn(app.name, problem="an earlier release has prepared it, without relays") if is_unreachable else None
     keys = [*assigned.of_kind(*COPIED_KINDS), *(key for key in assigned.created if key.kind == "Service")]
     if not any(key.kind == "Service" for key in keys):
@@ -154,7 +154,7 @@ def _all_relays(context: Context) -> set[tuple[str, str]]:
     """A Service can select the workloads of several apps."""
     assignment, relays = read_assignment(context), list[Relay]()
     for app in context.plan.apps.values() if context.plan is not None else ():
-        inventory = context.recorded(f"app/{app.name}") if context.reached(f"app/{app.name}", "prepared") else None
+        inventory = context.migration.recorded(f"app/{app.name}") if context.migration.reached(f"app/{app.name}", "prepared") else None
         with suppress(Blocked):
             relays += inventory.relays if isinstance(inventory, AppInventory) else read_relays(read_workloads(app, assignment), assignment)
     return {(relay.namespace, relay_name(relay.name)) for relay in relays}

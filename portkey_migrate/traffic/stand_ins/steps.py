@@ -160,7 +160,7 @@ class ReturnToStandIn(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         found = observed.object
-        if found is None or not value_at(found, MADE_BY_FIELD) or not context.other_users(self.ref(context)):
+        if found is None or not value_at(found, MADE_BY_FIELD) or not context.migration.other_users(self.ref(context)):
             return None if found is None else {}
         annotations = {path: None for path in carried_metadata(found) if path.startswith("metadata.annotations.")}
         is_open = value_at(found, "spec.type") in ("NodePort", "LoadBalancer")

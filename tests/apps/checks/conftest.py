@@ -11,9 +11,10 @@ from typing import Any
 import pytest
 
 from portkey_migrate.apps.platform import platforms
-from portkey_migrate.core.cluster.context import Context, PlannedCall
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import key_path, key_url
 from portkey_migrate.core.errors import NotServed, Unreachable
+from portkey_migrate.core.migration import NothingBegun, PlannedCall
 from portkey_migrate.core.model import App, AppInventory, Change, Observation, Ref
 from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.moves.inventory import read_inventory
@@ -179,9 +180,10 @@ class Clusters:
         context = Context(
             "app/speedtest", KEY, self.clock, {"source": self.source, "target": self.target}, self.fetch,
             lambda *_: pytest.fail("no check runs a command"), APP, None, self.inventory, self.changes, lambda: planned_calls, self.identity, {},
+            migration=NothingBegun(),
             observations=self.observations, products=platforms.names(self.inventory.platforms if self.inventory is not None else {}),
         )  # fmt: skip
-        context.discover = lambda: read_inventory(APP, context, "none")
+        context.migration.discover = lambda: read_inventory(APP, context, "none")
         return context
 
 

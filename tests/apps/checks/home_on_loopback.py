@@ -109,13 +109,17 @@ class Home:
         for server in (self.k3s, self.talos):
             vars(server).update(settings)
 
-    def context(self, **settings):
+    def context(self, *, has_begun=False, **settings):
         """That of a new command, which has the record only from the journal."""
         real = RealTransport()
         transport = SimpleNamespace(try_port=real.try_port, resolve=lambda name: self.dns.get(name, ()))
         ports = SimpleNamespace(transport=transport, tasks=RealTasks())
-        values = {"fetcher": self.fetch, "ports": ports, "observations": {}, "passed_entry_check": lambda *_: self.recorded}
-        return replace(self.clusters.context(), **{**values, **settings})
+        values = {"fetcher": self.fetch, "ports": ports, "observations": {}}
+        context = replace(self.clusters.context(), **{**values, **settings})
+        context.migration.passed_entry_check = lambda *_: self.recorded
+        if has_begun:
+            context.migration.recorded, context.migration.reached = lambda _: self.clusters.inventory, lambda *_: True
+        return context
 
     def check(self, id_, **settings):
         return check_by_id(id_).run(self.context(**settings))

@@ -7,6 +7,7 @@ import pytest
 from portkey_migrate.apps.workloads.admission import differences_by_admission, node_selectors_match
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import OF_A_HELPER, with_demanded_resources
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, Observation
 from tests.inventories import make_inventory
 
@@ -78,5 +79,7 @@ def test_question_about_a_device_excuses_only_the_label_of_a_device(demand, verd
     source = SimpleNamespace(read=lambda _: Observation({"spec": {"template": {"spec": {**PLAIN, **demand}}}}))
     target = SimpleNamespace(read=lambda _: Observation(None), list=lambda *_: ([node], ""))
     app = App("shop", "copy", (), 60.0, 0.0, while_stopped={"talos": "Is its device connected?"})
-    context = Context("app/shop", "", None, {"source": source, "target": target}, None, None, app, inventory=make_inventory("shop"))
+    context = Context(
+        "app/shop", "", None, {"source": source, "target": target}, None, None, app, migration=NothingBegun(), inventory=make_inventory("shop")
+    )
     assert node_selectors_match(context).verdict == verdict

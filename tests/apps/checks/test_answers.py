@@ -360,7 +360,7 @@ def test_address_of_the_ingress_serves_each_app_after_it_has_moved(home, monkeyp
     home.k3s.reply = LOGIN
     home.record()
     home.k3s.reply = reply
-    settings = {"plan": SimpleNamespace(apps=["speedtest"]), "recorded": lambda _: home.clusters.inventory}
+    settings = {"plan": SimpleNamespace(apps=["speedtest"]), "has_begun": True}
     assert home.check("apps-answer-at-the-ingress-address", **settings).verdict == verdict
     assert set(home.k3s.requests) == {(HOST, "/")}
 

@@ -313,7 +313,7 @@ def test_rollback_needs_the_address_of_the_users(clusters: Clusters) -> None:
     task: Any = SimpleNamespace(method=MOVE_INGRESS_ADDRESS)
     context.plan = cast("Plan", SimpleNamespace(tasks={"move-address": task}, source=Cluster("k3s"), target=Cluster("talos")))
     assert check_by_id("rollback-is-possible").run(context).passes
-    context.reached = lambda subject, state: (subject, state) == ("task/move-address", "done")
+    context.migration.reached = lambda subject, state: (subject, state) == ("task/move-address", "done")
     result = check_by_id("rollback-is-possible").run(context)
     assert (result.verdict, result.fix) == ("block", "migrate rollback task move-address")
     context.inventory = replace(context.inventory, traffic="relays")  # then only while Talos is off

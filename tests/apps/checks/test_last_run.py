@@ -8,6 +8,7 @@ import pytest
 from portkey_migrate.apps.workloads.cron_jobs import CarryLastRun
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation
 
 EARLY, LATE, NOW = "2026-01-01T08:00:00Z", "2026-01-01T09:00:00Z", "2026-01-01T09:30:00Z"
@@ -25,7 +26,7 @@ def is_silent(_ref):
 def rollback_context(read_target, *, allowed=True):
     systems = {"source": SimpleNamespace(ask=lambda *_, **__: {"allowed": allowed}), "target": SimpleNamespace(read=read_target)}
     clock = SimpleNamespace(now=lambda: datetime(2026, 1, 1, 9, 30, tzinfo=UTC))
-    return Context("app/shop", "pm", clock, systems, None, None, rolling_back=True)
+    return Context("app/shop", "pm", clock, systems, None, None, migration=NothingBegun(), rolling_back=True)
 
 
 @pytest.mark.parametrize(("here", "there", "written"), [(EARLY, LATE, LATE), (None, LATE, LATE), (LATE, EARLY, None), (EARLY, None, None)])

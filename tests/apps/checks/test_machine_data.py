@@ -153,23 +153,23 @@ def test_first_machine_of_an_evening_answers_for_all():
 @pytest.mark.parametrize(("storage", "verdict"), [("local-path", "ok"), ("nfs", "block")])
 def test_volume_counts_as_saved_only_after_its_files_were_copied(all_at_once, state, storage, verdict):
     context = context_of([nfs(ADDRESS)], all_at_once=all_at_once)
-    context.recorded = context.expected = lambda _: inventory(storage)
+    context.migration.recorded = context.migration.expected = lambda _: inventory(storage)
     assert run(context, "data-on-machines-is-in-the-plan").verdict == verdict
     assert run(context).verdict == "block"
-    context.reached = lambda *reached: reached == ("app/notes", state)
+    context.migration.reached = lambda *reached: reached == ("app/notes", state)
     assert run(context).verdict == verdict
 
 
 def test_claim_that_got_another_volume_after_its_copy_is_not_saved():
     context = context_of([local("metal2", name="pvc-2")])
-    context.recorded, context.reached = lambda _: inventory("local-path"), lambda *_: True
+    context.migration.recorded, context.migration.reached = lambda _: inventory("local-path"), lambda *_: True
     assert run(context).verdict == "block"
 
 
 def test_folder_that_an_app_leaves_behind_is_needed_until_the_app_has_moved():
     context = context_of([workload(folder("/cache"))], app_leaves=("/cache",))
     assert run(context).verdict == "block"
-    context.reached = lambda *_: True
+    context.migration.reached = lambda *_: True
     assert "/cache of Deployment notes/web" in run(context).values[FOR_THE_QUESTION]
 
 
@@ -178,5 +178,5 @@ def test_app_that_cannot_move_is_named_beside_its_data():
         raise Blocked("notes: claim notes/other is Pending")
 
     context = context_of([local("metal2")])
-    context.expected = refuse
+    context.migration.expected = refuse
     assert run(context, "data-on-machines-is-in-the-plan").message.endswith("an app that cannot move: notes: claim notes/other is Pending")

@@ -30,7 +30,7 @@ def check(home, id_, **settings):
     plan = SimpleNamespace(
         apps={"speedtest": None}, nodes=nodes, source=Cluster("k3s"), target=Cluster("talos"), platforms=home.clusters.inventory.platforms
     )
-    return home.check(id_, **{"plan": plan, "recorded": lambda _: home.clusters.inventory, "reached": lambda *_: True, **settings})
+    return home.check(id_, **{"plan": plan, "has_begun": True, **settings})
 
 
 @pytest.mark.parametrize(("rolling_back", "here", "there"), [(False, TALOS, K3S), (True, K3S, TALOS)])

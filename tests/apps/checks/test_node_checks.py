@@ -11,7 +11,8 @@ from typing import Any, cast
 import pytest
 
 from portkey_migrate.apps.nodes.placement import quantity, requests_of
-from portkey_migrate.core.cluster.context import Context, PlannedCall
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun, PlannedCall
 from portkey_migrate.core.model import App, MachineSettings, Node, NodeInventory, Plan
 from portkey_migrate.core.plan.times import parse_window
 from portkey_migrate.core.ports import CommandResult, HttpReply
@@ -118,9 +119,17 @@ class Home:
 
     def context(self) -> Context:
         systems: Any = {"source": self.source, "target": self.target, "proxmox": self, "hosts": self}
-        context = Context("node/metal2", "pm-1a2b-7", Clock(), systems, lambda *_: HttpReply(0, {}, b""), lambda *_: CommandResult(0, "", ""))
+        context = Context(
+            "node/metal2",
+            "pm-1a2b-7",
+            Clock(),
+            systems,
+            lambda *_: HttpReply(0, {}, b""),
+            lambda *_: CommandResult(0, "", ""),
+            migration=NothingBegun(),
+        )
         context.node, context.machine = self.node, self.machine
-        context.planned_calls = lambda: calls_of(METHODS["convert"], self.node, context) if context.machine else ()
+        context.migration.planned_calls = lambda: calls_of(METHODS["convert"], self.node, context) if context.machine else ()
         return context
 
 
@@ -270,7 +279,7 @@ def test_app_with_a_usb_device_needs_the_privilege_for_its_mapping(home: Home) -
     context.node = context.machine = None
     context.app, context.inventory = App("zigbee", "stateless", (), 0.0, 0.0, usb=("metal2", "stick")), INVENTORY
     context.plan = cast("Plan", SimpleNamespace(nodes={"metal2": NODE}))
-    context.planned_calls = lambda: [PlannedCall(*call) for call in MapUsbDevice("metal2", "stick").possible_calls(context)]
+    context.migration.planned_calls = lambda: [PlannedCall(*call) for call in MapUsbDevice("metal2", "stick").possible_calls(context)]
     assert check_by_id("permissions-suffice").run(context).message == "missing permissions: Mapping.Use in Proxmox"
     home.answers["privileges"] = {**home.answers["privileges"], "/mapping/usb/stick": ["Mapping.Use"]}
     assert check_by_id("permissions-suffice").run(context).verdict == "ok"

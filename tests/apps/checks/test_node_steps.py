@@ -7,8 +7,9 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.core.cluster.context import Context, PlannedCall
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.steps import Step
 from portkey_migrate.machines.drain import Drain, RestartPod
@@ -115,7 +116,7 @@ def test_updates_are_stopped_only_where_they_exist(home: Home) -> None:
 def test_drain_needs_the_permission_to_evict(home: Home) -> None:
     """A role for `pods` does not include it."""
     context, step = home.context(), Drain("source", "metal2")
-    context.planned_calls = lambda: [PlannedCall(verb, ref) for verb, ref in step.possible_calls(context)]
+    context.migration.planned_calls = lambda: [PlannedCall(verb, ref) for verb, ref in step.possible_calls(context)]
     assert [str(one) for one in permissions._sent(context)] == [
         "create Pod/eviction in the cluster on the source", "list PodDisruptionBudget in the cluster on the source",
     ]  # fmt: skip

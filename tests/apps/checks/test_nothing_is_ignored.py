@@ -80,5 +80,5 @@ def test_route_that_was_added_after_the_move_began_is_unassigned(clusters):
     clusters.source.put(*http_route())
     context = context_of(clusters)
     assert not any("Route" in name for name in unassigned_objects(context))
-    context.reached, context.recorded = lambda subject, _: subject == "app/speedtest", lambda _: recorded
+    context.migration.reached, context.migration.recorded = lambda subject, _: subject == "app/speedtest", lambda _: recorded
     assert "HTTPRoute.gateway.networking.k8s.io/speedtest/web" in unassigned_objects(context.refresh())

@@ -15,6 +15,7 @@ from portkey_migrate.commands.inspection.products import recognize, unusual_name
 from portkey_migrate.commands.rehearsal import subjects
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.data.volumes.checks import rook_namespace
@@ -72,7 +73,9 @@ def context(tmp_path):
     (tmp_path / "home/phases").mkdir(parents=True)
     for name, content in files.items():
         (tmp_path / f"home/phases/{name}.yaml").write_text(yaml.safe_dump(content))
-    return Context("app/notes", "", None, {"source": Cluster(), "target": Cluster()}, None, None, plan=load_plan(tmp_path / "home"))
+    return Context(
+        "app/notes", "", None, {"source": Cluster(), "target": Cluster()}, None, None, migration=NothingBegun(), plan=load_plan(tmp_path / "home")
+    )
 
 
 def test_steps_change_the_application_in_the_namespace_of_each_side(context):

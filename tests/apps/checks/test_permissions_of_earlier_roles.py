@@ -13,5 +13,5 @@ from tests.inventories import make_inventory
 @pytest.mark.parametrize(("recorded", "needed"), [({}, ["patch"]), ({"app/notes": make_inventory("notes")}, [])])
 def test_only_a_preparation_needs_to_patch_the_policies_of_stand_ins(recorded, needed):
     call = SimpleNamespace(verb="patch-stand-in", ref=Ref("target", "NetworkPolicy", "", ""))
-    context = Context("app/notes", "", None, {}, None, None, recorded=recorded.get, planned_calls=lambda: [call])
+    context = Context("app/notes", "", None, {}, None, None, migration=SimpleNamespace(recorded=recorded.get, planned_calls=lambda: [call]))
     assert [permission.verb for permission in permissions._sent(context)] == needed

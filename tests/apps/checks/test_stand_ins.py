@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import partial
 
 import pytest
 
@@ -61,7 +60,6 @@ def context_of(home, app="speedtest", shop=SHOP):
     context = home.context()
     context.subject = f"app/{app}"
     context.plan = replace(Plan("", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, "", ""), apps={"speedtest": APP, "shop": shop})
-    context.stand_ins = partial(read_stand_ins, context)
     return context
 
 
@@ -144,13 +142,16 @@ def test_policy_of_a_network_plugin_has_to_admit_the_entrance(home, admitted, ve
 
 def test_app_that_an_earlier_release_has_prepared_is_named(home):
     context = context_of(home)
-    context.reached, context.recorded = lambda subject, state: (subject, state) == ("app/shop", "prepared"), lambda _: INVENTORY
+    context.migration.reached, context.migration.recorded = lambda subject, state: (subject, state) == ("app/shop", "prepared"), lambda _: INVENTORY
     assert "shop (an earlier release has prepared it" in check_by_id("callers-still-reach-the-app").run(context).message
 
 
 def test_way_of_an_earlier_release_to_the_app_is_found(home):
     called, context = CalledService("shop", "shop", {"": 80}, ()), context_of(home, "shop")
-    context.reached, context.recorded = lambda subject, _: subject == "app/speedtest", lambda _: replace(INVENTORY, calls=(called,))
+    context.migration.reached, context.migration.recorded = (
+        lambda subject, _: subject == "app/speedtest",
+        lambda _: replace(INVENTORY, calls=(called,)),
+    )
     assert called_by_earlier_moves(replace(INVENTORY, owned=("Service/shop/shop",)), context) == (called,)
 
 
@@ -197,7 +198,7 @@ def test_service_of_a_stand_in_is_closed_to_the_network_before_and_after_a_move(
 
     public["metadata"]["annotations"][MADE_BY] = KEY
     home.target.put(public)
-    context.other_users = lambda _: ["app/speedtest"]
+    context.migration.other_users = lambda _: ["app/speedtest"]
     step = ReturnToStandIn("shop", "shop")
     sent = unflatten({**step.desired(Observation(public), context), **step.sent_only(context)})
     assert (sent["spec"]["type"], sent["spec"]["ports"]) == ("ClusterIP", [{"port": 80}])

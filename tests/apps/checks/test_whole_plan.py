@@ -27,14 +27,14 @@ def verdict(context):
 def test_only_the_first_conversion_is_blocked_by_an_app_that_cannot_move(context):
     """A later one can be needed to make room for the apps that can."""
     assert verdict(context) == "ok"
-    context.stranded = lambda: {"shop": "HTTPRoute shop cannot be moved"}
+    context.migration.stranded = lambda: {"shop": "HTTPRoute shop cannot be moved"}
     assert verdict(context) == "block"
-    context.reached = lambda subject, _: subject == "node/metal1"
+    context.migration.reached = lambda subject, _: subject == "node/metal1"
     assert verdict(context) == "skip"
 
 
 def test_unassigned_object_blocks_only_a_plan_that_ends_k3s(context):
-    context.unassigned = lambda: ["TCPRoute.gateway.networking.k8s.io/games/server"]
+    context.migration.unassigned = lambda: ["TCPRoute.gateway.networking.k8s.io/games/server"]
     assert verdict(context) == "block"
     context.plan = replace(PLAN, nodes={"metal0": NODES["metal0"]})
     assert verdict(context) == "ok"
@@ -46,5 +46,5 @@ def test_kind_that_cannot_be_listed_blocks_the_end_of_k3s(context):
     def unread():
         raise Blocked("`migrate` may not list HTTPRoute on K3s")
 
-    context.unassigned = unread
+    context.migration.unassigned = unread
     assert registry.check_by_id("everything-is-assigned").run(context).verdict == "unknown"

@@ -11,6 +11,7 @@ from portkey_migrate.apps.objects.changes import changes_since_prepared
 from portkey_migrate.apps.objects.secrets import required_secrets
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, AppInventory, Member, Observation
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
@@ -44,7 +45,7 @@ class Cluster:
 
 
 def context_of(source, target):
-    return Context("app/shop", "pm", None, {"source": source, "target": target}, None, None, APP)
+    return Context("app/shop", "pm", None, {"source": source, "target": target}, None, None, APP, migration=NothingBegun())
 
 
 def changes_after(change, **recorded):

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Cluster, Observation
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.moves.inventory import read_inventory
@@ -48,7 +49,19 @@ class TwoClusters:
 
     def context(self, inventory=None):
         products = platforms.names(self.plan.platforms)
-        return Context("app/wiki", "pm-1a2b-3", None, self.systems, None, None, self.app, inventory=inventory, plan=self.plan, products=products)
+        return Context(
+            "app/wiki",
+            "pm-1a2b-3",
+            None,
+            self.systems,
+            None,
+            None,
+            self.app,
+            migration=NothingBegun(),
+            inventory=inventory,
+            plan=self.plan,
+            products=products,
+        )
 
     def inventory(self):
         return read_inventory(self.app, self.context(), "none")

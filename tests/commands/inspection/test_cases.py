@@ -15,6 +15,7 @@ from portkey_migrate.commands.inspection.overview import overview
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Observation
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.moves import methods
@@ -87,7 +88,7 @@ class Case:
 
     def inventory(self, name):
         app = self.plan.apps[name]
-        context = Context(f"app/{name}", "", None, {"source": K3s(self.objects)}, None, None, app=app, plan=self.plan)
+        context = Context(f"app/{name}", "", None, {"source": K3s(self.objects)}, None, None, migration=NothingBegun(), app=app, plan=self.plan)
         return read_inventory(app, context, methods.METHODS[app.method].guarantee.data)
 
     def steps(self, name):
@@ -229,7 +230,7 @@ def test_apps_on_one_claim_move_together_if_its_file_server_ends_with_k3s(tmp_pa
 )
 def test_volume_that_ends_with_its_pod_or_is_only_read_needs_no_method_for_data(source, passes, tmp_path):
     case = Case("image-by-tag", tmp_path, [workload("Deployment/tool/tool", pods={"volumes": [{"name": "extra", **source}]})])
-    context = Context("app/tool", "", None, {"source": K3s(case.objects)}, None, None, inventory=case.inventory("tool"))
+    context = Context("app/tool", "", None, {"source": K3s(case.objects)}, None, None, migration=NothingBegun(), inventory=case.inventory("tool"))
     assert (case.plan.apps["tool"].method, app_keeps_no_data(context).passes) == ("stateless", passes)
 
 

@@ -12,6 +12,7 @@ import pytest
 
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, AppInventory, Change, Observation, Ref
 from portkey_migrate.core.ports import HttpReply
 from tests.inventories import all_objects, make_image, make_inventory
@@ -124,6 +125,7 @@ class Clusters:
         return Context(
             f"app/{NAME}", KEY, self.clock, {"source": self.source, "target": self.target, "ceph": self.ceph}, lambda *_: self.reply,
             lambda *_: pytest.fail("no check runs a command"), self.app, None, self.inventory, self.changes, tuple, {}, self.results,
+            migration=NothingBegun(),
             observations=self.observations, products=platforms.names(self.inventory.platforms),
         )  # fmt: skip
 

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 from portkey_migrate.apps.images import PinImages
 from portkey_migrate.apps.objects.copying import GiveToHelm
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, Change, Member, Observation
 from portkey_migrate.moves.recipes import stop_and_start
 from tests.inventories import make_image, make_inventory
@@ -22,7 +23,7 @@ def cluster(manifest, pods=(), *, allowed=True):
 
 
 def context_of(source, target):
-    return Context("app/shop", "pm", None, {"source": source, "target": target}, None, None)
+    return Context("app/shop", "pm", None, {"source": source, "target": target}, None, None, migration=NothingBegun())
 
 
 def managed_by(*entries):

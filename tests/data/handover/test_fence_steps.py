@@ -8,6 +8,7 @@ from portkey_migrate.apps.fence import LabelFence
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import CLOSED, of_app, own_name
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.traffic.earlier_releases.traefik import TraefikCloseRoute, TraefikRoute
 
@@ -22,7 +23,7 @@ class EmptyCluster:
 
 
 def context(**changes):
-    return Context("app/films", "pm-0000-1", None, {"source": EmptyCluster()}, None, None, **changes)
+    return Context("app/films", "pm-0000-1", None, {"source": EmptyCluster()}, None, None, migration=NothingBegun(), **changes)
 
 
 def test_label_never_creates_its_namespace():

@@ -334,7 +334,7 @@ def test_converted_machine_cannot_write_again(clusters: Clusters, state: str, ve
     clusters.results["writer-is-known"] = ok("", nodes=["metal0"])
     context = clusters.context()
     plan: Any = type("Plan", (), {"nodes": {"metal0": None}})
-    context.plan, context.reached = plan, lambda subject, wanted: (subject, wanted) == ("node/metal0", state)
+    context.plan, context.migration.reached = plan, lambda subject, wanted: (subject, wanted) == ("node/metal0", state)
     assert check_by_id("source-pods-have-ended").run(context).verdict == verdict
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, MachineSettings, Node, NodeInventory, Ref
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.lab.worlds import catalog as worlds
@@ -31,7 +32,9 @@ INVENTORY = NodeInventory("metal2", "192.168.0.13", host="gondor", server=True, 
 @pytest.fixture
 def context(host: Host) -> Context:
     host.world = worlds.make("portkey-k3s", 5)
-    context = Context("node/metal2", "pm-1a2b-7", host, {"proxmox": host.client()}, host.fetch, lambda *_: CommandResult(0, "", ""))
+    context = Context(
+        "node/metal2", "pm-1a2b-7", host, {"proxmox": host.client()}, host.fetch, lambda *_: CommandResult(0, "", ""), migration=NothingBegun()
+    )
     context.node, context.machine = Node("metal2", 104, "controlplane", machine=SETTINGS), INVENTORY
     return context
 

@@ -10,6 +10,7 @@ import pytest
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused, Unreachable
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Cluster, MachineSettings, Node, NodeInventory, Observation, Plan, Ref
 from portkey_migrate.core.model.hardware import Hardware, Link
 from portkey_migrate.core.ports import CommandResult, HttpReply
@@ -59,7 +60,7 @@ def context_for(fake: FakeVms, node: Node | None = None, inventory: NodeInventor
     clock = Clock()
     proxmox = Proxmox("https://pve:8006", "migrate@pve!portkey=x", clock, clock, fingerprint="ab" * 32)
     proxmox.http = fake  # type: ignore[assignment]  # it has the methods that the adapter uses
-    context = Context("node/metal2", KEY, clock, {"proxmox": proxmox}, clock.fetch, lambda *_: CommandResult(0, "", ""))
+    context = Context("node/metal2", KEY, clock, {"proxmox": proxmox}, clock.fetch, lambda *_: CommandResult(0, "", ""), migration=NothingBegun())
     context.node, context.machine = node or Node("metal2", 104, "controlplane", machine=SETTINGS), inventory
     return context
 
@@ -176,7 +177,7 @@ def test_detached_disk_is_deleted_by_its_volume() -> None:
     fake.vms["104"] |= {"unused0": "local-lvm:vm-104-disk-8", "unused1": "local-lvm:vm-104-disk-9"}
     context = context_for(fake)
     context.plan = Plan("portkey", "UTC", Cluster("k3s"), Cluster("talos"), {"metal2": Node("metal2", 104, "worker")}, {}, {}, (), {}, "", "")
-    context.recorded = lambda _: replace(INVENTORY, volume="local-lvm:vm-104-disk-9")
+    context.migration.recorded = lambda _: replace(INVENTORY, volume="local-lvm:vm-104-disk-9")
     run([DeleteK3sDisk("metal2")], context)
     assert fake.destroyed == ["local-lvm:vm-104-disk-9"]
     assert "unused0" in fake.vms["104"]

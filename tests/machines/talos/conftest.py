@@ -11,6 +11,7 @@ import pytest
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Conflict, NoReply
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Cluster, MachineSettings, Node, NodeInventory, Observation, Plan
 from portkey_migrate.core.steps import Step
 from portkey_migrate.machines.talos.steps import ApplyConfig, MakeSecrets
@@ -77,10 +78,12 @@ class Home:
 
     def context(self, node: str = "") -> Context:
         """The context of a node, or of a task."""
+        migration = NothingBegun()
+        migration.recorded = lambda id_: NodeInventory(id_[5:], self.addresses[id_[5:]])
+        migration.reached = lambda id_, state: self.states.get(id_) == state
         return Context(
             f"node/{node}" if node else "task/bootstrap-etcd", "pm-1a2b-3", self.clock, self.systems, lambda *_: pytest.fail("nothing is fetched"),
-            self.talosctl, plan=self.plan, node=self.plan.nodes[node] if node else None,
-            recorded=lambda id_: NodeInventory(id_[5:], self.addresses[id_[5:]]), reached=lambda id_, state: self.states.get(id_) == state,
+            self.talosctl, migration=migration, plan=self.plan, node=self.plan.nodes[node] if node else None,
         )  # fmt: skip
 
     def run(self, step: Step, node: str = "", attempts: int = 5) -> bool:

@@ -347,7 +347,7 @@ def leave(cluster: Home, node: str, *apps: str) -> tuple[str, str]:
     context.changes = {f"apply-config:{node}": Change(Ref("talos", "Machine", "", node), {}, {})}
     assert context.plan is not None
     context.plan = replace(context.plan, apps=dict.fromkeys(apps, context.plan.apps.get("", None)))  # type: ignore[arg-type]  # only names are read
-    context.reached = lambda subject, _: subject.removeprefix("app/") in apps
+    context.migration.reached = lambda subject, _: subject.removeprefix("app/") in apps
     result = registry.check_by_id("talos-keeps-quorum").run(context)
     return result.verdict, result.message
 

@@ -14,6 +14,7 @@ import pytest
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Refused, Unreachable, Usage
 from portkey_migrate.core.items import Confirm
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Direction, Member, Observation, Ref
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.core.recipes import Method
@@ -47,7 +48,7 @@ class Clock:
 
 def _context(**more: Any) -> Context:
     unused: Any = None
-    return Context("app/vaultwarden", "", unused, {}, unused, unused, inventory=FOUND, **more)
+    return Context("app/vaultwarden", "", unused, {}, unused, unused, migration=NothingBegun(), inventory=FOUND, **more)
 
 
 def _move(id_: int, direction: Direction, begun: float, down: float | None = None, up: float | None = None, reaches: str = "quiesced") -> Transition:

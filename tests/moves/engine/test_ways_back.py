@@ -9,6 +9,7 @@ import pytest
 from portkey_migrate.apps.storage.postgres import FENCED
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Refused
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.data.cloudnative_pg.replication import AdmitClients, EndInstances, Follow, Promote, StopWrites
 from portkey_migrate.data.copy.steps import CopyVolume
@@ -41,7 +42,7 @@ class Cluster:
 
 def rolling_back(source, target):
     systems = {"source": Cluster(source), "target": Cluster(target)}
-    return Context("app/shop", "pm-1", None, systems, None, None, identity={"target": ("", "")}, rolling_back=True)
+    return Context("app/shop", "pm-1", None, systems, None, None, migration=NothingBegun(), identity={"target": ("", "")}, rolling_back=True)
 
 
 def rows(*steps):

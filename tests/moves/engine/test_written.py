@@ -9,6 +9,7 @@ import pytest
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import AppInventory, Change, Database, Member, Ref
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.data.volumes.ceph import RestorePoint
@@ -53,7 +54,9 @@ def measure(systems: Systems, inventory: AppInventory = FOUND, *, snapshot: bool
     system: Any = systems
     results = {"rows-are-counted": ok("", rows=counted)} if counted else {}
     everything = dict.fromkeys(("ceph", "target", "databases"), system)
-    context = Context("app/photos", "", unused, everything, unused, unused, changes=SNAPSHOT if snapshot else {}, results=results)
+    context = Context(
+        "app/photos", "", unused, everything, unused, unused, migration=NothingBegun(), changes=SNAPSHOT if snapshot else {}, results=results
+    )
     context.inventory = inventory
     return written(context, inventory)
 

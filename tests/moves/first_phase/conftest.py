@@ -13,6 +13,7 @@ import pytest
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.commands.session import session
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Observation, Plan, Ref
 from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.world import Simulation
@@ -77,7 +78,7 @@ class PlannedWorld:
         systems: dict[str, Any] = {name: LabSystem(self.world, name) for name in ("source", "target", "proxmox") if name not in self.missing}
         return Context(
             subject, "pm-1a2b-9", Clock(self.world), systems, lambda *_: pytest.fail("nothing is fetched"),
-            lambda *_: pytest.fail("nothing is run"), plan=self.plan, products=platforms.names(self.plan.platforms),
+            lambda *_: pytest.fail("nothing is run"), migration=NothingBegun(), plan=self.plan, products=platforms.names(self.plan.platforms),
         )  # fmt: skip
 
 

@@ -9,6 +9,7 @@ from portkey_migrate.apps.assignment.objects import read_objects
 from portkey_migrate.apps.objects.copying import CopyLabelledSecret, CopyObject
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import NotServed, SendRefused
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.kube import catalog, kubectl_commands
@@ -65,7 +66,7 @@ def kubes(sides):
 
 
 def change_of(step, kubes):
-    context = Context("app/ann", "pm-1a2b-3", RealClock(), kubes, None, None)
+    context = Context("app/ann", "pm-1a2b-3", RealClock(), kubes, None, None, migration=NothingBegun())
     return Change(step.ref(context), None, step.desired(Observation(None), context), step.sent_only(context))
 
 

@@ -23,6 +23,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY, MARK
 from portkey_migrate.core.errors import Interrupted
 from portkey_migrate.core.items import Item, Recipe, Undo
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, AppInventory, Plan, Ref
 from portkey_migrate.core.model import Cluster as Side
 from portkey_migrate.core.model.kind_names import BARE_KINDS
@@ -123,7 +124,18 @@ class EngineRun:
         self.journal.close()
 
     def context(self, move: Transition | None = None) -> Context:
-        view = Context(SUBJECT, "", self.clock, self.kubes, RealTransport().fetch, RealRun(), APP, plan=PLAN, products=platforms.names({}))
+        view = Context(
+            SUBJECT,
+            "",
+            self.clock,
+            self.kubes,
+            RealTransport().fetch,
+            RealRun(),
+            APP,
+            migration=NothingBegun(),
+            plan=PLAN,
+            products=platforms.names({}),
+        )
         if move is not None:
             view.inventory = self.inventory
             view.changes = {row.name: row.change for _, row in self.begun() if row.change is not None}

@@ -20,6 +20,7 @@ import pytest
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import SendRefused, Unreachable
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.data.exports.repository import PASSWORD, TRIAL, Exports, Job
@@ -122,7 +123,7 @@ class Home:
     def run(self, step: Any) -> CheckResult:
         unused: Any = None
         systems: Any = {"source": self.k3s, "exports": self.exports}
-        context = Context(f"app/{APP}", "pm-1a2b-3", self.clock, systems, unused, unused, results=self.results)
+        context = Context(f"app/{APP}", "pm-1a2b-3", self.clock, systems, unused, unused, migration=NothingBegun(), results=self.results)
         change = Change(step.ref(context), None, step.desired(Observation(None), context), step.sent_only(context))
         self.exports.send(change, Observation(None), "3.1#1")
         self.clock.sleep(1)

@@ -94,7 +94,7 @@ def _contexts(viewer: Viewer) -> tuple[list[Context], str]:
         if not incomplete:
             try:
                 context = viewer.subjects.context(subject)
-                context.planned_calls()  # they are read from the clusters when they are first used
+                context.migration.planned_calls()  # they are read from the clusters when they are first used
                 out.append(context)
                 continue
             except Refused:

@@ -1,0 +1,127 @@
+"""What checks and steps can ask about the migration as a whole. The engine answers from the journal (`moves/engine/subjects.py`)."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Inventory, Ref
+from portkey_migrate.core.model.results import CheckResult, unknown
+
+
+@dataclass(frozen=True)
+class PlannedCall:
+    """One call that a recipe can send, or a read that it needs, for `permissions-suffice`."""
+
+    verb: str
+    ref: Ref
+
+
+class Migration(ABC):
+    """The migration, seen from the subject of a `Context`."""
+
+    # ---- about any subject ----
+
+    @abstractmethod
+    def reached(self, subject: str, state: str) -> bool:
+        """Whether a subject is in this state or a later one."""
+
+    @abstractmethod
+    def has_open_rollback(self, subject: str) -> bool:
+        """Whether a rollback has begun. A subject keeps its state until that ends."""
+
+    @abstractmethod
+    def recorded(self, subject: str) -> Inventory | None:
+        """The inventory of a subject, as its latest transition recorded it."""
+
+    @abstractmethod
+    def expected(self, subject: str) -> Inventory | None:
+        """The recorded inventory, or that on K3s for a subject that was not begun. Can raise `Blocked`."""
+
+    @abstractmethod
+    def passed_entry_check(self, subject: str, check: str) -> CheckResult | None:
+        """The newest result with which an entry check has passed."""
+
+    @abstractmethod
+    def sent_rows(self) -> Sequence[Any]:
+        """The journal's attempted rows of all subjects, the oldest first."""
+
+    @abstractmethod
+    def stranded(self) -> Mapping[str, str]:
+        """The apps of the plan that are on K3s and cannot move, each with the reason."""
+
+    @abstractmethod
+    def unassigned(self) -> Sequence[str]:
+        """The workloads, claims and routes that would end with K3s. Can raise `Blocked`."""
+
+    # ---- about the move of this subject ----
+
+    @abstractmethod
+    def discover(self) -> Inventory | None:
+        """The inventory as the source cluster has it, not as it was recorded."""
+
+    @abstractmethod
+    def planned_calls(self) -> Sequence[PlannedCall]:
+        """The calls that the recipe can send. This reads from the clusters."""
+
+    @abstractmethod
+    def target_has_writes(self) -> bool:
+        """Whether a rollback has left writes on the volumes of Talos that K3s lacks."""
+
+    @abstractmethod
+    def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:
+        """The other apps whose moves need an object, or the step of that name on it (`moves/engine/shared_steps.py`)."""
+
+    @abstractmethod
+    def run_check(self, id_: str) -> CheckResult:
+        """Runs a check once."""
+
+
+class WithoutMove(Migration):
+    """The answers for a context that moves no subject, such as that of a phase."""
+
+    def discover(self) -> Inventory | None:
+        return None
+
+    def planned_calls(self) -> Sequence[PlannedCall]:
+        return ()
+
+    def target_has_writes(self) -> bool:
+        return False
+
+    def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:
+        return ()
+
+    def run_check(self, id_: str) -> CheckResult:
+        return unknown(f"{id_} cannot be run here")
+
+
+class NothingBegun(WithoutMove):
+    """The answers for a context that looks at a system without the journal, as `migrate doctor` does."""
+
+    def reached(self, subject: str, state: str) -> bool:
+        return False
+
+    def has_open_rollback(self, subject: str) -> bool:
+        return False
+
+    def recorded(self, subject: str) -> Inventory | None:
+        return None
+
+    def expected(self, subject: str) -> Inventory | None:
+        return None
+
+    def passed_entry_check(self, subject: str, check: str) -> CheckResult | None:
+        return None
+
+    def sent_rows(self) -> Sequence[Any]:
+        return ()
+
+    def stranded(self) -> Mapping[str, str]:
+        raise Blocked("it is not known here which apps can move")
+
+    def unassigned(self) -> Sequence[str]:
+        raise Blocked("it is not known here what would end with K3s")

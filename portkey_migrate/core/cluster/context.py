@@ -7,7 +7,7 @@ remembers the version of each list, so that a watch starts there and misses no c
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime
 from functools import partial
 from typing import Any, TypeVar
@@ -33,11 +33,12 @@ class Context:
     systems: Mapping[str, System]  # "source", "target", …; connected when the transition needs them
     fetcher: Callable[[str, str, str, float, int], HttpReply]  # Transport.fetch
     runner: Callable[[Sequence[str], float], CommandResult]
-    migration: Migration = field(kw_only=True)
     app: App | None = None
     task: Task | None = None
     inventory: AppInventory | None = None
     changes: Mapping[str, Change] = field(default_factory=dict)  # step name → its change, from the forward transitions of this subject
+    _: KW_ONLY
+    migration: Migration
     identity: Mapping[str, tuple[str, str]] = field(default_factory=dict)  # side → (UID of kube-system, SHA-256 of the CA), as read now
     results: Mapping[str, Any] = field(default_factory=dict)  # check id → its newest result in this move
     rolling_back: bool = False  # part of a rollback

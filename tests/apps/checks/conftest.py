@@ -179,10 +179,11 @@ class Clusters:
         ]
         context = Context(
             "app/speedtest", KEY, self.clock, {"source": self.source, "target": self.target}, self.fetch,
-            lambda *_: pytest.fail("no check runs a command"), APP, None, self.inventory, self.changes, lambda: planned_calls, self.identity, {},
+            lambda *_: pytest.fail("no check runs a command"), APP, None, self.inventory, self.changes, identity=self.identity,
             migration=NothingBegun(),
             observations=self.observations, products=platforms.names(self.inventory.platforms if self.inventory is not None else {}),
         )  # fmt: skip
+        context.migration.planned_calls = lambda: planned_calls
         context.migration.discover = lambda: read_inventory(APP, context, "none")
         return context
 

@@ -17,6 +17,7 @@ PLAN = Plan("home", "UTC", Cluster("k3s"), Cluster("talos"), NODES, {}, {}, PHAS
 def context(clusters):
     context = clusters.context()
     context.plan, context.node = PLAN, NODES["metal0"]
+    context.migration.stranded, context.migration.unassigned = dict, tuple
     return context
 
 

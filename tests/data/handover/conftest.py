@@ -124,7 +124,7 @@ class Clusters:
     def context(self) -> Context:
         return Context(
             f"app/{NAME}", KEY, self.clock, {"source": self.source, "target": self.target, "ceph": self.ceph}, lambda *_: self.reply,
-            lambda *_: pytest.fail("no check runs a command"), self.app, None, self.inventory, self.changes, tuple, {}, self.results,
+            lambda *_: pytest.fail("no check runs a command"), self.app, None, self.inventory, self.changes, results=self.results,
             migration=NothingBegun(),
             observations=self.observations, products=platforms.names(self.inventory.platforms),
         )  # fmt: skip

@@ -86,7 +86,12 @@ SHARED_MODULES = {
 }
 #: Optimising the largest modules would take longer than it saves in the tests. The tags are those of Talos' Makefile.
 UNOPTIMISED = "-gcflags=all=-N -l -dwarf=false"
-BUILD_FLAGS = {"kine": (UNOPTIMISED,), "talos": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace")}
+BUILD_FLAGS = {
+    "cloudnative-pg": (UNOPTIMISED,),
+    "kine": (UNOPTIMISED,),
+    "kustomize-controller": (UNOPTIMISED,),
+    "talos": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace"),
+}
 #: These take longer to build than a sample takes to run, so no sample has a test of them.
 IN_NO_SAMPLE = ("cloudnative-pg", "kustomize-controller", "talos-init", "talos-installer")
 

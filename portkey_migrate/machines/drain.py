@@ -5,10 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.apps.assignment.objects import has_prefix
+from portkey_migrate.apps.assignment.pods import apps_of_pod
+from portkey_migrate.apps.assignment.reading import require_all_kinds
 from portkey_migrate.apps.nodes.placement import Place, place
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, name_of
+from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Node, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.plan.times import next_opening
@@ -116,10 +120,12 @@ def pods_on(context: Context, node: str, side: str = "source") -> list[Mapping[s
     return [pod for pod in context.list(side, "Pod") if value_at(pod, "spec.nodeName") == node and has_to_move(pod)]
 
 
-def _is_accepted(pod: Mapping[str, Any], node: Node) -> bool:
-    """Whether the plan accepts that this Pod waits. It names the app, which is the namespace or the workload."""
-    names = {pod["metadata"]["namespace"], controller_of(pod).get("name", "")}
-    return any(app in names or any(name.startswith(f"{app}-") for name in names) for app in node.accept_waiting)
+def _is_accepted(pod: Mapping[str, Any], node: Node, context: Context) -> bool:
+    """Whether the plan accepts that this Pod waits. It names the app, or for a Pod of no app the namespace or the workload."""
+    if apps := apps_of_pod(context, "source", pod):
+        return all(app in node.accept_waiting for app in apps)
+    names = (pod["metadata"]["namespace"], controller_of(pod).get("name", ""))
+    return any(has_prefix(name, accepted) for name in names for accepted in node.accept_waiting)
 
 
 def _device(pod: Mapping[str, Any]) -> str:
@@ -145,10 +151,10 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     places = [Place.of(one, (pod for pod in running if value_at(pod, "spec.nodeName") == one["metadata"]["name"])) for one in usable]
     bound = [(pod, device) for pod in moving if (device := _device(pod))]
     waiting = [*bound, *place((pod for pod in moving if not _device(pod)), places)]
-    refused = [(pod, why) for pod, why in waiting if not _is_accepted(pod, context.node)]
+    refused = [(pod, why) for pod, why in waiting if not _is_accepted(pod, context.node, context)]
     values: dict[str, Any] = {"value": len(refused), "threshold": 0, "cluster": "source"}
     if refused:
-        apps = sorted({str(pod["metadata"]["namespace"]) for pod, _ in refused})
+        apps = sorted({name for pod, _ in refused for name in apps_of_pod(context, "source", pod) or [str(pod["metadata"]["namespace"])]})
         fix = f"nodes: {{{context.node.name}: {{accept-waiting: [{', '.join(apps)}]}}}} # in phases/migration.yaml, or move these apps first"
         return block(f"these Pods fit on no other node of K3s: {_with_reasons(refused)}", fix, **values)
     if waiting:
@@ -163,11 +169,22 @@ def _with_reasons(pods: Sequence[tuple[Mapping[str, Any], str]]) -> str:
     return "; ".join(sorted(f"{name_of(pod)} ({why})" for pod, why in pods))
 
 
-def _closed_windows(pods: Sequence[Mapping[str, Any]], node: Node, context: Context) -> dict[str, str]:
-    """The apps of these Pods that may not be down now, and when they may."""
-    namespaces, plan = {pod["metadata"]["namespace"] for pod in pods}.difference(node.restart_any_time), context.plan
-    apps = [app for name, app in plan.apps.items() if name in namespaces] if plan is not None else []
-    return {app.name: app.window.text for app in apps if app.window and plan and next_opening(app.window, plan.timezone, context.now()) is not None}
+def _closed_windows(restarted: Sequence[tuple[str, Mapping[str, Any]]], node: Node, context: Context) -> dict[str, str]:
+    """The apps that may not be down now, and when they may. `restarted`: Pods with their sides. Raises `Blocked` if the app of one is unknown."""
+    plan = context.plan
+    if plan is None:
+        return {}
+    windows = {app.name: app.window for app in plan.apps.values() if app.window and app.name not in node.restart_any_time}
+    closed = {app: window.text for app, window in windows.items() if next_opening(window, plan.timezone, context.now()) is not None}
+    if not closed:
+        return {}
+    down: set[str] = set()
+    for side, pod in restarted:
+        apps = apps_of_pod(context, side, pod)
+        if not apps and side == "source":
+            require_all_kinds(context)
+        down.update(apps)
+    return {app: window for app, window in closed.items() if app in down}
 
 
 @check(
@@ -188,11 +205,20 @@ def drained_pods_come_back(context: Context) -> CheckResult:
         return block(
             f"no controller creates these Pods again: {', '.join(alone)}", f"kubectl -n {shell_word(namespace)} get pod/{shell_word(name)}", **values
         )
-    budgets = [budget for side in sides for budget in context.list(side, "PodDisruptionBudget")] if moving else []
-    restarted = [pod for pod in moving if is_blocked(budgets_of(pod, budgets)) and not carries_traffic(pod)]
+    restarted = [
+        (side, pod)
+        for side in sides
+        for pod in pods_on(context, context.node.name, side)
+        if is_blocked(budgets_of(pod, context.list(side, "PodDisruptionBudget"))) and not carries_traffic(pod)
+    ]
     if restarted:
-        why = f"these Pods are restarted, because their disruption budgets forbid every eviction: {', '.join(sorted(map(name_of, restarted)))}"
-        windows = _closed_windows(restarted, context.node, context) if not context.key else {}  # a drain that has begun is completed
+        names = ", ".join(sorted(name_of(pod) for _, pod in restarted))
+        why = f"these Pods are restarted, because their disruption budgets forbid every eviction: {names}"
+        try:
+            # A drain that has begun is completed, and so is that of a rollback.
+            windows = {} if context.key else _closed_windows(restarted, context.node, context)
+        except Blocked as error:
+            return unknown(f"{why}. Their apps are not known: {error.what}", error.why, **values)
         if windows:
             fix = f"nodes: {{{context.node.name}: {{restart-any-time: [{', '.join(windows)}]}}}} # in phases/migration.yaml, or wait for the window"
             return block(f"{why}. {', '.join(f'{app} may be down only {window}' for app, window in windows.items())}", fix, **values)

@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from portkey_migrate.commands.report.team import messages
-from portkey_migrate.core.cluster.drained_pods import budgets_of, has_to_move, interrupted_apps, is_blocked
+from portkey_migrate.core.cluster.drained_pods import budgets_of, has_to_move, interrupted_pods, is_blocked
 from portkey_migrate.core.cluster.names import RELAY_LABEL
 from portkey_migrate.core.errors import Conflict
-from portkey_migrate.core.model import App, Change, Observation, Ref
+from portkey_migrate.core.model import Change, Observation, Ref
 
 from .conftest import Api, error_reply, reply
 
@@ -119,7 +119,7 @@ def test_second_pod_of_a_relay_waits_for_the_first_but_not_forever(api, created,
     serve(api, pods)
     seen = api.kube().read(DRAIN)
     assert seen.object["held"] == held
-    assert interrupted_apps(pods, "metal2", [App("web", "stateless", (), 0.0, 0.0)]) == []
+    assert interrupted_pods(pods, "metal2") == []
     if held:
         with pytest.raises(Conflict):
             api.kube().send(EVICT, Observation({**seen.object, "pods": held}), "3.1#1")
@@ -156,12 +156,10 @@ def replica(app: str, node: str, owner: str = "ReplicaSet", namespace: str = "",
         ([replica("web", "metal2"), replica("web", "metal1", ready=False)], True),
         ([replica("web", "metal1")], False),
         ([replica("web", "metal2", "DaemonSet")], False),
-        ([replica("cache", "metal2", namespace="web")], False),  # not one of the app's members
     ],
 )
 def test_app_is_interrupted_if_it_runs_on_no_other_node(pods: list[dict[str, Any]], is_down: bool) -> None:  # noqa: FBT001 (a parameter of the test)
-    app = App("web", "stateless", ("web",), 0.0, 0.0)
-    assert interrupted_apps(pods, "metal2", [app]) == (["web"] if is_down else [])
+    assert interrupted_pods(pods, "metal2") == (pods[:1] if is_down else [])
 
 
 def test_message_names_the_apps_that_can_wait_for_room() -> None:

@@ -13,9 +13,9 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any
 from zoneinfo import ZoneInfo
 
+from portkey_migrate.apps.assignment.pods import interrupted_apps
 from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.messages import Message
-from portkey_migrate.core.cluster.drained_pods import interrupted_apps
 from portkey_migrate.core.errors import MigrateError, NeedsOperator
 from portkey_migrate.machines.nodes import Cordon
 from portkey_migrate.moves import methods
@@ -143,12 +143,12 @@ class Notifications:
         """The next step drains the node. Apps without a Pod on another node are then down until a new one is ready."""
         subject = subjects.find(id_)
         try:
-            pods = subjects.context(subject, subjects.journal.open_transition(id_)).list(side, "Pod")
+            apps = interrupted_apps(subjects.context(subject, subjects.journal.open_transition(id_)), side, subject.name)
         except MigrateError as error:
             self.problems.append(f"Users are not told which apps restart: {error.what}")
             return
         slow = getattr(subjects.entry(subject), "accept_waiting", ())
-        if apps := interrupted_apps(pods, subject.name, self._plan.apps.values()):
+        if apps:
             self.tell(messages.restarting(apps, slow))
 
     def _on_begin(self, event: Mapping[str, Any], app: str, subjects: Subjects) -> None:

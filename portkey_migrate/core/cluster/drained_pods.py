@@ -8,7 +8,7 @@ from typing import Any
 
 from portkey_migrate.core.cluster.context import is_finished, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE_LABEL, is_copy_pod, is_relay
-from portkey_migrate.core.model import App, value_at
+from portkey_migrate.core.model import value_at
 
 _STATIC = "kubernetes.io/config.mirror"
 _TIME_TO_START = timedelta(minutes=2)  # a drain does not wait longer for a new Pod
@@ -63,28 +63,11 @@ def is_blocked(budgets: Sequence[Mapping[str, Any]]) -> bool:
     return len(budgets) > 1 or any(map(_never_met, budgets))
 
 
-def interrupted_apps(pods: Sequence[Mapping[str, Any]], node: str, apps: Iterable[App]) -> list[str]:
-    """The apps that are down while a drain moves their Pods: no other node has a ready Pod of the same controller.
-
-    A Pod belongs to the app that its namespace or its workload is named after.
-    """
+def interrupted_pods(pods: Sequence[Mapping[str, Any]], node: str) -> list[Mapping[str, Any]]:
+    """The Pods whose workloads are down while a drain moves them: no other node has a ready Pod of the same controller."""
     elsewhere = {controller_of(pod).get("uid") for pod in pods if value_at(pod, "spec.nodeName") != node and is_ready(pod)}
     moving = [pod for pod in pods if value_at(pod, "spec.nodeName") == node and has_to_move(pod) and not carries_traffic(pod)]
-    down = {(_workload(pod), pod["metadata"]["namespace"]) for pod in moving if controller_of(pod).get("uid") not in elsewhere}
-    return [app.name for app in apps if any(_belongs_to(app, workload, namespace) for workload, namespace in down)]
-
-
-def _belongs_to(app: App, workload: str, namespace: str) -> bool:
-    """Whether the plan means this workload. A chart with several workloads begins their names with that of the app."""
-    members = {*app.members, *(f"{app.name}-{member}" for member in app.members)}
-    return workload in members if members else app.name in (workload, namespace)
-
-
-def _workload(pod: Mapping[str, Any]) -> str:
-    """The name of the Deployment or StatefulSet. The ReplicaSet of a Deployment has its name and a hash."""
-    owner = controller_of(pod)
-    name = str(owner.get("name", ""))
-    return name.rpartition("-")[0] if owner.get("kind") == "ReplicaSet" else name
+    return [pod for pod in moving if controller_of(pod).get("uid") not in elsewhere]
 
 
 def name_of(pod: Mapping[str, Any]) -> str:

@@ -10,10 +10,14 @@ from typing import Any, cast
 
 import pytest
 
+from portkey_migrate.apps.assignment.pods import interrupted_apps
 from portkey_migrate.apps.nodes.placement import quantity, requests_of
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import RELAY_LABEL
 from portkey_migrate.core.migration import NothingBegun, PlannedCall
-from portkey_migrate.core.model import App, MachineSettings, Node, NodeInventory, Plan
+from portkey_migrate.core.model import App, MachineSettings, Member, Node, NodeInventory, Plan
+from portkey_migrate.core.model import Cluster as PlannedCluster
+from portkey_migrate.core.model.plan import Selector
 from portkey_migrate.core.plan.times import parse_window
 from portkey_migrate.core.ports import CommandResult, HttpReply
 from portkey_migrate.machines.proxmox.checks import privileges_for
@@ -330,17 +334,57 @@ def test_pod_that_has_to_be_restarted_is_named(home: Home) -> None:
     assert "web/web" in result.message
 
 
-def test_pod_is_restarted_only_in_the_window_of_its_app_unless_the_plan_accepts_it(home: Home) -> None:
-    home.source.put(budget("web"))
-    app = App("web", "stateless", (), 0.0, 0.0, window=parse_window("Sun 14:00-18:00"))
+def with_jellyfin(home: Home, side: str = "source", **spec: Any) -> Context:
+    """Before a drain, outside the window of the app `jellyfin`. Its Deployment is `media/server`, and `media` is also the name of another app."""
+    running = pod("media", **spec)
+    running["metadata"]["ownerReferences"][0]["name"] = "server-6c8d"
+    getattr(home, side).put(running, budget("media"), make_object("Deployment", "server", "media", spec={}))
+    jellyfin = App("jellyfin", "stateless", (), 0.0, 0.0, window=parse_window("Sun 14:00-18:00"), select=(Selector("media"),))
+    apps = {"jellyfin": jellyfin, "media": replace(jellyfin, name="media", select=(Selector("other"),))}
     context = home.context()
-    context.plan = cast("Plan", SimpleNamespace(apps={"web": app}, timezone="UTC"))
-    assert check_by_id("drained-pods-come-back").run(context).passes  # the drain has begun, and is completed
-    context.key = ""
-    refused = check_by_id("drained-pods-come-back").run(context)
-    assert (refused.verdict, "web may be down only Sun 14:00-18:00" in refused.message) == ("block", True)
-    context.node = replace(NODE, restart_any_time=("web",))
-    assert check_by_id("drained-pods-come-back").run(context).passes
+    context.key, context.plan = "", replace(Plan("", "UTC", PlannedCluster("k3s"), PlannedCluster("talos"), {}, {}, {}, (), {}, "", ""), apps=apps)
+    if side == "target":
+        context.migration.recorded = {"app/jellyfin": replace(INVENTORY, members=(Member("Deployment", "server", 1, "media"),))}.get
+    return context
+
+
+@pytest.mark.parametrize("side", ["source", "target"])
+def test_pod_is_restarted_only_in_the_window_of_its_app_unless_the_plan_accepts_it(home: Home, side: str) -> None:
+    context, check = with_jellyfin(home, side), check_by_id("drained-pods-come-back")
+    refused = check.run(context)
+    assert (refused.verdict, refused.message.partition(". ")[2]) == ("block", "jellyfin may be down only Sun 14:00-18:00")
+    assert check.run(replace(context, key="pm-1a2b-7")).passes  # the drain has begun, and is completed
+    assert check.run(replace(context, node=replace(NODE, restart_any_time=("jellyfin",)))).passes
+
+
+def test_pod_of_an_unknown_app_blocks_a_drain_but_no_rollback(home: Home) -> None:
+    context, check = with_jellyfin(home), check_by_id("drained-pods-come-back")
+    del home.source.objects["Deployment", "media", "server"]
+    home.source.hidden.add("Deployment")
+    refused = check.run(context)
+    assert (refused.verdict, refused.passes, "may not list Deployment" in refused.message) == ("unknown", False, True)
+    assert check.run(replace(context, key="pm-1a2b-7", rolling_back=True)).passes
+
+
+@pytest.mark.parametrize("side", ["source", "target"])
+def test_users_are_told_about_the_app_that_has_the_workload(home: Home, side: str) -> None:
+    context = with_jellyfin(home, side)
+    assert interrupted_apps(context, side, "metal2") == ["jellyfin"]
+    getattr(home, side).put(pod("media"))  # in the same namespace, but of none of the app's workloads
+    assert interrupted_apps(context.refresh(), side, "metal2") == []
+
+
+def test_relay_is_restarted_at_any_time(home: Home) -> None:
+    context = with_jellyfin(home)
+    home.source.objects["Pod", "media", "media"]["metadata"]["labels"][RELAY_LABEL] = "server"
+    assert check_by_id("drained-pods-come-back").run(context).verdict == "ok"
+
+
+def test_waiting_pod_is_accepted_by_the_name_of_its_app(home: Home) -> None:
+    context, check = with_jellyfin(home, requests={GPU: "1"}), check_by_id("pods-fit-on-other-nodes")
+    assert "accept-waiting: [jellyfin]" in check.run(context).fix
+    assert not check.run(replace(context, node=replace(NODE, accept_waiting=("media",)))).passes
+    assert check.run(replace(context, node=replace(NODE, accept_waiting=("jellyfin",)))).passes
 
 
 def test_requests_of_a_pod_are_those_of_the_scheduler() -> None:

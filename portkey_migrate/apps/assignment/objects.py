@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.core.cluster.names import MADE_BY
+from portkey_migrate.core.cluster.selectors import selects_labels
 from portkey_migrate.core.cluster.shared_context import OBJECTS_OF
 from portkey_migrate.core.cluster.workloads import WORKLOADS, owner_of
 from portkey_migrate.core.model import value_at
@@ -150,15 +151,6 @@ def pod_template(key: ObjectKey, manifest: Object) -> Pods | None:
     return Pods(metadata.get("labels") or {}, pods, metadata.get("annotations") or {})
 
 
-def matches_selector(selector: Object, labels: Mapping[str, str]) -> bool:
-    """Whether labels fulfil a LabelSelector of Kubernetes."""
-    for term in selector.get("matchExpressions") or []:
-        has_label, has_value = term.get("key") in labels, labels.get(term.get("key")) in (term.get("values") or [])
-        if not {"In": has_value, "NotIn": not has_value, "Exists": has_label, "DoesNotExist": not has_label}.get(term.get("operator")):
-            return False
-    return bool((selector.get("matchLabels") or {}).items() <= labels.items())
-
-
 class LabelIndex:
     """Finds what a selector selects without comparing it with everything in its namespace."""
 
@@ -173,7 +165,7 @@ class LabelIndex:
         wanted += [(term.get("key"), term.get("values") or []) for term in selector.get("matchExpressions") or [] if term.get("operator") == "In"]
         choices = [[self._entries.get((namespace, label, str(value)), []) for value in values] for label, values in wanted]
         fewest = min(choices, key=lambda lists: sum(map(len, lists)), default=[self._entries.get((namespace,), [])])
-        return {key for entries in fewest for key, labels in entries if matches_selector(selector, labels)}
+        return {key for entries in fewest for key, labels in entries if selects_labels(selector, labels)}
 
 
 class ObjectIndex:

@@ -7,8 +7,8 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.core.cluster.drained_pods import selects_labels
 from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, STAND_IN_FIELD
+from portkey_migrate.core.cluster.selectors import selector_keys, selects_labels
 from portkey_migrate.core.model import AppInventory, flatten, value_at
 
 Manifest = Mapping[str, Any]
@@ -57,11 +57,6 @@ def pod_keys(policy: Manifest) -> set[str]:
 def namespace_keys(policy: Manifest) -> set[str]:
     """The keys of the namespace labels that a policy looks at."""
     return {key for peer in _peers(policy) for key in selector_keys(peer.get("namespaceSelector"))}
-
-
-def selector_keys(selector: Manifest | None) -> set[str]:
-    """The keys that a LabelSelector looks at."""
-    return {*(value_at(selector, "matchLabels") or {}), *(term["key"] for term in value_at(selector, "matchExpressions") or ())}
 
 
 def _peers(policy: Manifest) -> Iterator[Manifest]:

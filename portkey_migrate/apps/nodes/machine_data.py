@@ -12,11 +12,12 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Any, NamedTuple, Protocol
 
+from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.fence_policy import TEMPLATES
 from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.core.cluster.computed_once import computed_once
-from portkey_migrate.core.cluster.drained_pods import matches_expression
 from portkey_migrate.core.cluster.names import is_copy_pod
+from portkey_migrate.core.cluster.selectors import node_labels, selects_node
 from portkey_migrate.core.cluster.workloads import node_folders
 from portkey_migrate.core.model import App, Plan, value_at
 
@@ -24,7 +25,6 @@ Object = Mapping[str, Any]
 
 #: The keys below `leave-behind` in phases/migration.yaml.
 CLAIMS, VOLUMES, HOST_PATHS, NFS, CEPH = "claims", "volumes", "host-paths", "nfs", "ceph"
-_HOSTNAME = "kubernetes.io/hostname"
 _CEPH_DAEMONS = ("rook-ceph-osd", "rook-ceph-mon")  # values of the label `app`
 _LONGHORN = "driver.longhorn.io"
 #: Claims with a second copy: of a trial restore, and the clone and the cache of VolSync. Their volumes can outlast them.
@@ -152,7 +152,7 @@ class MachineData:
             return " on Ceph", self.ceph_machines()
         if value_at(volume, "spec.local") or value_at(volume, "spec.hostPath"):
             terms = value_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms")
-            return "", frozenset(name for name, node in self._nodes.items() if not terms or any(selects_node(term, node) for term in terms))
+            return "", frozenset(name for name, node in self._nodes.items() if selects_node(terms, node))
         return "", frozenset({only_node(volume)} & self._nodes.keys())
 
     def ceph_machines(self) -> frozenset[str]:
@@ -206,7 +206,7 @@ class MachineData:
         if running := frozenset(filter(None, [spec.get("nodeName"), *(value_at(pod, "spec.nodeName") for pod in pods)])):
             return running
         selector = (spec.get("nodeSelector") or {}).items()
-        return frozenset(name for name, node in self._nodes.items() if selector <= _labels(node).items()) or frozenset(self._nodes)
+        return frozenset(name for name, node in self._nodes.items() if selector <= node_labels(node).items()) or frozenset(self._nodes)
 
     # ---- NFS servers ----
 
@@ -241,7 +241,7 @@ class MachineData:
             selected = [owner.machines for owner in self._own_owners if owner.namespace == namespace and selector <= owner.labels.items()]
             return frozenset().union(*selected) or frozenset(self._nodes)
         slices = self.cluster.list(self.side, "EndpointSlice", namespace)
-        endpoints = [end for part in slices if _labels(part).get("kubernetes.io/service-name") == name for end in part.get("endpoints") or ()]
+        endpoints = [end for part in slices if labels_of(part).get("kubernetes.io/service-name") == name for end in part.get("endpoints") or ()]
         targets = {address for endpoint in endpoints for address in endpoint["addresses"]}
         if external := str(value_at(service, "spec.externalName") or ""):
             targets |= {external, external.partition(".")[0], *(self.resolve(external) or ())}
@@ -284,16 +284,6 @@ def only_node(volume: Object) -> str:
     terms = value_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms") or ()
     expressions = (expression for term in terms for expression in (*(term.get("matchExpressions") or ()), *(term.get("matchFields") or ())))
     return next((str(rule["values"][0]) for rule in expressions if rule["operator"] == "In" and len(rule.get("values") or ()) == 1), "")
-
-
-def selects_node(term: Object, node: Object) -> bool:
-    fields = {"metadata.name": node["metadata"]["name"]}
-    by_label = all(matches_expression(expression, _labels(node)) for expression in term.get("matchExpressions") or ())
-    return by_label and all(matches_expression(expression, fields) for expression in term.get("matchFields") or ())
-
-
-def _labels(found: Object) -> Mapping[str, str]:
-    return {_HOSTNAME: found["metadata"]["name"], **(found["metadata"].get("labels") or {})}
 
 
 def _addresses(node: Object) -> list[str]:

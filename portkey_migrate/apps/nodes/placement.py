@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from portkey_migrate.core.cluster.drained_pods import matches_expression
+from portkey_migrate.core.cluster.selectors import selects_node
 from portkey_migrate.core.model import value_at
 
 _TOLERANCE = 1e-9  # of the sums of fractions of a CPU
@@ -95,12 +95,7 @@ def is_selected(pod: Mapping[str, Any], node: Mapping[str, Any]) -> bool:
     if not (value_at(pod, "spec.nodeSelector") or {}).items() <= labels.items():
         return False
     terms = value_at(pod, "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms")
-    fields = {"metadata.name": node["metadata"]["name"]}
-    return terms is None or any(
-        all(matches_expression(one, labels) for one in term.get("matchExpressions") or ())
-        and all(matches_expression(one, fields) for one in term.get("matchFields") or ())
-        for term in terms
-    )
+    return selects_node(terms, node)
 
 
 def _tolerates(pod: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:

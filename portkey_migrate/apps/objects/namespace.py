@@ -12,6 +12,7 @@ from portkey_migrate.apps.workloads.pod_security import ENFORCE, needs_privilege
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, WITHOUT_HELPER_PODS, lineage_of, quota_key
+from portkey_migrate.core.cluster.selectors import selector_keys
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.items import Item, Undo
@@ -73,7 +74,7 @@ def _selected_labels(namespace: Mapping[str, Any], context: Context) -> Fields:
     gateways = readable(context, "source", GATEWAY) if labels else ()
     listeners = (listener for gateway in gateways or () for listener in value_at(gateway, "spec.listeners") or ())
     for selector in (value_at(listener, "allowedRoutes.namespaces.selector") or {} for listener in listeners):
-        keys |= {*(selector.get("matchLabels") or ()), *(term["key"] for term in selector.get("matchExpressions") or ())}
+        keys |= selector_keys(selector)
     return {f"metadata.labels.{escape_key(key)}": value for key, value in labels.items() if key in keys}
 
 

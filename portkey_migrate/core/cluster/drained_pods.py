@@ -8,6 +8,7 @@ from typing import Any
 
 from portkey_migrate.core.cluster.context import is_finished, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE_LABEL, is_copy_pod, is_relay
+from portkey_migrate.core.cluster.selectors import selects_labels
 from portkey_migrate.core.model import value_at
 
 _STATIC = "kubernetes.io/config.mirror"
@@ -78,25 +79,3 @@ def _never_met(budget: Mapping[str, Any]) -> bool:
     status = budget.get("status") or {}
     healthy, expected = int(status.get("currentHealthy") or 0), int(status.get("expectedPods") or 0)
     return int(status.get("disruptionsAllowed") or 0) == 0 and 0 < expected <= healthy
-
-
-def selects_labels(selector: Any, labels: Mapping[str, str]) -> bool:
-    """Whether a label selector selects these labels. An empty selector selects everything, a missing one nothing (policy/v1)."""
-    if selector is None:
-        return False
-    if not (selector.get("matchLabels") or {}).items() <= labels.items():
-        return False
-    return all(matches_expression(one, labels) for one in selector.get("matchExpressions") or ())
-
-
-def matches_expression(expression: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
-    key, values = expression["key"], expression.get("values") or ()
-    match expression["operator"]:
-        case "In":
-            return labels.get(key) in values
-        case "NotIn":
-            return labels.get(key) not in values
-        case "Exists":
-            return key in labels
-        case _:  # DoesNotExist
-            return key not in labels

@@ -9,11 +9,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
 
-from portkey_migrate.apps.nodes.machine_data import only_node, selects_node
+from portkey_migrate.apps.nodes.machine_data import only_node
 from portkey_migrate.apps.nodes.node_liveness import app_pods, nodes_of, recorded_nodes
 from portkey_migrate.apps.storage.postgres import lacks_data
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context, is_node_ready
+from portkey_migrate.core.cluster.selectors import selects_node
 from portkey_migrate.core.errors import Refused, Unreachable
 from portkey_migrate.core.model import AppInventory, Host, Inventory, Ref, value_at
 from portkey_migrate.core.model.inventory import HTTP
@@ -239,7 +240,7 @@ def _nodes_of_volumes(context: Context) -> list[str]:
         bound = context.get(Ref("target", "PersistentVolume", "", str(name))).object if name else None
         if bound is not None and (place := only_node(bound)):
             terms = value_at(bound, "spec.nodeAffinity.required.nodeSelectorTerms")
-            able = [node["metadata"]["name"] for node in context.list("target", "Node") if any(selects_node(term, node) for term in terms)]
+            able = [node["metadata"]["name"] for node in context.list("target", "Node") if selects_node(terms, node)]
             nodes += [] if len(able) > 1 else able or [place]  # the place can be a zone, or a node that was deleted
     return nodes
 

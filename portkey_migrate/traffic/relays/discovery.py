@@ -13,8 +13,8 @@ from weakref import WeakKeyDictionary
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.network.network_policies import is_other_policy, pod_keys
 from portkey_migrate.apps.workloads.members import Workload, selected_groups
-from portkey_migrate.core.cluster.drained_pods import selects_labels
 from portkey_migrate.core.cluster.names import own_name
+from portkey_migrate.core.cluster.selectors import selects_labels
 from portkey_migrate.core.cluster.workloads import containers_of, pod_labels, pod_template_labels, workload_kind
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey

@@ -19,7 +19,6 @@
         UntrustedJournal             not written by this user on this machine, modified, or an older copy
       Unreachable                    10  a system or the journal's disk does not answer
         JournalUnwritable
-      NotClean                       11  a rehearsal has found a problem
       Interrupted                    130  stopped by Ctrl-C
 
 `SendError` and its subclasses are the outcomes of one call to a system. The engine handles them, and the operator never sees them directly.
@@ -211,8 +210,7 @@ class JournalUnwritable(Unreachable):
     code = "PKM-1002"
 
 
-class NotClean(MigrateError):
-    code, exit = "PKM-1101", 11
+# PKM-1101 is reserved: earlier releases list it. A rehearsal that finds a problem exits with 11, and raises no error.
 
 
 class Interrupted(MigrateError):

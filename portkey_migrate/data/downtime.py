@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.apps.storage.postgres import seconds_to_shut_down
 from portkey_migrate.apps.workloads.on_source import pods_of
 from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.conditions import condition_holds, condition_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import EXPORTED, Plan, value_at
 from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult, block, ok, warn
@@ -53,8 +54,7 @@ def seconds_to_start(pods: Iterable[Mapping[str, Any]]) -> float | None:
 
 def _seconds_to_start(pod: Mapping[str, Any]) -> float | None:
     """Without the pulls of its images, which a move does ahead."""
-    conditions = value_at(pod, "status.conditions") or ()
-    ready = next((found.get("lastTransitionTime") for found in conditions if (found["type"], found["status"]) == ("Ready", "True")), None)
+    ready = condition_of(pod, "Ready").get("lastTransitionTime") if condition_holds(pod, "Ready") else None
     started = max(
         filter(None, (value_at(status, "state.running.startedAt") for status in value_at(pod, "status.containerStatuses") or ())), default=""
     )

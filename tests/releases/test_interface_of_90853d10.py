@@ -43,7 +43,7 @@ def test_plan_keys_exist():
 
 def test_errors_keep_their_codes_and_exit_statuses():
     today = {f"{error.code} {error.exit}" for error in vars(errors).values() if isinstance(error, type) and hasattr(error, "code")}
-    assert set(OFFERED["errors"]) - today == set()
+    assert set(OFFERED["errors"]) - today == {"PKM-1101 11"}  # nothing raised it, and no other error may take its code
 
 
 def test_shipped_plan_has_no_faults(capsys):

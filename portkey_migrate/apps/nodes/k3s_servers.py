@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from portkey_migrate.core.cluster.conditions import condition_holds, condition_of
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.model import Ref, value_at
 
@@ -56,15 +57,13 @@ def is_voter(node: Mapping[str, Any]) -> bool:
 
     Without the condition, which old versions of K3s do not write, the name of its member counts.
     """
-    found = [one["status"] for one in value_at(node, "status.conditions") or () if one["type"] == "EtcdIsVoter"]
-    return found == ["True"] if found else _MEMBER in (value_at(node, "metadata.annotations") or {})
+    return condition_holds(node, "EtcdIsVoter") if condition_of(node, "EtcdIsVoter") else _MEMBER in (value_at(node, "metadata.annotations") or {})
 
 
 def is_removed(node: Mapping[str, Any]) -> bool:
     """Whether K3s says that it has removed the node's etcd member. A member that does not vote can also be a learner, or unhealthy."""
     annotations = value_at(node, "metadata.annotations") or {}
-    reasons = [condition.get("reason") for condition in value_at(node, "status.conditions") or () if condition["type"] == "EtcdIsVoter"]
-    return reasons == ["NotAMember"] or (_REMOVED in annotations and _MEMBER not in annotations)
+    return condition_of(node, "EtcdIsVoter").get("reason") == "NotAMember" or (_REMOVED in annotations and _MEMBER not in annotations)
 
 
 def ready_servers(context: Context, without: str = "") -> dict[str, str]:

@@ -15,6 +15,7 @@ from portkey_migrate.apps.platform.no_gitops import NoGitOps
 from portkey_migrate.apps.platform.product import listing
 from portkey_migrate.apps.platform.shared_deployers import others_among, waiting_for
 from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FLUX, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, ON_NO_NODE, OWNERS, REPLICAS, containers_of, is_off, pod_spec
@@ -94,7 +95,7 @@ class ResumeFlux(_FluxStep):
         if not result.passes or change.after.get(_SUSPEND):
             return result
         found = context.get(change.ref).object or {}
-        ready: Mapping[str, Any] = next((one for one in value_at(found, "status.conditions") or [] if one["type"] == "Ready"), {})
+        ready = condition_of(found, "Ready")
         is_current = value_at(found, "status.observedGeneration") == value_at(found, "metadata.generation")
         if is_current and ready.get("status") == "True":
             return ok(f"{ready.get('message', 'is ready')}; add {self.object_kind} {self.object} to the target's folder in Git, if it is not there")

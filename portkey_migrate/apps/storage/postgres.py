@@ -6,6 +6,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
+from portkey_migrate.core.cluster.conditions import condition_holds
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.pod_problems import explain
 from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, is_owned, is_primary_pod
@@ -111,7 +112,7 @@ def is_fenced(cluster: Object | None) -> bool:
 
 
 def has_failed(job: Object) -> bool:
-    return any((condition["type"], condition["status"]) == ("Failed", "True") for condition in value_at(job, "status.conditions") or ())
+    return condition_holds(job, "Failed")
 
 
 # ---- Compares a replica with the cluster that it follows.

@@ -12,6 +12,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from cronsim import CronSim, CronSimError
 
 from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX, MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked, NotServed, Unreachable
@@ -66,9 +67,8 @@ def last_sync_start(status: Mapping[str, object]) -> float | None:
 
 def is_idle(source: object) -> tuple[bool, str]:
     """Whether no sync is running, and the reason that VolSync reports."""
-    one = value_at(source, "status") or {}
-    reason = next((str(c.get("reason")) for c in one.get("conditions") or [] if c.get("type") == "Synchronizing"), "")
-    return not one.get("lastSyncStartTime") and reason not in _BUSY, reason or "no status yet"
+    reason = str(condition_of(source, "Synchronizing").get("reason", ""))
+    return not value_at(source, "status.lastSyncStartTime") and reason not in _BUSY, reason or "no status yet"
 
 
 def mover_of(backup: str) -> tuple[str, str]:

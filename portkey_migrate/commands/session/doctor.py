@@ -29,6 +29,7 @@ from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import CLUSTERS, Plan
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.ports import Attended, CommandResult, RunAttended
+from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.data.exports.repository import EXPORTS, is_supported, least_version
 from portkey_migrate.journal import seal
@@ -39,8 +40,7 @@ from portkey_migrate.systems.local.installation import command_for_extras
 
 LIMIT = 5.0  # seconds for one command or request
 _CLOCK_LIMIT = 10.0  # seconds; certificates of the new cluster are valid from the time of this machine
-_MIB = 2**20
-_JOURNAL_SPACE, _SNAPSHOT_SPACE = 200 * _MIB, 2048 * _MIB  # a phase makes several snapshots of some hundred MiB
+_JOURNAL_SPACE, _SNAPSHOT_SPACE = 200 * MIB, 2048 * MIB  # a phase makes several snapshots of some hundred MiB
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 Version = tuple[int, ...]
 
@@ -321,8 +321,8 @@ def folder_fits(folder: Path, space: int, *, private: bool) -> CheckResult:
         return block(f"other users can {may} {folder} (mode {mode:04o})", shell_line(["chmod", fix, folder]))
     free = shutil.disk_usage(there).free
     if free < space:
-        return block(f"{free // _MIB} MiB are free for {folder}, and {space // _MIB} are needed", f"df -h {shell_word(there)}")
-    return ok(f"{folder} ({'does not exist yet' if mode is None else f'mode {mode:04o}'}), {free // 2**30} GiB free")
+        return block(f"{free // MIB} MiB are free for {folder}, and {space // MIB} are needed", f"df -h {shell_word(there)}")
+    return ok(f"{folder} ({'does not exist yet' if mode is None else f'mode {mode:04o}'}), {free // GIB} GiB free")
 
 
 def first_on_path(path: str) -> CheckResult:

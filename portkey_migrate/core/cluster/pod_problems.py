@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model import Ref, value_at
@@ -87,9 +88,9 @@ def _exit_status(status: Mapping[str, Any]) -> int:
 
 def _states(pod: Mapping[str, Any]) -> Iterator[str]:
     """Problems in the status of the Pod, which is read in any case."""
-    for one in value_at(pod, "status.conditions") or []:
-        if one.get("type") == "PodScheduled" and one.get("status") == "False":
-            yield _text(one.get("reason"), one.get("message"))
+    scheduled = condition_of(pod, "PodScheduled")
+    if scheduled.get("status") == "False":
+        yield _text(scheduled.get("reason"), scheduled.get("message"))
     for one in _container_statuses(pod):
         waiting = value_at(one, "state.waiting") or {}
         if waiting.get("reason") and waiting["reason"] not in _STARTING:

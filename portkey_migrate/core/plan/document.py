@@ -16,12 +16,12 @@ import yaml
 
 from portkey_migrate.core.plan import secrets
 from portkey_migrate.core.plan.faults import Fault
+from portkey_migrate.core.sizes import MIB
 
 Loc = Sequence[str | int]
 KEY = "[key]"  # pydantic ends a location with it if the key is wrong and not its value
 _MAX_DEPTH = 20
-_MIB = 2**20
-_MAX_SIZE = 4 * _MIB  # parsing needs about 100 times the size of a file in memory
+_MAX_SIZE = 4 * MIB  # parsing needs about 100 times the size of a file in memory
 _MERGE = "<<"  # https://yaml.org/type/merge.html
 _SECRET_FOUND = "a secret in plain text; remove it, and replace the secret if this file is in Git"  # noqa: S105 (a message)
 _Loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
@@ -187,7 +187,7 @@ def read(file: str, data: bytes) -> Document:
     """Reads a file from its bytes. Errors are added to `faults` and not raised."""
     document = Document(file)
     if len(data) > _MAX_SIZE:
-        document.faults.append(Fault(file, 1, 1, "", f"is larger than {_MAX_SIZE // _MIB} MiB, the limit for a file of a plan"))
+        document.faults.append(Fault(file, 1, 1, "", f"is larger than {_MAX_SIZE // MIB} MiB, the limit for a file of a plan"))
         return document
     try:
         text = data.decode("utf-8-sig")

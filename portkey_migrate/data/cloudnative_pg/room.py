@@ -6,14 +6,16 @@ from contextlib import suppress
 
 from portkey_migrate.apps.storage.helper_pods import PAUSE, HelperPods, part, why_it_failed
 from portkey_migrate.apps.storage.postgres import Object
+from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import is_finished
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class, own_name
 from portkey_migrate.core.errors import Conflict, SendRefused
 from portkey_migrate.core.model import Change, Fields, Ref, value_at
+from portkey_migrate.core.sizes import MIB
 from portkey_migrate.core.text import shell_line
 
 _PATIENCE = 240.0  # seconds; the node may have to pull the image of PostgreSQL, which the replica needs anyway
-_LOG = 64 * 2**20  # bytes of the write-ahead log that a new replica has at least
+_LOG = 64 * MIB  # bytes of the write-ahead log that a new replica has at least
 _VOLUME, _NOBODY = "trial", 65534
 _POLICY = "spec.persistentVolumeReclaimPolicy"
 
@@ -41,9 +43,9 @@ class RoomTrial:
         finally:
             self.remove("ended")
         if free < size + _LOG:
-            lack = f"a new volume on the {self._cluster.system} has {free / 2**20:,.0f} MiB free, and {self._cluster.name} needs"
+            lack = f"a new volume on the {self._cluster.system} has {free / MIB:,.0f} MiB free, and {self._cluster.name} needs"
             remedy = "Free room on its storage, or raise `spec.storage.size` there. No data was deleted"
-            raise SendRefused(0, "NoRoom", f"{lack} {(size + _LOG) / 2**20:,.0f} MiB. {remedy}")
+            raise SendRefused(0, "NoRoom", f"{lack} {(size + _LOG) / MIB:,.0f} MiB. {remedy}")
 
     def _gets_new_volume(self, claim: Object) -> bool:
         """A volume that somebody has made by hand can be claimed only once, and is meant for the replica."""
@@ -61,8 +63,8 @@ class RoomTrial:
         with suppress(ValueError):
             blocks, block_size = map(int, (value_at(state, "terminated.message") or "").split())
             return blocks * block_size
-        conditions = (condition.get("message") for condition in value_at(pod, "status.conditions") or () if condition["type"] == "PodScheduled")
-        why = why_it_failed(pod) or f"has not run: {value_at(state, 'waiting.reason') or next(filter(None, conditions), 'it has got no volume')}"
+        unscheduled = condition_of(pod, "PodScheduled").get("message")
+        why = why_it_failed(pod) or f"has not run: {value_at(state, 'waiting.reason') or unscheduled or 'it has got no volume'}"
         events = shell_line(["kubectl", "events", "-n", self._pod.namespace])
         raise SendRefused(
             0, "NoRoom", f"the Pod that tries a new volume on the {self._pod.system} {why.rstrip('.')}. No data was deleted. See: {events}"

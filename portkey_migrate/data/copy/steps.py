@@ -14,6 +14,7 @@ from portkey_migrate.core.cluster.pod_problems import explain
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, flatten, value_at
 from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import duration, listed
 from portkey_migrate.data.copy import copy_pods
@@ -44,7 +45,6 @@ _LONGEST_PAUSE = 2.0  # seconds between two looks at the progress
 _FIRST_REMINDER = 0.7  # seconds; a request usually arrives in 0.2
 _USUAL_START = 10.0  # seconds until a receiver listens, and its node port leads to it
 _IDLE = 3600  # seconds for which a sender waits for the next pass, if it keeps its volume from being attached to another node
-_MIB = 1024 * 1024
 
 
 class CopyVolume(Step):
@@ -244,7 +244,7 @@ class CopyVolume(Step):
             return ok("the volume has its own files again")
         if "entries" not in line:
             return ok("the receiver has ended after the comparison of all files")
-        return ok(f"{line['entries']} files and folders, {_mib(line['bytes'])}, {_mib(line.get('sent_bytes', 0))} sent", **values)
+        return ok(f"{line['entries']} files and folders, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent", **values)
 
     def _with_images(self, result: CheckResult, context: Context) -> CheckResult:
         """A pass before the downtime also waits until the node has the images of the app."""
@@ -261,7 +261,7 @@ class CopyVolume(Step):
         return claim.object is None or claim.deleting
 
     def _where_kept(self, kept: Mapping[str, Any]) -> str:
-        files = f"{kept['files']} file{'s' if kept['files'] != 1 else ''}, {_mib(kept['bytes'])}"
+        files = f"{kept['files']} file{'s' if kept['files'] != 1 else ''}, {mebibytes(kept['bytes'])}"
         what = "had arrived from Talos" if self.copy == RESTORE else "the copy has replaced or deleted"
         cluster = "K3s" if self.copies_back or self.copy == RESTORE else "Talos"
         folder = kept["folder"].removeprefix(f"{copy_pods.KEPT_IN}/")
@@ -400,15 +400,11 @@ def _figures(line: Mapping[str, Any]) -> Iterator[str]:
         yield f"{line['phase']}: {line['files']} files"
         return
     yield f"{line['phase']}: {line['files']} of {line['files_total']} files"
-    yield f"{_mib(line['bytes'])} of {_mib(line['bytes_total'])}"
+    yield f"{mebibytes(line['bytes'])} of {mebibytes(line['bytes_total'])}"
     if line.get("rate"):
-        yield f"{_mib(line['rate'])}/s"
+        yield f"{mebibytes(line['rate'])}/s"
     if line.get("seconds_left") is not None:
         yield f"{duration(int(line['seconds_left']))} left"
-
-
-def _mib(number: int) -> str:
-    return f"{number / _MIB:.1f} MiB"
 
 
 # ---- Creates a claim for an app that Talos has already.

@@ -10,6 +10,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.databases.servers import DUMP, SYSTEM, TRIAL, TRIAL_TIMEOUT, place_of
 
@@ -45,7 +46,7 @@ class DumpDatabase(Step):
 
     def _summary(self, file: Ref, context: Context) -> str:
         size = value_at(context.get(file).object, "bytes") or 0
-        return f"{size / 2**20:.1f} MiB in {file.name}, in the folder that `database-dumps` names"
+        return f"{mebibytes(size)} in {file.name}, in the folder that `database-dumps` names"
 
 
 class TryDump(DumpDatabase):

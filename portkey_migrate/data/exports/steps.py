@@ -14,11 +14,11 @@ from portkey_migrate.core.cluster.pod_problems import explain
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import PROGRESS, CheckResult, block, not_yet, ok
+from portkey_migrate.core.sizes import MIB, mebibytes
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.exports.repository import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, PATIENCE, RESTORE, TRIAL, Job
 
 _PAUSE, _LONGEST_PAUSE = 2.0, 10.0  # seconds between two looks at the progress
-_MIB = 1024 * 1024
 
 
 class _Job(Step):
@@ -98,7 +98,7 @@ class BackUpVolume(_Job):
         if line.get("message_type") != "summary" or not line.get("snapshot_id"):
             return block("restic has ended without a snapshot")
         files, size = int(line["total_files_processed"]), int(line["total_bytes_processed"])
-        return ok(f"{files} files, {size / _MIB:.1f} MiB", snapshot=line["snapshot_id"], files=files, bytes=size)
+        return ok(f"{files} files, {mebibytes(size)}", snapshot=line["snapshot_id"], files=files, bytes=size)
 
 
 def snapshot_of(context: Context, job: Job) -> str:
@@ -199,6 +199,6 @@ def _progress(line: Mapping[str, Any]) -> Iterator[str]:
     if line.get("message_type") == "summary":  # a restore writes nothing while it compares
         yield "comparing the files"
     if line.get("message_type") == "status" and line.get("total_bytes"):
-        yield f"{_bytes_done(line) / _MIB:.1f} of {line['total_bytes'] / _MIB:.1f} MiB"
+        yield f"{_bytes_done(line) / MIB:.1f} of {mebibytes(line['total_bytes'])}"
         if line.get("seconds_remaining"):
             yield f"{line['seconds_remaining']} s left"

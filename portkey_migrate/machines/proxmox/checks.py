@@ -11,10 +11,8 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import KURED_LOCK, is_kured
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
+from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import shell_line
-
-_GIB = 2**30
-_MIB = 2**20
 
 
 @check(
@@ -75,9 +73,9 @@ def proxmox_has_room(context: Context) -> CheckResult:
         return unknown("the node is not known here", cluster="proxmox")
     if not host:
         return ok("the machine is not a VM of Proxmox", cluster="proxmox")
-    storage, needed = node.machine.storage, node.machine.disk * _GIB
+    storage, needed = node.machine.storage, node.machine.disk * GIB
     space = context.ask("proxmox", "storage", host=host, storage=storage)
-    values: dict[str, Any] = {"value": f"{space.get('free', 0) // _GIB} GiB", "threshold": f"{node.machine.disk} GiB", "cluster": "proxmox"}
+    values: dict[str, Any] = {"value": f"{space.get('free', 0) // GIB} GiB", "threshold": f"{node.machine.disk} GiB", "cluster": "proxmox"}
     if not space:
         return block(f"{host} has no storage {storage}", "set target: {machines: {storage: …}} in phases/migration.yaml", **values)
     if space["free"] < needed:
@@ -86,8 +84,8 @@ def proxmox_has_room(context: Context) -> CheckResult:
         )
     if node.new is not None:
         free = context.ask("proxmox", "memory", host=host)["free"]
-        if free < node.new["memory"] * _MIB:
-            return block(f"{host} has {free // _MIB} MiB of memory free, and the VM needs {node.new['memory']} MiB", "free -m", **values)
+        if free < node.new["memory"] * MIB:
+            return block(f"{host} has {free // MIB} MiB of memory free, and the VM needs {node.new['memory']} MiB", "free -m", **values)
     return ok(f"{storage} on {host} has {values['value']} free", **values)
 
 

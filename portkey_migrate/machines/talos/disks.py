@@ -17,6 +17,7 @@ from portkey_migrate.core.cluster.names import LOCAL_PATH
 from portkey_migrate.core.errors import Blocked, MigrateError
 from portkey_migrate.core.model import AppInventory, Plan, Ref, Volume, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.exports.repository import EXPORTS
 from portkey_migrate.machines.talos.discovery import data_on, hardware_of
@@ -25,7 +26,6 @@ from portkey_migrate.systems.talos.documents import documents_of
 
 # ---- How much of a disk Talos leaves for volumes and images (facts/talos#room-on-the-disk).
 
-GIB = 2**30
 _SYSTEM = 6 * GIB  # the partitions before EPHEMERAL, the images of Kubernetes, etcd and logs
 _USABLE = 0.85  # above this share, the kubelet evicts Pods
 _UNPACKED = 2  # a Node lists the compressed size of an image

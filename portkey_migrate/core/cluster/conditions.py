@@ -1,0 +1,19 @@
+"""The conditions in the status of an object."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from portkey_migrate.core.model import value_at
+
+
+def condition_of(manifest: object, type_: str) -> Mapping[str, Any]:
+    """The condition of this type; empty if the object has none."""
+    conditions: list[Mapping[str, Any]] = value_at(manifest, "status.conditions") or []
+    return next((condition for condition in conditions if condition.get("type") == type_), {})
+
+
+def condition_holds(manifest: object, type_: str) -> bool:
+    """Whether the condition of this type has the status `True`."""
+    return condition_of(manifest, type_).get("status") == "True"

@@ -60,7 +60,12 @@ class Fence(Step):
     namespace: str
     on: bool
     required_checks: tuple[str, ...] = ()
-    own_name: str = ""  # of the app; "": a move of an earlier release
+    own_name: str = ""  # of the app
+
+    @property
+    def is_stamped(self) -> bool:
+        """The namespace fence of an earlier release belongs to no app, and does not say which transition has switched it."""
+        return bool(self.own_name)
 
     @property
     def name(self) -> str:
@@ -93,7 +98,7 @@ class Fence(Step):
 
     def _stamp(self, context: Context) -> Fields:
         """Closing K3s and opening Talos leave their transition in the object. Their order tells a restore where the data is."""
-        return {self._stamp_field: context.key} if self.own_name and self.on == (self.side == "source") else {}
+        return {self._stamp_field: context.key} if self.is_stamped and self.on == (self.side == "source") else {}
 
     def read_state(self, context: Context) -> FenceState:
         found = context.get(self.ref(context)).object
@@ -286,11 +291,6 @@ def objects_of_fence(inventory: AppInventory) -> list[tuple[str, str, str]]:
     return objects
 
 
-def always_fenced(inventory: AppInventory) -> AppInventory:
-    """For the places at which earlier releases have given a quota also to an installed app."""
-    return replace(inventory, installed=False)
-
-
 def _switches(side: Side, inventory: AppInventory, *, closed: bool) -> list[Fence]:
     kind = inventory.fence(side)
     step = LabelFence if kind == BY_POLICY else Fence
@@ -324,7 +324,7 @@ def fence_blocks_only_its_app(context: Context) -> CheckResult:
         f"{namespace}/{quota['metadata']['name']} on the {side}"
         for side in context.sides
         for namespace in inventory.namespaces
-        if inventory.own_name
+        if not inventory.has_namespace_fence
         for quota in context.list(side, "ResourceQuota", namespace)
         if is_of_migrate(name := quota["metadata"]["name"], FENCE) and name != of_app(FENCE, inventory.own_name) and value_at(quota, MADE_BY_FIELD)
     ]
@@ -335,12 +335,12 @@ def fence_blocks_only_its_app(context: Context) -> CheckResult:
     if runs_on_both or inventory.fence("source") != BY_QUOTA:
         return ok("no quota blocks Pod starts on K3s", value=0, threshold=0, cluster="both")
     # The role of an earlier release can list only these kinds.
-    found = neighbours(context, inventory) if inventory.own_name else neighbours(context, inventory, ("Deployment", "StatefulSet"))
+    found = neighbours(context, inventory, ("Deployment", "StatefulSet")) if inventory.has_namespace_fence else neighbours(context, inventory)
     blocked = [str(neighbour) for neighbour in found]
     values = {"value": len(blocked), "threshold": 0, "cluster": "source"}
     if not blocked:
         return ok(f"only the app runs in {listed(inventory.namespaces)}", **values)
-    if not inventory.own_name:
+    if inventory.has_namespace_fence:
         again = f"prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
         return warn(f"an earlier release has prepared the app, and its quota will also block the Pods of {listed(blocked)}", again, **values)
     fix = "upgrade K3s to 1.30 or newer, or make these workloads members of the app"

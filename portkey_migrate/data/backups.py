@@ -231,7 +231,8 @@ def _pairs(context: Context) -> Iterator[tuple[str, str, str]]:
     namespaces = context.inventory.namespaces if context.inventory is not None else ("",)
     for replication_source in (one for namespace in namespaces for one in replication_sources(context, "source", namespace)):
         meta, secret = replication_source["metadata"], str(value_at(replication_source, "spec.restic.repository") or "")
-        if context.inventory is not None and context.inventory.owned and f"{meta['namespace']}/{meta['name']}" not in context.inventory.backups:
+        inventory = context.inventory
+        if inventory is not None and not inventory.owns_whole_namespaces and f"{meta['namespace']}/{meta['name']}" not in inventory.backups:
             continue  # it belongs to another app of the namespace
         source = _of_secret(context, "source", meta["namespace"], secret)
         on_target = context.get(Ref("target", "ReplicationSource", meta["namespace"], meta["name"])).object or {}

@@ -24,10 +24,10 @@ from portkey_migrate.core.model.relays import BY_RELAYS
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.data.discovery import read_data
 from portkey_migrate.traffic.addresses.pools import read_open_ports
+from portkey_migrate.traffic.earlier_releases.calls import called_by_earlier_moves
 from portkey_migrate.traffic.network_needs import read_network_needs
 from portkey_migrate.traffic.relays.discovery import read_relays, twin_of
 from portkey_migrate.traffic.routes import read_hosts
-from portkey_migrate.traffic.stand_ins.discovery import called_by_earlier_moves
 
 
 def read_inventory(app: App, context: Context, data: str) -> AppInventory:

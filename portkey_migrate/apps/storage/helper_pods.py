@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from itertools import count
 from typing import Any, TypeVar
 
+from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.nodes.node_liveness import claims_of, nodes_of
 from portkey_migrate.core.cluster.context import Context, is_finished
-from portkey_migrate.core.cluster.names import FENCE, FENCE_OFF, FENCE_ON, WITHOUT_HELPER_PODS, is_copy_pod
+from portkey_migrate.core.cluster.names import FENCE, is_copy_pod
 from portkey_migrate.core.cluster.own_pods import OF_A_HELPER, QUOTA_IS_NEW, with_demanded_resources, with_requests, without_refused_resources
 from portkey_migrate.core.cluster.workloads import STOPPED_LABEL, claims_of_pods, pod_spec
 from portkey_migrate.core.errors import Conflict, SendRefused, Unreachable
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, matches, value_at
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.ports import Clock, System
 
 COPY_PORT = 8474  # on which the receiver of a copy listens
@@ -27,7 +27,6 @@ DEADLINE = 365 * 24 * 3600  # seconds; it only has to exist, and must not end a 
 #: How the reasons of `why_it_failed` begin that a new Pod would meet again.
 OUT_OF_MEMORY, CANNOT_START, HAS_CRASHED = "ran out of memory", "cannot start its program", "has crashed"
 _SIGNALS = 128  # an exit status above it names a signal
-_POD_LIMIT = "spec.hard.pods"
 _CONTAINERS = "spec.containers"
 _LAST_LINES = 20  # a result can be followed by warnings
 
@@ -74,7 +73,7 @@ class HelperPods:
         """
         content = {**content, "spec.activeDeadlineSeconds": DEADLINE, _CONTAINERS: with_requests(content[_CONTAINERS])}
         has_own_resources = True
-        self.scope_earlier_fence(ref, part(token, "scope"))
+        scope_earlier_fence(self.systems, ref, part(token, "scope"))
         until = self.clock.monotonic() + PATIENCE
         for attempt in count():
             try:
@@ -91,17 +90,6 @@ class HelperPods:
                 self.clock.sleep(PAUSE / 5)  # the API server has not seen the new scope or the new status yet
             else:
                 return
-
-    def scope_earlier_fence(self, pod: Ref, token: str) -> None:
-        """Lets helper Pods pass the quota of an earlier release. That release raised the limit for each one, and may have been killed then."""
-        quota, system = Ref(pod.system, "ResourceQuota", pod.namespace, FENCE), self.systems[pod.system]
-        wanted = {**WITHOUT_HELPER_PODS, _POD_LIMIT: FENCE_ON}
-        for attempt in count():
-            seen = system.read(quota)
-            if value_at(seen.object, _POD_LIMIT) in (None, FENCE_OFF) or matches(seen.object, wanted):
-                return
-            with suppress(Conflict):  # its controller has updated the status meanwhile
-                system.send(Change(quota, seen.fields(list(wanted)), wanted), seen, f"{token}.{attempt}")
 
     def create(self, ref: Ref, content: Fields, token: str) -> None:
         self.systems[ref.system].send(Change(ref, None, content), Observation(None), token)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.apps.nodes.node_liveness import on_lost_nodes
@@ -11,8 +11,8 @@ from portkey_migrate.core.checks import NO_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import is_off, is_selected, pod_spec, stopped_fields, wanted_pods
 from portkey_migrate.core.errors import Blocked, NotServed
-from portkey_migrate.core.model import AppInventory, Host, Ref, matches, products, value_at
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.model import AppInventory, Ref, matches, products, value_at
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_word
 
@@ -104,21 +104,6 @@ def _moved_or_gone(context: Context) -> CheckResult | None:
     return None
 
 
-def of_all_hosts(hosts: Sequence[Host], ask: Callable[[Host], CheckResult]) -> CheckResult:
-    """The first result that does not pass. If all pass: that of the first host, with the number of the others. Hosts without HTTP are left out."""
-    results = []
-    for host in hosts:
-        if not host.path:
-            continue
-        results.append(ask(host))
-        if not results[-1].passes:
-            return results[-1]
-    if not results:
-        return skip("the app does not speak HTTP")
-    more = f", and {len(results) - 1} more hosts answer" if len(results) > 1 else ""
-    return results[0].changed(message=results[0].message + more)
-
-
 @check(confirms="serves:target", scenario="target-never-ready", when="moving", reads=("target",), sources="facts/kubernetes#endpoints")
 def app_runs_on_target(context: Context) -> CheckResult:
     """All Pods of an app without an Ingress are ready on the target."""
@@ -187,7 +172,7 @@ def api_server_works_without_the_app(context: Context) -> CheckResult:
 def _list(context: Context, kind: str) -> Sequence[Object]:
     """The role for a move of an earlier release, which has not recorded its own objects, may not list these kinds."""
     try:
-        return context.list("source", kind) if inventory_of(context).owned else ()
+        return () if inventory_of(context).owns_whole_namespaces else context.list("source", kind)
     except NotServed:
         return ()
 

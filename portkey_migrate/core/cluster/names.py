@@ -9,17 +9,13 @@ from typing import Any
 
 from portkey_migrate.core.model import Change, Fields, Ref, escape_key, value_at
 
-# In the namespace of an app. `of_app` adds the app's name to these four.
+# In the namespace of an app. `of_app` adds the app's name to it.
 FENCE = "pm-fence"  # both sides: the admission policy or the ResourceQuota that blocks Pod starts
-PROXY = "pm-proxy"  # source: Service without a selector; its EndpointSlice has the address of the target's ingress
-CLOSED = "pm-closed"  # source: Service without endpoints; requests get a 503
-PROBE = "pm-probe"  # Ingress on both sides
 
 OPEN_FENCE, CLOSED_FENCE = "open", "closed"  # values of `fence_label`
 FENCE_ON, FENCE_OFF = "0", "1M"  # values of `hard.pods`. "1M" means no limit; the API server would change "1000000" to "1M"
 #: The scope of a quota that counts only Pods without a deadline. The helper Pods have one, and those of a Deployment or StatefulSet cannot.
 WITHOUT_HELPER_PODS: Fields = {"spec.scopeSelector": {"matchExpressions": [{"scopeName": "NotTerminating", "operator": "Exists"}]}}
-PROBE_PATH = "/.portkey-migrate"  # how the paths of the source's probe Ingress begin (`probe_path.py`)
 
 MADE_BY = "portkey-migrate.io/made-by"  # annotation on every object that a move creates; the value is the key of the transition
 MARK = "portkey-migrate.io/mark"  # annotation that changes an object's version, so that a delayed duplicate of a request fails
@@ -92,11 +88,6 @@ def fence_policy_name(own_name: str, namespace: str) -> str:
     return f"{of_app(FENCE, own_name)}.{namespace}"
 
 
-def calls_name(service: str) -> str:
-    """The name of the objects that lead calls of a Service to the other cluster."""
-    return f"pm-calls-{service}"[:63].rstrip("-")  # the longest name of a Service
-
-
 def identifying_fields(undo: Change) -> Fields:
     """The fields that identify our object for a DELETE if its UID is unknown, because the reply to the create request was lost."""
     created = undo.before or {}
@@ -111,21 +102,6 @@ def has_annotations(ref: Ref) -> bool:
 def quota_key(resource: str) -> str:
     """The key of a ResourceQuota for the number of objects of a kind: `count/deployments.apps` (kubernetes.io, "Resource Quotas")."""
     return f"count/{resource}"
-
-
-def key_path(key: str) -> str:
-    """The path for which only the target's probe Ingress returns a redirect to `key_url`."""
-    return f"/.{key}"
-
-
-def key_url(key: str) -> str:
-    """The URL of that redirect, which no other server returns. `.invalid` never resolves (RFC 2606)."""
-    return f"https://{key}.portkey-migrate.invalid/"
-
-
-def nginx_annotation(name: str) -> str:
-    """The field path of an annotation of ingress-nginx."""
-    return f"metadata.annotations.{escape_key('nginx.ingress.kubernetes.io/' + name)}"
 
 
 def own_snapshots(names: Iterable[str]) -> list[str]:

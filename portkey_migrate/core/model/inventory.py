@@ -211,10 +211,10 @@ class AppInventory:
     platforms: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # the products of each side, as in `Plan.platforms`
     deployed_by: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects with which Flux deploys it on the source
     objects: tuple[str, ...] = ()  # "KIND/namespace/name" of everything that a move copies because no GitOps engine creates it, in this order
-    owned: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects of this app alone; (): an earlier release began its move
+    owned: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects of this app alone; see `owns_whole_namespaces`
     shared: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects that it needs and that other apps use too
     shared_deployers: tuple[SharedDeployer, ...] = ()  # those of `deployed_by` and `applications` that deploy more than this app
-    own_name: str = ""  # ends the names of the objects that its move creates; "": an earlier release began its move
+    own_name: str = ""  # ends the names of the objects that its move creates; see `has_namespace_fence`
     fences: Mapping[str, str] = field(default_factory=dict)  # by side: the kind of its fence
     common_claims: tuple[str, ...] = ()  # "namespace/name" of its claims for shares that other workloads mount too
     strategy: str = ROLLING
@@ -242,6 +242,21 @@ class AppInventory:
     def has_relays(self) -> bool:
         """Whether its move leaves routes and Services as they are. False: an earlier release began it."""
         return self.traffic == BY_RELAYS
+
+    @property
+    def has_namespace_fence(self) -> bool:
+        """Whether an earlier release began its move, whose fence is the quota `pm-fence`: one for a namespace, and not one for each app."""
+        return not self.own_name
+
+    @property
+    def owns_whole_namespaces(self) -> bool:
+        """Whether an earlier release began its move, which took all in the app's namespaces for the app's, and recorded no list of objects."""
+        return not self.owned
+
+    @property
+    def tracks_changes(self) -> bool:
+        """Whether the versions of its objects are recorded. False for an installed app, and for a move of a release that recorded none."""
+        return bool(self.versions)
 
     replicated: tuple[ReplicatedCluster, ...] = ()
 

@@ -18,6 +18,7 @@ from functools import partial
 from http import HTTPStatus
 from typing import Any
 
+from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.apps.storage.helper_pods import COPY_PORT, HelperPods, part, why_it_failed
 from portkey_migrate.core.cluster.context import is_finished
@@ -145,7 +146,7 @@ class Copies(HelperPods):
         copy = Pass.of(change.ref)
         if change.after is None:
             for side in copy.sides(change.ref.kind):
-                self.scope_earlier_fence(copy.pod(side), part(token, f"scope-{side}"))
+                scope_earlier_fence(self.systems, copy.pod(side), part(token, f"scope-{side}"))
             for n, ref in enumerate(copy.helpers(change.ref.kind)):
                 self.delete(ref, part(token, n))
             return ""

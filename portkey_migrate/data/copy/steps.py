@@ -88,7 +88,7 @@ class CopyVolume(Step):
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         helpers = [(verb, ref) for ref in self._pass.helpers() for verb in ("get", "create", "delete")]
-        verb = "get" if context.inventory is not None and context.inventory.own_name else "patch"  # `scope_earlier_fence`
+        verb = "patch" if context.inventory is None or context.inventory.has_namespace_fence else "get"  # `scope_earlier_fence`
         sender = self._pass.pod(self.sender)
         first = context.changes.get(f"copy-{FIRST}:source/{self.label}")
         asks = [] if first is not None and "request" not in first.sent_only else [("patch", sender), ("get-log", sender)]  # not in earlier releases

@@ -20,6 +20,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Final
 
+from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, PATIENCE, PAUSE, HelperPods, part, why_it_failed
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import DEFAULT_IMAGES, EXPORT_IMAGE
@@ -204,7 +205,7 @@ class Exports(HelperPods):
             objects = left_by(change.ref)
             if (ended := Job.of(change.ref)).copy != RESTORE:
                 self._discard_failed_trial(replace(ended, what=TRIAL), token)
-            self.scope_earlier_fence(objects[0], part(token, "scope"))
+            scope_earlier_fence(self.systems, objects[0], part(token, "scope"))
             for n, ref in enumerate(objects):
                 self.delete(ref, part(token, n))
         else:

@@ -271,7 +271,7 @@ def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
     """Only the app's own workloads mount its claims and folders, except for shares, and no other PersistentVolume uses the same image."""
     inventory = inventory_of(context)
     reused = inventory.reused if context.has_target else ()  # without Talos, they cannot get a writer on each cluster
-    if reused and inventory.own_name and (shared := [*_claims_of_neighbours(context)]):
+    if reused and not inventory.has_namespace_fence and (shared := [*_claims_of_neighbours(context)]):
         fix = "a volume must not have writers on both clusters, so make these workloads and the app one app in phases/apps.yaml"
         return block("; ".join(shared), fix, value=len(shared), threshold=0, cluster="source")
     if in_folders := [*pods_in_folders(context, inventory), *cron_jobs_in_folders(context, inventory)]:

@@ -11,11 +11,12 @@ from typing import Any
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import PROXY, is_of_migrate, is_relay
+from portkey_migrate.core.cluster.names import is_of_migrate, is_relay
 from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.model import EXPORTED, AppInventory, Inventory, Plan, Side, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
 from portkey_migrate.core.text import listed
+from portkey_migrate.traffic.earlier_releases.names import PROXY
 
 # ---- Checks that all data on a machine of K3s has a copy elsewhere before the machine gets Talos, or that the plan leaves it behind.
 

@@ -150,7 +150,7 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
         yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it
         yield from _behind_a_login(namespace) if inventory.has_relays or inventory.strategy != ROLLING else ()
         yield from (Permission("list", "target", kind, namespace) for kind in RUNS)
-        if inventory.own_name:
+        if not inventory.has_namespace_fence:
             yield from (Permission("list", "source", kind, namespace) for kind in TEMPLATES)
             yield Permission("list", "target", "ResourceQuota", namespace)
         if is_counted:

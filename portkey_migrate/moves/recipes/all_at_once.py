@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from portkey_migrate.apps.fence import Fence, always_fenced, close_fence, objects_of_fence, open_fence, prepare_fence
+from portkey_migrate.apps.fence import Fence, close_fence, objects_of_fence, open_fence, prepare_fence
 from portkey_migrate.apps.objects.namespace import MakeNamespace, copy_secrets
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.apps.platform import platforms
@@ -23,6 +23,7 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.data import recipe as data_recipe
 from portkey_migrate.data.exports.steps import ExportObjects
 from portkey_migrate.machines.proxmox.devices import MapUsbDevice
+from portkey_migrate.moves.earlier_releases.namespace_fence import always_fenced, fenced_for_calls
 from portkey_migrate.moves.recipes import arrival
 from portkey_migrate.moves.recipes.stop_and_start import (
     OUTAGE_STATES,
@@ -133,7 +134,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *([MapUsbDevice(*app.usb)] if app.usb else []),
             *map(MakeNamespace, inventory.target_namespaces),
             *prepare_fence("target", inventory, closed=True),
-            *(Fence("target", namespace, on=True) for namespace in _fenced_for_calls(inventory)),
+            *(Fence("target", namespace, on=True) for namespace in fenced_for_calls(inventory)),
             *([] if inventory.installed else copy_secrets(inventory)),
             *(data_recipe.create_missing_claims(inventory) if inventory.installed else []),
             *admit_exports("target", inventory),  # another app can have brought the policies of the namespace
@@ -144,7 +145,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *scale("target", inventory, up=False),
             *addresses_steps.without_source(inventory),
             *open_fence("target", inventory),
-            *(Fence("target", namespace, on=False) for namespace in _fenced_for_calls(inventory)),
+            *(Fence("target", namespace, on=False) for namespace in fenced_for_calls(inventory)),
             *scale("target", inventory, up=True, switchover=True),
             *([Check("database-is-complete")] if is_counted else []),
         ],
@@ -162,20 +163,14 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             ),
             *(RemoveTemporary(*place) for place in objects_of_fence(inventory)),
             *(RemoveTemporary("NetworkPolicy", step.namespace, EXPORT_POLICY) for step in admit_exports("target", inventory)),
-            *(RemoveTemporary("ResourceQuota", namespace, FENCE) for namespace in _fenced_for_calls(inventory)),
+            *(RemoveTemporary("ResourceQuota", namespace, FENCE) for namespace in fenced_for_calls(inventory)),
         ],
     }
 
 
 def _prepare_fence(inventory: AppInventory) -> list[Step]:
     """Earlier releases have created it when they closed it."""
-    return prepare_fence("source", inventory, closed=False) if inventory.own_name else []
-
-
-def _fenced_for_calls(inventory: AppInventory) -> list[str]:
-    """Earlier releases have put a quota also into the namespaces that the app only calls. Their moves have to remove it."""
-    own = [switch.namespace for switch in open_fence("target", inventory)]
-    return [] if inventory.own_name else [namespace for namespace in inventory.target_namespaces if namespace not in own]
+    return [] if inventory.has_namespace_fence else prepare_fence("source", inventory, closed=False)
 
 
 def back(app: App, inventory: AppInventory) -> Recipe:

@@ -5,13 +5,14 @@ Its CronJobs are handed over last, in both directions, and are never active on b
 
 from __future__ import annotations
 
-from portkey_migrate.apps.fence import always_fenced, open_fence, release_fence
+from portkey_migrate.apps.fence import open_fence, release_fence
 from portkey_migrate.apps.objects.namespace import copy_secrets
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.items import Check, Confirm, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.recipes import APP_NEXT, Guarantee, Method
+from portkey_migrate.moves.earlier_releases.namespace_fence import always_fenced
 from portkey_migrate.moves.recipes import arrival
 from portkey_migrate.moves.recipes.stop_and_start import delete_namespaces, prepare_namespaces
 from portkey_migrate.traffic import recipe as traffic_recipe

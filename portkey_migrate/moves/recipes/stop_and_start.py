@@ -277,8 +277,9 @@ def delete_namespaces(inventory: AppInventory) -> list[Item]:
     """Deletes the fence on the target, and each namespace that a move has created there, unless somebody else uses it."""
     fence, namespaces = undo(prepare_fence("target", inventory, closed=True)), reversed(inventory.target_namespaces)
     deletions = [item for namespace in namespaces for item in delete_namespace(namespace)]
-    # The fence of an earlier release is the quota that also closes the namespace.
-    return [*fence, *deletions] if inventory.own_name else [*deletions, *fence]
+    if inventory.has_namespace_fence:  # that quota also keeps the namespace closed while it is deleted
+        return [*deletions, *fence]
+    return [*fence, *deletions]
 
 
 # ---- The methods that stop an app on K3s before it starts on Talos. They have one recipe, and differ in what they guarantee about the app's data.

@@ -11,12 +11,13 @@ from typing import Any, ClassVar
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
-from portkey_migrate.core.cluster.names import MADE_BY_FIELD, calls_name, lineage_of
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD, lineage_of
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.model import AppInventory, CalledService, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import Step
+from portkey_migrate.traffic.earlier_releases.names import calls_name
 
 _SERVICE_NAME = f"metadata.labels.{escape_key('kubernetes.io/service-name')}"
 _MANAGED_BY = f"metadata.labels.{escape_key('endpointslice.kubernetes.io/managed-by')}"
@@ -128,10 +129,9 @@ class LeadCalls(_CallStep):
         return any(isinstance(inventory, AppInventory) and self._belongs_to(inventory) for inventory in inventories)
 
     def _belongs_to(self, inventory: AppInventory) -> bool:
-        """An app of an earlier release has no list of its objects, and has its namespaces for itself."""
-        if inventory.owned:
-            return f"Service/{self.namespace}/{self.service}" in inventory.owned
-        return not inventory.installed and self.namespace in inventory.namespaces
+        if inventory.owns_whole_namespaces:
+            return not inventory.installed and self.namespace in inventory.namespaces
+        return f"Service/{self.namespace}/{self.service}" in inventory.owned
 
     def _endpoints(self, context: Context) -> Fields:
         place = OTHER_SIDE[self.side], self.namespace, self.service
@@ -279,3 +279,14 @@ def end_leading_to_source(inventory: AppInventory) -> list[Step]:
 def lead_to_target(inventory: AppInventory) -> list[Step]:
     """For callers that stay on the source."""
     return [LeadCalls("source", one.namespace, one.name) for one in inventory.called]
+
+
+def called_by_earlier_moves(inventory: AppInventory, context: Context) -> tuple[CalledService, ...]:
+    """The Services of an app whose callers on Talos an earlier release has led to K3s, without a relay."""
+
+    def read() -> dict[str, CalledService]:
+        subjects = (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ()))
+        begun = (context.migration.recorded(subject) for subject in subjects if context.migration.reached(subject, "prepared"))
+        return {f"Service/{called.namespace}/{called.name}": called for other in begun if isinstance(other, AppInventory) for called in other.calls}
+
+    return tuple(called for name, called in context.remembered("calls of earlier moves", read).items() if name in inventory.owned)

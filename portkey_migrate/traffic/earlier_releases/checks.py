@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.apps.workloads.on_source import of_all_hosts
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import calls_name
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Host, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.traffic.earlier_releases.names import calls_name
+from portkey_migrate.traffic.earlier_releases.probe_checks import of_all_hosts
 
 
 @check(

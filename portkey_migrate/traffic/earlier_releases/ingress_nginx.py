@@ -12,11 +12,12 @@ from typing import Any, ClassVar
 from urllib.parse import unquote
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url, nginx_annotation, of_app
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD, of_app
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Host, Observation, Ref, Side, escape_key
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.traffic.earlier_releases import probe_checks
+from portkey_migrate.traffic.earlier_releases.names import CLOSED, PROBE, PROXY, key_path, key_url, nginx_annotation
 
 EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"
 

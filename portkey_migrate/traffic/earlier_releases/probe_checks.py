@@ -7,16 +7,17 @@ from __future__ import annotations
 
 import hashlib
 import re
+from collections.abc import Callable, Sequence
 from typing import Any
 
-from portkey_migrate.apps.workloads.on_source import of_all_hosts
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import MADE_BY_FIELD, PROBE, PROBE_PATH, key_path, key_url, of_app
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD, of_app
 from portkey_migrate.core.model import Host, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.traffic.earlier_releases.names import PROBE, PROBE_PATH, key_path, key_url
 
 # ---- The paths of the probe on the source. Its route leads to the app without the app's allow list, so nobody may be able to guess them.
 
@@ -188,3 +189,18 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
         return block("; ".join(failing), fix, **values)
     asked = sum(bool(host.path) for host in inventory.hosts)
     return ok(f"{asked} of {asked} hosts answer", **values)
+
+
+def of_all_hosts(hosts: Sequence[Host], ask: Callable[[Host], CheckResult]) -> CheckResult:
+    """The first result that does not pass. If all pass: that of the first host, with the number of the others. Hosts without HTTP are left out."""
+    results = []
+    for host in hosts:
+        if not host.path:
+            continue
+        results.append(ask(host))
+        if not results[-1].passes:
+            return results[-1]
+    if not results:
+        return skip("the app does not speak HTTP")
+    more = f", and {len(results) - 1} more hosts answer" if len(results) > 1 else ""
+    return results[0].changed(message=results[0].message + more)

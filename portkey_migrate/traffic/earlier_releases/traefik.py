@@ -9,11 +9,12 @@ from collections.abc import Mapping
 from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import CLOSED, MADE_BY_FIELD, PROBE, PROXY, key_path, key_url
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import Change, Fields, Host, Observation, Ref, Side, escape_key
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.traffic.earlier_releases import probe_checks
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import EXCLUDE, ProbeIngress, ProxyService, closed_service, own, redirected, rule, tls
+from portkey_migrate.traffic.earlier_releases.names import CLOSED, PROBE, PROXY, key_path, key_url
 
 _ANNOTATION = "traefik.ingress.kubernetes.io/"
 _TRANSPORT = f"metadata.annotations.{escape_key(_ANNOTATION + 'service.serverstransport')}"

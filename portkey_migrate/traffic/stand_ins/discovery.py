@@ -20,7 +20,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, RELAY_LABEL, RELAY_STATE_LABEL, STAND_IN_FIELD, is_relay, relay_name
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Item
-from portkey_migrate.core.model import App, AppInventory, CalledService, Ref, value_at
+from portkey_migrate.core.model import App, AppInventory, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import AppStandIn, Relay
 from portkey_migrate.core.steps import Step
@@ -49,17 +49,6 @@ def with_stand_ins(part: Sequence[Item], context: Context) -> list[Item]:
         for item in part
         for expanded in ([step for step in _missing_steps(context) if step.name not in names] if isinstance(item, AddStandIns) else [item])
     ]
-
-
-def called_by_earlier_moves(inventory: AppInventory, context: Context) -> tuple[CalledService, ...]:
-    """The Services of an app whose callers on Talos an earlier release has led to K3s, without a relay."""
-
-    def read() -> dict[str, CalledService]:
-        subjects = (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ()))
-        begun = (context.migration.recorded(subject) for subject in subjects if context.migration.reached(subject, "prepared"))
-        return {f"Service/{called.namespace}/{called.name}": called for other in begun if isinstance(other, AppInventory) for called in other.calls}
-
-    return tuple(called for name, called in context.remembered("calls of earlier moves", read).items() if name in inventory.owned)
 
 
 def _missing_steps(context: Context) -> list[Step]:

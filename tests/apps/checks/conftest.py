@@ -12,12 +12,12 @@ import pytest
 
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import key_path, key_url
 from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.migration import NothingBegun, PlannedCall
 from portkey_migrate.core.model import App, AppInventory, Change, Observation, Ref
 from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.moves.inventory import read_inventory
+from portkey_migrate.traffic.earlier_releases.names import key_path, key_url
 from tests.inventories import all_objects, make_inventory
 from tests.read_only import ClockWithoutSleep, ReadOnlySystem
 

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, cast
 import pytest
 
 from docs.generators import checks_page
-from portkey_migrate.core.cluster.names import key_path, key_url
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.model import Change, Cluster, CountedLines, Ref
 from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS
@@ -20,6 +19,7 @@ from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.moves.engine.entry_checks import run_checks
 from portkey_migrate.moves.registry import CHECKS, applicable_checks, check_by_id
 from portkey_migrate.moves.state_machines.app import PREPARATION
+from portkey_migrate.traffic.earlier_releases.names import key_path, key_url
 
 from .conftest import APP, INVENTORY, KEY, Clusters, closed_quota, endpoints, external_dns, make_object, node, pod
 

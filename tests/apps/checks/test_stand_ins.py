@@ -18,10 +18,11 @@ from portkey_migrate.machines.k3s.local_data import hosts_of
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.recipes import all_at_once
 from portkey_migrate.moves.registry import check_by_id
+from portkey_migrate.traffic.earlier_releases.calls import called_by_earlier_moves
 from portkey_migrate.traffic.relays.beside_apps import ExcludeRelays, RestoreBudget
 from portkey_migrate.traffic.relays.objects import relay_replica_set, to_service
 from portkey_migrate.traffic.relays.policies import MakeToPolicy, admit_copies, guard_standby
-from portkey_migrate.traffic.stand_ins.discovery import called_by_earlier_moves, read_stand_ins, with_stand_ins
+from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins, with_stand_ins
 from portkey_migrate.traffic.stand_ins.steps import AddStandIns, ReturnToStandIn, StandInCopy
 
 from .conftest import APP, INVENTORY, KEY, make_object, pod

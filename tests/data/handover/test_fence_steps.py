@@ -6,10 +6,11 @@ import pytest
 
 from portkey_migrate.apps.fence import LabelFence
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import CLOSED, of_app, own_name
+from portkey_migrate.core.cluster.names import of_app, own_name
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.traffic.earlier_releases.names import CLOSED
 from portkey_migrate.traffic.earlier_releases.traefik import TraefikCloseRoute, TraefikRoute
 
 NAMESPACE = Ref("source", "Namespace", "", "media")

@@ -21,6 +21,7 @@ from portkey_migrate.lab.objects.store import merge_patch
 from portkey_migrate.lab.world import Simulation
 
 _FOLDER = resources.files("portkey_migrate.lab.worlds")
+_FAST_LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _BELONGS_TO_APPS = ("apps", "git", "together", "usb", "pinned")
 
 
@@ -33,12 +34,12 @@ def facts(name_or_file: str) -> dict[str, Any]:
     """A world's file, merged over the one that `like` names. Do not change the result. Raises `KeyError` for an unknown world."""
     path = Path(name_or_file)
     if name_or_file in names():
-        text = (_FOLDER / f"{name_or_file}.yaml").read_text()
+        document = yaml.load((_FOLDER / f"{name_or_file}.yaml").read_text(), _FAST_LOADER)  # noqa: S506 (a safe loader)
     elif path.suffix in (".yaml", ".yml") and path.is_file():
-        text = path.read_text()
+        document = yaml.safe_load(path.read_text())  # its errors quote the line
     else:
         raise KeyError(f"no world is named {name_or_file}; there are {', '.join(names())}, or a file")
-    content = aliases.world(yaml.safe_load(text))
+    content = aliases.world(document)
     base_name, apps_name = content.pop("like", None), content.pop("apps-of", None)
     base = facts(base_name) if base_name else {}
     if apps_name:

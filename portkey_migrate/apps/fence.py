@@ -297,7 +297,7 @@ def _switches(side: Side, inventory: AppInventory, *, closed: bool) -> list[Fenc
     return [] if kind == NO_FENCE else [step(side, namespace, closed, own_name=inventory.own_name) for namespace in inventory.namespaces]
 
 
-# ---- Checks that the fence of an app exists and blocks only that app, and that no other fence blocks it.
+# ---- checks ----
 
 
 @check(scenario="fence-deleted", when="between", sources="facts/kubernetes#admission-policies")

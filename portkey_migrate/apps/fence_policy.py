@@ -1,4 +1,7 @@
-"""How the Pods of an app are blocked on each cluster without blocking those of its neighbours."""
+"""How the Pods of an app are blocked on each cluster without blocking those of its neighbours.
+
+The admission policy refuses the Pods of one app in one namespace (facts/kubernetes#admission-policies).
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Fields, Member, value_at
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
 
-# ---- The admission policy that refuses the Pods of one app in one namespace (facts/kubernetes#admission-policies).
+# ---- the admission policy ----
 
 POLICY, BINDING = "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"
 SELECTED_NAMESPACES = "spec.matchResources.namespaceSelector.matchExpressions"
@@ -121,7 +124,7 @@ def _literal(text: str | Sequence[str]) -> str:
     return json.dumps(text, ensure_ascii=False)
 
 
-# ---- The workloads of K3s that run beside an app, in its namespaces.
+# ---- the neighbours ----
 
 #: The kinds that are searched, each with the path of its Pod template.
 TEMPLATES = {"Deployment": "spec.template", "StatefulSet": "spec.template", "DaemonSet": "spec.template", "CronJob": "spec.jobTemplate.spec.template"}
@@ -138,7 +141,10 @@ class Neighbour(NamedTuple):
 
 
 def neighbours(context: Context, inventory: AppInventory, kinds: Sequence[str] = tuple(TEMPLATES)) -> Iterator[Neighbour]:
-    """Also those that are stopped: they can belong to an app that has moved and may return."""
+    """The workloads of K3s that run beside an app, in its namespaces.
+
+    Also those that are stopped: they can belong to an app that has moved and may return.
+    """
     own = {(member.kind.partition(".")[0], member.namespace, member.name) for member in inventory.members}
     for namespace in inventory.namespaces:
         for kind in kinds:
@@ -153,14 +159,17 @@ def _with_owners(kind: str, metadata: Mapping[str, Any]) -> list[tuple[str, str,
     return [(kind, metadata["namespace"], metadata["name"]), *owners]
 
 
-# ---- Decides how the Pods of an app are blocked on each cluster, and under which name its move creates objects.
+# ---- the choice of a fence ----
 
 #: The first version of Kubernetes that serves ValidatingAdmissionPolicies without a feature gate (facts/kubernetes#admission-policies).
 _WITH_POLICIES = (1, 30)
 
 
 def with_fences(app: str, inventory: AppInventory, context: Context) -> AppInventory:
-    """The inventory with all that the fences need, so that they do not depend on a later state of K3s."""
+    """Decides how the Pods of an app are blocked on each cluster, and under which name its move creates objects.
+
+    The inventory with all that the fences need, so that they do not depend on a later state of K3s.
+    """
     shares = [f"{volume.namespace}/{volume.claim}" for volume in inventory.volumes if volume.share]
     mounted_by_others = {claim for neighbour in neighbours(context, inventory) for claim in neighbour.claims} if shares else set()
     fences = {side: _kind_of_fence(context, side, installed=inventory.installed) for side in ("source", "target")}

@@ -1,4 +1,8 @@
-"""An app arrives with the images that it ran: how they are read, pinned and compared."""
+"""An app arrives with the images that it ran: how they are read, pinned and compared.
+
+A digest names one image for ever, while a tag can be moved to another one. So the checks compare digests. Where Git names an image by a tag, a
+workload that Argo CD creates has the digest that ran on K3s until Argo CD takes over.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import shell_word
 
-# ---- Which images run. A digest names one image for ever, while a tag can be moved to another one.
+# ---- which images run ----
 
 
 def digest(reference: str) -> str:
@@ -66,7 +70,7 @@ def updates_side_by_side(deployment: Mapping[str, Any] | None) -> bool:
     return has_data and value_at(deployment, "spec.replicas") == 1 and value_at(deployment, "spec.strategy.type") != "Recreate"
 
 
-# ---- Images that Git names by a tag, in workloads that Argo CD creates. They have the digest that ran on K3s until Argo CD takes over.
+# ---- steps ----
 
 _STRATEGY = ("spec.strategy.type", "spec.strategy.rollingUpdate")
 #: It holds the values of these fields while they are replaced, so that they also come back in the commit after a rollback.
@@ -159,7 +163,7 @@ def _images(pods: Mapping[str, Any]) -> set[str]:
     return {str(container["image"]) for container in containers_of(pods)}
 
 
-# ---- Checks that both clusters run the same images. They compare digests, because a tag can be moved to another image.
+# ---- checks ----
 
 _MEGABYTE = 1_000_000
 

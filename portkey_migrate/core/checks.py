@@ -1,7 +1,7 @@
 """Checks: conditions that must be true before a change.
 
 A check is a function of a `Context`. Its name is the condition, and its id is the same name in kebab-case. It reads once, never waits, and
-changes nothing. It runs before a transition if its id is on that arrow in `kinds/lifecycles/`. A recipe can also run a check at a fixed
+changes nothing. It runs before a transition if its id is on that arrow in `moves/state_machines/`. A recipe can also run a check at a fixed
 place inside a transition. Each check names a case in which it must fail: a scenario of the lab, or a test on real programs.
 """
 

@@ -7,8 +7,7 @@ import shlex
 from collections.abc import Iterable, Sequence
 from unicodedata import category
 
-# ---- Text for people: escapes what clusters say for a terminal, a shell or a markdown page, and lists names.
-#
+# ---- escaping and quoting ----
 # Anyone who can write to a cluster controls its names and messages. A terminal executes some characters (`\x1b[2J` clears the screen), reverses the
 # direction of text after others, and does not show some at all. After a line break, the text could look like output of `migrate`.
 
@@ -87,7 +86,8 @@ def markdown(text: str) -> str:
     return re.sub(_LINE_START, r"\1\\", quoted)
 
 
-# ---- Formats every duration that an operator reads. `core/plan/times.py` parses those that an operator writes.
+# ---- durations ----
+# `core/plan/times.py` parses those that an operator writes.
 
 MINUTE, HOUR, DAY = 60, 3_600, 86_400
 _UNITS = {DAY: "d", HOUR: "h", MINUTE: "m", 1: "s"}
@@ -125,7 +125,7 @@ def _parts(seconds: float, largest: int, smallest: int) -> list[tuple[int, str]]
     return parts
 
 
-# ---- A number with the words that agree with it.
+# ---- plurals ----
 
 
 def count(number: int, one: str, many: str = "") -> str:

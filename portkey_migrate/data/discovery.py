@@ -24,7 +24,7 @@ from portkey_migrate.data.databases.servers import read_databases
 from portkey_migrate.data.volumes.checks import name_problem
 from portkey_migrate.data.volumes.node_folders import read_node_folders
 
-# ---- Lists where the Pods of K3s keep data, each place with its way: claims, and folders that Pods mount without a claim.
+# ---- where the Pods of K3s keep data ----
 
 
 class Mount(NamedTuple):
@@ -106,7 +106,7 @@ def _mounted_directly(specs: Iterable[Mapping[str, Any]], left_behind: Collectio
             yield Mount(storage, share_of(volume), REMOUNT, (), storage)
 
 
-# ---- The data of an app: its volumes with their ways, its shares, databases and backups.
+# ---- the data of one app ----
 
 
 def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context, data: str) -> dict[str, Any]:

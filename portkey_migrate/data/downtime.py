@@ -1,4 +1,4 @@
-"""How long an app will be down while its data moves: the estimate, and its checks."""
+"""How long an app will be down while its data moves, or all apps if the machines are converted at once: the estimate, and its check."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import as_in_a_plan, duration
 from portkey_migrate.data.copy.copies import SYSTEM, TIMED, Pass
 
-# ---- Estimates how long one app is down, or everything if all machines are converted at once.
+# ---- the estimate ----
 
 # Seconds, as measured in the lab. Only the time for the files is measured on the clusters of the operator.
 _STOP = 25.0  # until apps that stop side by side have ended
@@ -99,7 +99,7 @@ def estimate(plan: Plan, volumes: Iterable[Mapping[str, Any]], *, has_backups: b
     return sorted((part for part in parts if part.seconds), key=lambda part: -part.seconds)
 
 
-# ---- Checks, before an app with copied volumes or a replicated database is stopped, how long it will be down.
+# ---- the check ----
 
 _RESERVE = 1.5  # of the limit that a refusal proposes: one measurement is not exact
 

@@ -152,7 +152,8 @@ def restore(inventory: AppInventory) -> list[Item]:
     return [*([] if inventory.installed else create_claims(inventory)), *restored]
 
 
-# ---- The claims of an app that Talos has already. A StatefulSet that has never had a Pod there has not created them.
+# ---- claims of an app that Talos has already ----
+# A StatefulSet that has never had a Pod there has not created them.
 
 
 def create_missing_claims(inventory: AppInventory) -> list[Item]:

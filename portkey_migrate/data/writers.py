@@ -259,7 +259,8 @@ def _addresses(context: Context, side: str, node: str) -> set[str]:
     return set()
 
 
-# ---- Checks of the shares that an app writes to. A file server does not refuse a second writer, so the plan has to allow each one.
+# ---- shares ----
+# A file server does not refuse a second writer, so the plan has to allow each one.
 
 #: These kinds are listed in all namespaces of both clusters.
 READ = (*BUILT_IN, "Pod")

@@ -84,7 +84,8 @@ class Archive:
         return cls(manifest, files)
 
 
-# ---- Writes the journal of a copy into state/. It appears last and complete, so a kill leaves either the earlier journal, or none, or this one.
+# ---- writing its journal into state/ ----
+# The journal appears last and complete, so a kill leaves either the earlier journal, or none, or this one.
 
 #: The lost computer has begun transitions that nobody knows. Their keys name snapshots and passes of copies, so none is used again.
 MARGIN: Final = 1000

@@ -1,4 +1,7 @@
-"""What the journal records so that a copy of it can be restored. All of it is in `meta`, which earlier versions ignore."""
+"""What the journal records so that a copy of it can be restored. All of it is in `meta`, which earlier versions ignore.
+
+A forecast has the changes that the next steps of an app will make (`moves/lost_computer/write_ahead.py`).
+"""
 
 from __future__ import annotations
 
@@ -12,8 +15,6 @@ from portkey_migrate.journal import statements
 from portkey_migrate.journal.archive import MARGIN
 from portkey_migrate.journal.created_objects import CreatedObjects
 from portkey_migrate.journal.rows import Position, Row, change_text, text, undo_text, when
-
-# ---- The changes that the next steps of an app will make, as the journal stores them for a restore (`moves/lost_computer/write_ahead.py`).
 
 
 @dataclass(frozen=True)
@@ -62,9 +63,6 @@ def _data(expected: Expected) -> dict[str, object]:
 
 def _expected(data: Mapping[str, str]) -> Expected:
     return Expected(Row.decoders["change"](data["change"]), Row.decoders["undo"](data["undo"]), data["key"], bool(data["shows"]))
-
-
-# ---- What the journal records so that a copy of it can be restored.
 
 
 class ForRestores(CreatedObjects):

@@ -1,4 +1,4 @@
-"""Opens files in state/ without following links.
+"""Reads and writes the files in state/ without following links.
 
 A cloned repository or an archive may contain a state/ folder with links, FIFOs or devices. Writing through a link could change any file of the
 user, for example a shell startup file. So only regular files that belong to this user are read or written.
@@ -125,10 +125,9 @@ def _refuse(path: Path, status: os.stat_result) -> None:
     raise UnsafeFile(f"{path} is not used", why=why)
 
 
-# ---- `state/leases`: the uids of the clusters in which this folder has written a Lease.
-#
-# The end of a migration deletes the Leases, so this file is all that tells an older folder or a backup file that it must not act. The copies in the
-# clusters end together with the Leases, and do without it.
+# ---- state/leases ----
+# It has the uids of the clusters in which this folder has written a Lease. The end of a migration deletes the Leases, so it is all that tells an
+# older folder or a backup file that it must not act. The copies in the clusters end together with the Leases, and do without it.
 
 LEASES_FILE = "leases"
 
@@ -142,9 +141,7 @@ def save_leased_clusters(state: Path, uids: AbstractSet[str]) -> None:
         replace(state / LEASES_FILE, "".join(f"{uid}\n" for uid in sorted(uids)).encode())
 
 
-# ---- Stores the rollback runbooks in state/undo/, one page for each subject.
-#
-# A page is replaced with an atomic rename and synced to disk before a step is sent. So it is complete and up to date even after a crash.
+# ---- state/undo/, with one rollback runbook for each subject ----
 
 
 def page_of(state: Path, subject: str) -> Path:
@@ -153,6 +150,7 @@ def page_of(state: Path, subject: str) -> Path:
 
 
 def write_runbook(state: Path, subject: str, text: str) -> Path:
+    """A page is replaced with an atomic rename and synced to disk before a step is sent. So it is complete and up to date even after a crash."""
     page = page_of(state, subject)
     make_folder(page.parent)
     replace(page, text.encode())

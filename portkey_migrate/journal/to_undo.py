@@ -1,4 +1,4 @@
-"""What rollbacks have not undone: whole transitions, and single objects. `migrate status` imports this module."""
+"""What rollbacks have not undone: whole transitions, and single objects. It must be fast to import, because `migrate status` uses it."""
 
 from __future__ import annotations
 
@@ -8,8 +8,6 @@ from typing import Any
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT
 from portkey_migrate.journal.rows import Transition
-
-# ---- Finds the transitions of a subject that no rollback has undone yet.
 
 #: `Transition.why` of the restore of K3s from VM snapshots, and of the transition with which each subject then returns to its state of that time.
 #: `Transition.of` is the transition that has taken the snapshots.
@@ -48,11 +46,11 @@ def _is_kept(earlier: Transition, back: Transition) -> bool:
     return earlier.leaves == earlier.reaches == back.leaves == back.reaches and earlier.outcome == "done"
 
 
-# ---- Lists the objects and files that a rollback left in place. This module must be fast to import.
-
-
 def leftovers(rows: Iterable[Any]) -> list[str]:
-    """One sentence for each object, with the command that deletes it if there is one."""
+    """The objects and files that a rollback left in place.
+
+    One sentence for each object, with the command that deletes it if there is one.
+    """
     results = [row.result for row in rows if row.result is not None and LEFTOVER in row.result.values]
     texts = ((result.values.get(LEFTOVER_TEXT, result.message), result.fix) for result in results)
     return [f"{text}. To delete it with all its contents: {fix}" if fix else text for text, fix in texts]

@@ -110,10 +110,10 @@ def _path(lineage: str, folder: str = "journals") -> Path:
     return own_folder() / folder / lineage
 
 
-# ---- The key state/hmac.key. Values of Secrets are recorded and compared as HMACs with this key. Each journal has its own.
-#
-# The key is not in the journal, because journals are copied and sent to others for support, and whoever has the key can guess a short password from
-# its HMAC. The journal contains a digest of the key. Without it, a wrong key would look as if every Secret had changed.
+# ---- state/hmac.key ----
+# Values of Secrets are recorded and compared as HMACs with this key. Each journal has its own. The key is not in the journal, because journals are
+# copied and sent to others for support, and whoever has the key can guess a short password from its HMAC. The journal contains a digest of the key.
+# Without it, a wrong key would look as if every Secret had changed.
 
 HMAC_KEY_FILE: Final = "hmac.key"
 

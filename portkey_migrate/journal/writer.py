@@ -49,20 +49,18 @@ from portkey_migrate.journal.rows import (
 from portkey_migrate.journal.seal import Seal, verified_seal
 from portkey_migrate.journal.seeding import Lifecycles, Seeding
 
-# ---- Creates a new journal. Its keys are on disk before the journal file appears, so a crash cannot leave a journal without its keys.
-
 
 def create_journal(path: Path, world: str, ids: Ids) -> None:
-    """The caller must hold the lock."""
+    """Creates a new journal. Its keys are on disk before the journal file appears, so a crash cannot leave a journal without its keys.
+
+    The caller must hold the lock.
+    """
     lineage = ids.hex(32)
     meta = {"lineage": lineage, "world": world, "made": __version__, "key": trust.make_hmac_key(path.parent, bytes.fromhex(ids.hex(64)))}
     seal = Seal(lineage, bytes.fromhex(ids.hex(64))) if trust.needs_seal(world) else None
     if seal is not None:
         seal.store()
     file.create(path, meta, seal.start if seal is not None else None)
-
-
-# ---- Writes the journal.
 
 
 class Journal(ForRestores):

@@ -109,7 +109,7 @@ class RestartPod(Step):
         return leaves_talos(self.side, self.node, recorded_changes)
 
 
-# ---- Checks of what happens to the Pods of a node that leaves K3s.
+# ---- checks ----
 
 #: A system with systemd creates them at boot (facts/kubernetes#room-on-other-nodes).
 _ON_ALL_MACHINES = ("/dev/net", "/dev/net/tun", "/dev/fuse")

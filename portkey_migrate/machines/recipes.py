@@ -1,4 +1,8 @@
-"""The methods that give a machine Talos: `convert`, `convert-stopped` and `create`."""
+"""The methods that give a machine Talos: `convert`, `convert-stopped` and `create`.
+
+`convert` turns a machine of K3s into a Talos machine, and keeps its K3s disk so that it can return. `convert-stopped` does so after everything on
+K3s was stopped and exported. `create` makes a new VM.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ from portkey_migrate.machines.proxmox.steps import CreateVm, DetachDisk, EjectIs
 from portkey_migrate.machines.talos.steps import ApplyConfig, LeaveEtcd, MakeSecrets, ReplaceK3s
 from portkey_migrate.systems.talos.network import main_card
 
-# ---- What a conversion asks about the disk for Talos, and how the machine returns to its K3s disk. Shared by `convert` and `convert-stopped`.
+# ---- the disks, for `convert` and `convert-stopped` ----
 
 _KEEP_K3S = "The machine can then not return to K3s. To keep K3s, set `install-disk` in the plan to another disk."
 
@@ -81,12 +85,11 @@ def _against_a_start_of_talos(machine: NodeInventory) -> str:
     return f" Put that disk first in the boot order, or the next restart brings back Talos and its apps instead of K3s.{erase}"
 
 
-# ---- Method `convert`: a machine of K3s becomes a Talos machine. Its K3s disk is kept, so that it can return to K3s.
-#
-# The order in which a server leaves K3s depends on the number of servers (facts/k3s#order-of-a-conversion).
+# ---- method `convert` ----
 
 
 def convert(node: Node, machine: NodeInventory) -> Recipe:
+    """The order in which a server leaves K3s depends on the number of servers (facts/k3s#order-of-a-conversion)."""
     return {
         "drained": _empty(node.name, machine),
         "removed": _leave_k3s(node, machine),
@@ -194,12 +197,11 @@ CONVERT = Method(
 )
 
 
-# ---- Method `convert-stopped`: a machine of K3s becomes a Talos machine after everything on K3s was stopped and exported.
-#
-# Nothing is drained, and no etcd member is removed: K3s keeps the database of all its servers, and continues with it after a rollback.
+# ---- method `convert-stopped` ----
 
 
 def convert_stopped(node: Node, machine: NodeInventory) -> Recipe:
+    """Nothing is drained, and no etcd member is removed: K3s keeps the database of all its servers, and continues with it after a rollback."""
     disk, stop = keep_k3s_disk(node, machine), [DisableK3s(node.name), StopK3s(node.name), switch_off(node)]
     return {
         # A disk of Proxmox can be detached only from a machine that is off. For any other disk, the operator decides before K3s stops.
@@ -231,7 +233,7 @@ CONVERT_STOPPED = Method(
 )
 
 
-# ---- Method `create`: a new VM with Talos.
+# ---- method `create` ----
 
 
 def create(node: Node, machine: NodeInventory) -> Recipe:

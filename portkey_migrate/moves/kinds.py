@@ -1,4 +1,7 @@
-"""Kinds of subjects: apps, nodes, tasks and phases. The engine asks a kind for the inventory and the state machine of a subject."""
+"""Kinds of subjects: apps, nodes, tasks and phases. The engine asks a kind for the inventory and the state machine of a subject.
+
+So the engine contains no names of kinds or states. `state_machines/` declares each state machine, with the guards on its arrows.
+"""
 
 from __future__ import annotations
 
@@ -103,10 +106,12 @@ class Kind(Generic[_Inventory]):
         return False
 
 
-# ---- Apps: the workloads that are moved together, with their data and their traffic.
+# ---- apps ----
 
 
 class Apps(Kind[AppInventory]):
+    """The workloads that are moved together, with their data and their traffic."""
+
     name = "app"
     inventory = AppInventory
     by_strategy: ClassVar = {tasks.ALL_AT_ONCE: ALL_AT_ONCE}
@@ -161,12 +166,14 @@ class Apps(Kind[AppInventory]):
 APPS = Apps()
 
 
-# ---- Nodes: K3s servers and agents that become Talos machines, and new machines.
+# ---- nodes ----
 
 NODE: Final = "node"
 
 
 class Nodes(Kind[NodeInventory]):
+    """K3s servers and agents that become Talos machines, and new machines."""
+
     name = NODE
     changes_machines = True
     inventory = NodeInventory
@@ -241,10 +248,12 @@ def _other_servers(context: Context, without: str) -> tuple[str, ...]:
 NODES = Nodes()
 
 
-# ---- Phases: they open, soak and close together with their items.
+# ---- phases ----
 
 
 class Phases(Kind[Never]):
+    """Phases open, soak and close together with their items."""
+
     name = "phase"
     has_steps = False
     meanings: ClassVar = {
@@ -264,10 +273,12 @@ class Phases(Kind[Never]):
 PHASES = Phases()
 
 
-# ---- Tasks: work that is done once and moves neither an app nor a node.
+# ---- tasks ----
 
 
 class Tasks(Kind[CopiedObjects]):
+    """Work that is done once and moves neither an app nor a node."""
+
     name = "task"
     inventory = CopiedObjects
     meanings: ClassVar = {
@@ -305,11 +316,7 @@ class Tasks(Kind[CopiedObjects]):
 TASKS = Tasks()
 
 
-# ---- Kinds of subjects: apps, nodes, tasks and phases. One file for each kind says how its subjects are read.
-#
-# `lifecycles/` declares the state machine of each kind, with the guards on its arrows.
-#
-# The engine moves a subject of any kind. It contains no names of kinds or states.
+# ---- all kinds ----
 
 KINDS: Mapping[str, Kind[Any]] = {kind.name: kind for kind in (APPS, NODES, PHASES, TASKS)}
 

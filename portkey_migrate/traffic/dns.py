@@ -1,4 +1,8 @@
-"""Where the host names of apps lead, and the task with which the operator leads them to Talos."""
+"""Where the host names of apps lead, and the task with which the operator leads them to Talos.
+
+Names are looked up with the resolver of this computer. `migrate` changes no DNS record: it says which ones the operator has to change, and to change
+back in a rollback.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,7 @@ from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
 
-# ---- Where the host names of apps lead, as the resolver of this computer sees it.
+# ---- look-ups ----
 
 _SIDES: tuple[Side, ...] = ("source", "target")
 
@@ -95,7 +99,7 @@ def _holders_of_nodes(context: Context, sides: Sequence[str], *, talos_has_an_ad
     }
 
 
-# ---- Checks of where the host names of apps lead. `migrate` changes no DNS record: it says which one to change.
+# ---- checks ----
 
 _SHOWN = 8
 _SOURCES = "facts/external-dns#wildcards-and-caches"
@@ -207,7 +211,7 @@ def _fix(names: Sequence[Name], side: Side) -> list[str]:
     return [*(f"change in DNS {name.change_to(side)}" for name in names), "then wait until the old records have expired, and run the command again"]
 
 
-# ---- Task `names-lead-to-talos`: the operator changes the DNS records that `migrate` names, and changes them back in a rollback.
+# ---- task `names-lead-to-talos` ----
 
 
 def _lead_names_to_talos(task: Task, inventory: None) -> Recipe:

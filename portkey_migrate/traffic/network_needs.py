@@ -96,8 +96,8 @@ def _network(manifest: Mapping[str, Any] | None, path: str) -> IPv4Network | Non
     return ipv4_network(str(value_at(manifest, path)))
 
 
-# ---- What an app needs of its network, and neither a relay nor Talos gives it. These checks warn, because only the operator knows whether it
-# matters.
+# ---- checks ----
+# They warn, because only the operator knows whether a need matters.
 
 _REAL_CASE = "test_addresses.py::test_preflight_names_what_keeps_an_app_from_its_users"
 _CONNECTIONS = "facts/kubernetes#connections-between-clusters"

@@ -59,7 +59,7 @@ class Traffic:
         return undo([*guard_standby(self.inventory, stops=stops), *self._objects()])
 
     def _objects(self) -> list[Step]:
-        """`callers.py` has created the entrances."""
+        """`before_objects` has created the entrances."""
         return [
             step
             for relay in self.inventory.relays
@@ -177,9 +177,8 @@ def traffic_of(inventory: AppInventory) -> Traffic | Rerouting:
     return Traffic(inventory) if inventory.has_relays else Rerouting(inventory)
 
 
-# ---- The items that let an app call the others from Talos, and that keep its relays out of its own way (docs/traffic.md#calls-between-apps).
-#
-# Each function returns the items for one place of a recipe. A move that an earlier release has begun has none.
+# ---- calls between apps (docs/traffic.md#calls-between-apps) ----
+# These items let an app call the others from Talos, and keep its relays out of its own way. A move without relays has none.
 
 
 def before_objects(inventory: AppInventory) -> list[Item]:

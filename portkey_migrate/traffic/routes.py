@@ -31,11 +31,14 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, 
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 
-# ---- The hosts, paths and ports at which routes of any kind lead users to an app, and the address that serves each on both clusters.
+# ---- hosts ----
 
 
 def read_hosts(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context) -> tuple[Host, ...]:
-    """One entry for each route, host, path and port. The rules of a shared route that lead to other apps are left out."""
+    """The hosts, paths and ports at which routes of any kind lead users to an app, and the address that serves each on both clusters.
+
+    One entry for each route, host, path and port. The rules of a shared route that lead to other apps are left out.
+    """
     assigned = assignment.apps[app.name]
     order = {namespace: n for n, namespace in enumerate(assigned.namespaces)}
     # An operator can create a route for the app. cert-manager also creates one, for a Pod of its own.
@@ -110,7 +113,7 @@ def _path_to_ask(app: App, host: Host, rule: RouteRule, hosts: Sequence[tuple[Ho
     return planned if rule.serves(planned) and len(rule.path) == longest else host.path
 
 
-# ---- Whether Talos can serve the routes of an app as they are.
+# ---- checks ----
 
 _LEAVE = "or add the route to the app's `leave-behind` in phases/apps.yaml"
 

@@ -1,4 +1,7 @@
-"""All objects of a cluster, and an index of them."""
+"""All objects of a cluster as plain data, and an index that finds them by name, owner and labels, and says which of them are workloads.
+
+A workload is the object at the top of a chain of owners that ends in Pods: a Deployment, or the custom resource from which an operator makes them.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
     from portkey_migrate.core.ports import System
 
-# ---- All objects of a cluster as plain data.
+# ---- reading ----
 
 Manifest = Mapping[str, Any]
 
@@ -76,9 +79,7 @@ def read_objects(cluster: System) -> ClusterObjects:
     return ClusterObjects(answer["objects"], answer["kinds"], answer["unread"])
 
 
-# ---- Finds the objects of a cluster by name, owner and labels, and says which of them are workloads.
-#
-# A workload is the object at the top of a chain of owners that ends in Pods: a Deployment, or the custom resource from which an operator makes them.
+# ---- the index ----
 
 Object = Mapping[str, Any]
 

@@ -77,11 +77,10 @@ def _objects_of(inventory: AppInventory) -> Iterator[ObjectKey]:
     yield from (ObjectKey(CLAIM, volume.namespace, volume.claim) for volume in inventory.volumes)
 
 
-# ---- The error with which discovery refuses an app that cannot be moved completely.
-
 REFUSING_CHECK = "app-is-as-planned"  # the check id of the errors here; apps/workloads/on_source.py registers it
 
 
 def refuse(app: App, what: str, fix: str | Sequence[str] = "", check: str = REFUSING_CHECK) -> NoReturn:
+    """The error with which discovery refuses an app that cannot be moved completely."""
     result = block(what, fix, cluster="source")
     raise Blocked(f"{app.name}: {what}", why=result.fix, check=check, result=result)

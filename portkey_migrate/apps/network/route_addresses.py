@@ -23,7 +23,7 @@ from portkey_migrate.core.model import Host, Ref, Side, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import HTTP, UDP
 
-# ---- The address that users reach, while it moves from the ingress of K3s to that of Talos.
+# ---- the address of the ingress, which can move to Talos ----
 
 ADDRESS_POOL = "address-pool"  # the step that creates the pool
 POOL_BLOCKS = "spec.blocks"
@@ -80,7 +80,7 @@ def service_of(context: Context, side: Side) -> Ref:
     return Ref(side, "Service", *context.names(side).ingress_service.split("/"))
 
 
-# ---- Finds who serves a route on a cluster, and at which address and port: the controller of its IngressClass, Traefik, or its Gateways.
+# ---- who serves a route ----
 
 TRAEFIK = "traefik"  # as `Host.served_by`: the Traefik of the cluster, whichever controller the plan names
 GATEWAY, GATEWAY_CLASS = f"Gateway.{GATEWAY_API}", f"GatewayClass.{GATEWAY_API}"

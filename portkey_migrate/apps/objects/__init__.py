@@ -1,1 +1,1 @@
-"""The other objects of an app, which a move copies to Talos."""
+"""The objects of an app that a move copies to Talos, with their namespaces and Secrets."""

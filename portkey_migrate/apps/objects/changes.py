@@ -1,4 +1,7 @@
-"""Finds what has changed in an app on K3s since it was prepared, and is not on Talos."""
+"""Finds what has changed in an app on K3s since it was prepared, and is not on Talos.
+
+Talos would start the app without such a change, so a check reports it.
+"""
 
 from __future__ import annotations
 
@@ -81,9 +84,6 @@ def _scaled(inventory: AppInventory, objects: Mapping[ObjectKey, Mapping[str, An
         replicas = value_at(objects.get(key), REPLICAS) if workload_kind(member.kind).has_replicas and key not in autoscaled else None
         if replicas and member.replicas and replicas != member.replicas:
             yield f"{key} was scaled from {member.replicas} to {replicas}"
-
-
-# ---- Checks that nobody has changed an app on K3s since it was prepared. Talos would start it without that change.
 
 
 @check(real_case="test_arrival.py::test_apps_arrive_as_they_ran", when="between", needs_target=False, sources="facts/kubernetes#copied-objects")

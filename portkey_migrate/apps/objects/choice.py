@@ -1,4 +1,4 @@
-"""Chooses the objects that a move copies, among those that are assigned to the app."""
+"""Chooses the objects that a move copies, among those that are assigned to the app, and proposes the list `copy-kinds` of a plan."""
 
 from __future__ import annotations
 
@@ -98,9 +98,6 @@ def _related(name: str, context: Context) -> list[str]:
     related = rule_of(kind_in(name)).related
     original = context.get(_on_source(name)).object if related else None
     return [other for other in related(original) if context.get(_on_source(other)).object is not None] if related and original else []
-
-
-# ---- Proposes the list `copy-kinds` of a plan.
 
 
 def proposed_kinds(keys: Iterable[ObjectKey]) -> tuple[str, ...]:

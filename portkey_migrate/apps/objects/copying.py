@@ -157,7 +157,7 @@ def _pinned(container: Mapping[str, Any], digest: str) -> dict[str, Any]:
     return {**container, "image": f"{container['image'].partition('@')[0]}@{digest}"} if digest else dict(container)
 
 
-# ---- Whether the target can take the objects of an app.
+# ---- whether the target can take them ----
 
 
 @check(
@@ -207,7 +207,7 @@ def _problem(kind: str, context: Context) -> str:
     return "" if wanted in served else f"the target serves {kind} only as {', '.join(served)}, and K3s has it as {wanted}"
 
 
-# ---- Gives the fields of a release's objects back to Helm, which refuses to change those of another manager (facts/kubernetes#field-managers).
+# ---- objects of Helm ----
 
 _MANAGERS = "metadata.managedFields"
 _GIVEN = f"metadata.annotations.{escape_key('portkey-migrate.io/given-to-helm')}"
@@ -216,7 +216,10 @@ _OWN_LABEL: Mapping[str, Any] = {"f:metadata": {"f:labels": {"f:app.kubernetes.i
 
 
 class GiveToHelm(Step):
-    """Lets Helm manage the fields of an object on Talos that it manages on K3s, and `migrate` none. It changes no value of the app."""
+    """Lets Helm manage the fields of an object on Talos that it manages on K3s, and `migrate` none. It changes no value of the app.
+
+    Helm refuses to change the fields of another manager (facts/kubernetes#field-managers).
+    """
 
     kind = "give-to-helm"
     name_format = "{kind}:target/{object_kind}/{namespace}/{object}"

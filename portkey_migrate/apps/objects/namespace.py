@@ -1,4 +1,7 @@
-"""The app's namespace and its Secrets on the target: steps and checks."""
+"""Creates the app's namespace and its Secrets on the target, checks them, and closes the namespace before a rollback deletes it.
+
+Secrets are compared by HMAC, so the checks see no values.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ from portkey_migrate.core.model.results import CheckResult, block, first_problem
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.text import shell_word
 
-# ---- Creates the app's namespace and its Secrets on the target, and closes the namespace before a rollback deletes it.
+# ---- steps ----
 
 #: Labels and annotations that decide which Pods may run. Others are specific to a cluster and are not copied.
 _CARRIED = ("pod-security.kubernetes.io/", "volsync.backube/")
@@ -194,7 +197,7 @@ def copy_secrets(inventory: AppInventory) -> list[CopySecret]:
     return [CopySecret(*name.split("/")) for name in (*inventory.secrets, *inventory.tls_secrets)]
 
 
-# ---- Checks of the app's namespace on the target and of its Secrets. Secrets are compared by HMAC, so these checks see no values.
+# ---- checks ----
 
 #: Objects that Kubernetes creates in every namespace, and the quota that closes it, which is deleted with it.
 _ALWAYS_THERE = frozenset({("configmaps", "kube-root-ca.crt"), ("serviceaccounts", "default"), ("resourcequotas", FENCE)})

@@ -1,4 +1,4 @@
-"""The Secrets that the Pods of an app read and write."""
+"""The Secrets that the Pods of an app read, and those that its Jobs write (facts/certificates-and-secrets#generated-passwords)."""
 
 from __future__ import annotations
 
@@ -13,8 +13,6 @@ from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok
-
-# ---- The Secrets that the Pods of an app use.
 
 _ACCOUNT = r"metadata.annotations.kubernetes\.io/service-account\.name"
 
@@ -45,9 +43,6 @@ def _secret_references(pod: Mapping[str, Any]) -> Iterator[tuple[str, bool]]:
             if own := part.get("secret"):
                 yield own["name"], bool(own.get("optional"))
     yield from ((one["name"], True) for one in pod.get("imagePullSecrets") or [])
-
-
-# ---- Checks of Jobs that write Secrets. See facts/certificates-and-secrets#generated-passwords.
 
 
 @check(

@@ -1,4 +1,10 @@
-"""Argo CD. An Application deploys one app, a part of it, or several apps."""
+"""Argo CD: pauses and resumes the automatic sync of an Application, and syncs selected resources without a commit.
+
+An Application deploys one app, a part of it, or several apps.
+
+`syncPolicy.automated: null` pauses an Application if its ApplicationSet ignores that field (facts/argo-cd#changes-to-generated-applications). After
+sync is resumed, Argo CD takes 92-165 s to act on it, or 0.4 s if the same patch requests a refresh.
+"""
 
 from __future__ import annotations
 
@@ -23,10 +29,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed
 
-# ---- Argo CD: pauses and resumes the automatic sync of an Application, and syncs selected resources without a commit.
-#
-# `syncPolicy.automated: null` pauses an Application if its ApplicationSet ignores that field (facts/argo-cd#changes-to-generated-applications). After
-# sync is resumed, Argo CD takes 92-165 s to act on it, or 0.4 s if the same patch requests a refresh.
+# ---- steps ----
 
 REFRESH: Fields = {f"metadata.annotations.{escape_key('argocd.argoproj.io/refresh')}": "normal"}
 #: Argo CD sets it on every object that it creates, unless it tracks by label only (argo-cd.readthedocs.io, "Resource Tracking").
@@ -239,7 +242,7 @@ def _exists(ref: Ref, context: Context) -> bool:
     return any(item["metadata"]["name"] == ref.name for item in context.list(ref.system, ref.kind, ref.namespace))
 
 
-# ---- Argo CD.
+# ---- the product ----
 
 
 class ArgoCd(GitOps):

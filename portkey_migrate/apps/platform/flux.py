@@ -1,4 +1,7 @@
-"""Flux. A Kustomization deploys one app or several, and can contain HelmReleases."""
+"""Flux: suspends and resumes what deploys an app. A Kustomization deploys one app or several, and can contain HelmReleases.
+
+A parent Kustomization removes only fields that `kubectl` has set, so a suspension by `migrate` stays (facts/flux#suspending).
+"""
 
 from __future__ import annotations
 
@@ -29,9 +32,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.text import listed
 
-# ---- Flux: suspends and resumes a Kustomization or a HelmRelease.
-#
-# A parent Kustomization removes only fields that `kubectl` has set, so a suspension by `migrate` stays (facts/flux#suspending).
+# ---- steps ----
 
 _SUSPEND = "spec.suspend"
 
@@ -104,7 +105,7 @@ class ResumeFlux(_FluxStep):
         return not_yet(message or "it is not applied yet", watch=watch, waits_for="Flux to apply it")
 
 
-# ---- Flux.
+# ---- the product ----
 
 #: Kinds of Flux with the groups of their labels, which Flux sets on each object that it deploys (facts/flux#labels).
 _GROUPS = {"Kustomization": "kustomize.toolkit.fluxcd.io", "HelmRelease": "helm.toolkit.fluxcd.io"}
@@ -231,7 +232,7 @@ def _deployer(kind: str, deployed: Mapping[str, Any]) -> Iterator[str]:
         yield f"{kind}/{labels.get(f'{_GROUPS[kind]}/namespace', '')}/{name}"
 
 
-# ---- Checks of Flux: whether it stays paused, and what it would change when it is resumed.
+# ---- checks ----
 
 _CONTAINERS = (".template.spec.containers", ".template.spec.initContainers")
 #: What the move itself has changed since the copy, and what stands for content that was not recorded.

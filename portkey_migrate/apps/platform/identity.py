@@ -13,8 +13,6 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
 
-# ---- Detects the Kubernetes distribution of a cluster from what its API server and its nodes report.
-
 _K3S = "+k3s"
 _TALOS = re.compile(r"Talos \((.+)\)")
 
@@ -59,8 +57,6 @@ def _printable(text: Any) -> str:
 def _k3s(release: str) -> Distribution:
     return Distribution("k3s", f"K3s {release.partition(_K3S)[0]}")
 
-
-# ---- The identity of both clusters.
 
 _WANTED = {"source": ("k3s", "K3s"), "target": ("talos", "Talos")}
 

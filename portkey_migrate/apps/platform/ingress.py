@@ -10,11 +10,12 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import Ref, Side
 
-# ---- ingress-nginx, with a Service of type LoadBalancer.
-
 
 class IngressNginx(Ingress):
-    """Routes move unchanged. An Ingress gets the class `nginx` if the other cluster has another controller."""
+    """ingress-nginx, with a Service of type LoadBalancer.
+
+    Routes move unchanged. An Ingress gets the class `nginx` if the other cluster has another controller.
+    """
 
     name = "ingress-nginx"
     ingress_class = "nginx"
@@ -23,20 +24,17 @@ class IngressNginx(Ingress):
         return [PlannedCall("get", service_of(context, self.side))]
 
 
-# ---- Traefik, as K3s or its chart installs it.
-
-
 class Traefik(Ingress):
-    """Routes move unchanged. An Ingress gets the class `traefik` if the other cluster has another controller."""
+    """Traefik, as K3s or its chart installs it.
+
+    Routes move unchanged. An Ingress gets the class `traefik` if the other cluster has another controller.
+    """
 
     name = "traefik"
     ingress_class = "traefik"
 
     def reads(self, context: Context) -> Iterable[PlannedCall]:
         return [PlannedCall("list", Ref(self.side, kind, "", "")) for kind in ("Service", "IngressRoute", "Middleware")]
-
-
-# ---- A cluster without an ingress controller that `migrate` knows.
 
 
 class NoIngress(Ingress):

@@ -1,4 +1,7 @@
-"""Installs components on Talos with the commands and charts of the plan."""
+"""Installs components on Talos with the commands and charts of the plan.
+
+Each chart is downloaded and rendered while K3s still runs: a repository that is gone, or a wrong value, would otherwise show in the downtime.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +20,7 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems import helm
 
-# ---- Runs the operator's own commands, such as `helm upgrade --install`.
-#
-# A command cannot be sent under a version, and its exit status does not show whether it reached its goal. So `done` decides: it is evaluated before
-# the first attempt, after the commands have ended, and after an interruption, when nobody knows how far they came. It does not overrule a command
-# that has failed, and a Helm release that the commands install must be deployed as well.
+# ---- the operator's own commands ----
 
 SYSTEM, UNDO = "commands", "Undo"
 _NOT_STARTED = (NOT_EXECUTABLE, NOT_FOUND)
@@ -30,7 +29,12 @@ _PAUSE = 5.0  # seconds between two evaluations of `done`
 
 
 class RunCommands(Step):
-    """Runs the commands of a task, unless the task is already done."""
+    """Runs the commands of a task, unless the task is already done.
+
+    A command cannot be sent under a version, and its exit status does not show whether it reached its goal. So `done` decides: it is evaluated
+    before the first attempt, after the commands have ended, and after an interruption, when nobody knows how far they came. It does not overrule a
+    command that has failed, and a Helm release that the commands install must be deployed as well.
+    """
 
     kind = "commands"
     name_format = "run:{task}"
@@ -160,7 +164,7 @@ def _named(words: Words, context: Context) -> Words:
     return tuple(word.replace(f"{{{MOVE}}}", context.key) for word in words)
 
 
-# ---- Downloads and renders a chart while K3s still runs: a repository that is gone, or a wrong value, would otherwise show in the downtime.
+# ---- charts ----
 
 CHART = "Chart"
 
@@ -218,7 +222,7 @@ def _kubernetes(context: Context) -> str:
     return context.plan.target.facts.get("kubernetes", "") if context.plan is not None else ""
 
 
-# ---- Task `download-charts`: downloads and renders each Helm chart that a task of the plan installs.
+# ---- task `download-charts` ----
 
 
 def _download_charts(task: Task, inventory: None) -> Recipe:

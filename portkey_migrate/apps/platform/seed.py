@@ -127,7 +127,7 @@ _SELECTIONS: Mapping[str, Callable[[Context], _Found]] = {
 METHODS = tuple(_SELECTIONS)
 
 
-# ---- Tasks that copy Secrets of the platform from K3s to Talos and compare those that exist on both.
+# ---- tasks that copy and compare Secrets ----
 
 
 def seed_items(task: Task, copies: CopiedObjects | None) -> Recipe:

@@ -133,7 +133,8 @@ def part(token: str, name: object) -> str:
     return f"{step}:{name}#{attempt}"
 
 
-# ---- On which nodes a Pod of `migrate` can reach a volume of an app. Each function returns fields of the Pod's `spec`; {} means any node.
+# ---- on which nodes a helper can reach a volume ----
+# Each function returns fields of the Pod's `spec`; {} means any node.
 
 Place = dict[str, Any]
 

@@ -1,4 +1,4 @@
-"""Reads the clusters of CloudNativePG: their fields, and how far a replica has come."""
+"""Reads the clusters of CloudNativePG: their fields, and how far a replica has come (facts/databases#cloudnativepg)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.text import shell_line
 
-# ---- The fields by which the operator is told what to do (facts/databases#cloudnativepg).
+# ---- the fields that control a cluster ----
 
 SYSTEM = "cloudnative-pg"
 
@@ -115,7 +115,7 @@ def has_failed(job: Object) -> bool:
     return condition_holds(job, "Failed")
 
 
-# ---- Compares a replica with the cluster that it follows.
+# ---- a replica and the cluster that it follows ----
 
 _SMALL_LAG = 16 * 2**20  # bytes, one file of the log
 

@@ -1,4 +1,8 @@
-"""VolSync: its status, its schedules, and the steps that take a backup or continue the backups on Talos."""
+"""VolSync: its status, its schedules, and the steps that take a backup or continue the backups on Talos.
+
+VolSync also reports `result: Successful` if it has saved nothing (facts/volsync#success-without-data). So only a log line that names a snapshot
+proves a backup. The status contains the last 1024 bytes of the log.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +24,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
 from portkey_migrate.core.steps import Step
 
-# ---- Reads the status of VolSync, for steps and checks.
-#
-# VolSync also reports `result: Successful` if it has saved nothing (facts/volsync#success-without-data). So only a log line that names a snapshot
-# proves a backup. The status contains the last 1024 bytes of the log.
+# ---- status ----
 
 _DEFINITION = "replicationsources.volsync.backube"
 #: Added to the path of a repository for the target, and to the name of its Secret where that cannot stay.
@@ -113,11 +114,7 @@ def is_deployed_by_flux(context: Context) -> bool:
     return context.inventory is not None and bool(context.inventory.deployed_by) and context.uses("target", FLUX)
 
 
-# ---- VolSync: takes a backup on the source before the outage, with a manual trigger.
-#
-# `lastManualSync` is not enough to verify it. If the trigger is set while a sync runs, VolSync reports it as done when that earlier sync ends
-# (facts/volsync#trigger-during-a-sync), and a backup of an empty directory also succeeds (facts/volsync#success-without-data). A manual trigger also
-# suspends the schedule (facts/volsync#manual-trigger).
+# ---- the backup before the downtime ----
 
 MANUAL = "spec.trigger.manual"
 REQUESTED_AT = "metadata.annotations.portkey-migrate\\.io/asked-at"
@@ -125,7 +122,12 @@ _ROUNDING = 2.0  # seconds by which the start of a sync can look too early (fact
 
 
 class SafetyBackup(Step):
-    """Takes a backup while the app still runs on the source."""
+    """Takes a backup while the app still runs on the source.
+
+    `lastManualSync` is not enough to verify it. If the trigger is set while a sync runs, VolSync reports it as done when that earlier sync ends
+    (facts/volsync#trigger-during-a-sync), and a backup of an empty directory also succeeds (facts/volsync#success-without-data). A manual trigger
+    also suspends the schedule (facts/volsync#manual-trigger).
+    """
 
     kind = "safety-backup"
     name_format = "safety-backup:source/{source}"
@@ -170,7 +172,7 @@ def backup_result(observed: Observation, tag: str, requested_at: str, watch: Ref
     return ok(f"backup finished in {status.get('lastSyncDuration')}", tag=tag, took=status.get("lastSyncDuration"))
 
 
-# ---- Gives an app its VolSync backup on a target where no GitOps engine creates it.
+# ---- backups on a target without a GitOps engine ----
 
 _REPOSITORY = "RESTIC_REPOSITORY"
 _SECRET = "spec.restic.repository"  # noqa: S105 (a field path)
@@ -241,7 +243,8 @@ class CopyBackupSchedule(CopyObject):
         return content | (_NOT_RECONCILED if is_deployed_by_flux(context) else {})
 
 
-# ---- When a schedule of VolSync runs (facts/volsync#schedules). The library cronsim evaluates it, after this module has translated Go's dialect.
+# ---- schedules ----
+# The library cronsim evaluates a schedule, after it is translated from Go's dialect (facts/volsync#schedules).
 
 _DESCRIPTORS = {
     "@hourly": "0 * * * *",

@@ -172,7 +172,7 @@ def _with_usual_labels(node: Mapping[str, Any]) -> Mapping[str, Any]:
     return {"metadata": {**node["metadata"], "labels": {label: "" if label.startswith("node-role.") else value for label, value in labels.items()}}}
 
 
-# ---- Checks of the nodes that will run the app.
+# ---- the nodes that will run the app ----
 
 
 @check(
@@ -192,7 +192,8 @@ def target_nodes_are_ready(context: Context) -> CheckResult:
     return ok(f"{len(nodes)} of {len(nodes)} Ready: {', '.join(sorted(node['metadata']['name'] for node in nodes))}", **values)
 
 
-# ---- Checks the paths of their node that the Pods of an app mount on Talos as they do on K3s. A dry run accepts a Pod whose path is missing.
+# ---- paths of the node ----
+# A dry run accepts a Pod whose path is missing, so the paths have a check of their own.
 
 _TIME_ZONE = re.compile(r"/etc/timezone|/usr/share/zoneinfo(?!/Etc/UTC$)(/.*)?")
 _OF_OLD_SYSTEM = re.compile(r"((/var)?/run/(k3s|flannel|systemd|docker\.sock)|/var/lib/rancher)(/.*)?")

@@ -151,7 +151,8 @@ def members_of(workloads: Sequence[Workload]) -> tuple[Member, ...]:
     return tuple(replace(workload.member, qualified=names.count(name) > 1) for workload, name in zip(workloads, names, strict=True))
 
 
-# ---- What a move needs to know about a workload whose Pods an operator makes, if the plan or `operators.STOPS` says how it is stopped.
+# ---- workloads whose Pods an operator makes ----
+# The plan or `OPERATOR_STOPS` says how such a workload is stopped.
 
 _DURABILITY = "spec.postgresql.synchronous.dataDurability"
 

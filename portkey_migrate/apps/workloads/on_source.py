@@ -1,4 +1,4 @@
-"""The app on the source: whether it matches the plan and its method, and whether it serves."""
+"""Checks of the running app: whether it matches the plan and its method, whether it serves, and whether K3s can do without it."""
 
 from __future__ import annotations
 
@@ -134,7 +134,8 @@ def pods_are_ready(context: Context, side: str) -> CheckResult:
     return ok(f"{ready} Pods are ready on the {side}", value=ready, cluster=side)
 
 
-# ---- Apps that extend the API server of K3s with a webhook or an aggregated API. A move stops them there, and the API server keeps calling them.
+# ---- webhooks and aggregated APIs ----
+# A move stops an app that extends the API server of K3s, and the API server keeps calling it.
 
 Object = Mapping[str, Any]
 

@@ -1,4 +1,4 @@
-"""Workloads: starts and stops them, and waits for their Pods."""
+"""The steps on workloads: they start and stop them, and wait for their Pods."""
 
 from __future__ import annotations
 
@@ -259,9 +259,6 @@ def _scale(side: Side, member: Member, *, up: bool, required_checks: tuple[str, 
         return Scale(*place, member.replicas if up else 0, *options)
     step = Operate if member.stopped else SuspendDaemonSet if member.kind == "DaemonSet" else Suspend
     return step(*place, not up, member.running if up else stopped, *options)
-
-
-# ---- What the steps share that change the Pod template of a workload on Talos.
 
 
 class TargetWorkloadStep(Step):

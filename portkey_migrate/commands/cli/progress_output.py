@@ -1,4 +1,7 @@
-"""Progress and questions on stderr while a command runs. Results go to stdout."""
+"""What a running command writes on stderr: progress, questions and the log messages of libraries. Results go to stdout.
+
+Log messages are escaped, because they may quote a server or a login plugin.
+"""
 
 from __future__ import annotations
 
@@ -105,9 +108,6 @@ def prompt(*, no_input: bool) -> Callable[[str], str] | None:
         return ""
 
     return ask
-
-
-# ---- Prints log messages of libraries on stderr, escaped, because they may quote a server or a login plugin.
 
 
 class EscapedLogs(logging.Handler):

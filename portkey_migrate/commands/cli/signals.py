@@ -1,4 +1,8 @@
-"""What a running command does on Ctrl-C, SIGHUP and SIGTERM."""
+"""What a running command does on Ctrl-C, SIGHUP and SIGTERM.
+
+The first Ctrl-C finishes the current step and stops, and the second one stops immediately. SIGHUP and SIGTERM end the command at once, unless an app
+is down: then it goes on until users are served, on either side.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ from portkey_migrate.commands.cli.closed_pipes import write_to_stderr
 from portkey_migrate.core.errors import Interrupted, MigrateError
 from portkey_migrate.journal import state_files
 
-# ---- Ctrl-C: the first one finishes the current step and stops, the second one stops immediately.
+# ---- Ctrl-C ----
 
 
 @contextmanager
@@ -60,7 +64,7 @@ def interruptible_question() -> Iterator[None]:
         signal.signal(signal.SIGINT, before)
 
 
-# ---- SIGHUP and SIGTERM. They end the command at once, unless an app is down: then it goes on until users are served, on either side.
+# ---- SIGHUP and SIGTERM ----
 
 #: In the folder of the journal.
 LOG = Path("runs", "without-terminal.log")

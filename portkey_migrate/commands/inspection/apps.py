@@ -144,7 +144,8 @@ def _nodes(app: AssignedApp, assignment: Assignment) -> tuple[str, ...]:
     return tuple(node.name for node in nodes if wanted.items() <= labels_of(assignment.objects[node]).items())
 
 
-# ---- The Applications of Argo CD that `migrate init` writes for Talos. Inline settings of a source can contain secrets, so they are never written.
+# ---- its Applications of Argo CD for Talos ----
+# Inline settings of a source can contain secrets, so they are never written.
 
 #: The fields of a source that hold no secrets, by their parent.
 _PLAIN_FIELDS = {

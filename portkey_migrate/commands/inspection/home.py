@@ -24,7 +24,7 @@ from portkey_migrate.data.discovery import Mount, list_mounts
 from portkey_migrate.moves.proposed_methods import Proposal, propose_methods
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, Range, address_range, ranges_of
 
-# ---- The machines of K3s, and the order in which they can become Talos machines.
+# ---- the machines, and the order of their conversion ----
 
 _COMMON = ("cpu", "memory", "pods", "ephemeral-storage", "hugepages-")  # what every node has
 _DEVICE_KEYS = ("usb", "hostpci")
@@ -83,7 +83,7 @@ def _machine(node: Mapping[str, Any], apps: Sequence[FoundApp], vms: Mapping[str
     return Machine(name, address, server, etcd, tuple(devices), int(vm.get("id", 0)), str(vm.get("host", "")), data)
 
 
-# ---- Everything that `migrate init` knows about a home.
+# ---- the home ----
 
 _ACCOUNT_FOR_THEM = "Before K3s ends, name each in `select` of an app or in `leave-behind`"
 
@@ -260,7 +260,7 @@ def _lists(what: str, before: Sequence[str] | Mapping[str, Any], now: Sequence[s
     yield from (f"{what} {name} is gone" for name in sorted(set(before) - set(now)))
 
 
-# ---- Proposes addresses for Services on Talos.
+# ---- addresses for Services on Talos ----
 
 _SIZE = 10  # addresses of the range
 _LAST = 250  # the last address of a network that is proposed

@@ -1,4 +1,7 @@
-"""Recognizes the products of a cluster: its GitOps engine, its ingress controller, its storage, and what gives Services an address."""
+"""Recognizes the products of a cluster: its GitOps engine, its ingress controller, its storage, and what gives Services an address.
+
+`apps/assignment/platform_parts.py` says which objects belong to a product.
+"""
 
 from __future__ import annotations
 
@@ -16,8 +19,7 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.plan import PlatformNames
 
-# ---- The Helm chart that installs a product of the platform on Talos. `apps/assignment/platform_parts.py` recognizes the products.
-#
+# ---- the charts that install products on Talos ----
 # The charts and their repositories are those that each project documents. Where K3s runs a chart itself, `migrate init` uses the same version.
 
 
@@ -111,7 +113,7 @@ def settings_from_source(component: Component, source: Contents) -> tuple[str, .
     return ("--set", f"nfs.server={export['server']},nfs.path={export['path']}") if export else ()
 
 
-# ---- Recognizes the products of a cluster: its GitOps engine, its ingress controller, its storage, and what gives Services an address.
+# ---- the products of a cluster ----
 
 __all__ = ["LOCAL_PATH", "LONGHORN", "NFS", "NONE", "Products", "recognize"]
 

@@ -1,4 +1,8 @@
-"""An app as the lab gets it: its objects, and how it is used."""
+"""An app as the lab gets it: its objects, and how it is used.
+
+The objects are the real ones, without anything that could be secret, and on the storage that the lab has. Only the fields that are listed here are
+kept. Values of environment variables, arguments and the content of ConfigMaps are not among them.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +26,7 @@ from portkey_migrate.core.model.ways import COPY, REBIND, REMOUNT
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.data.discovery import Mount, volume_of
 
-# ---- The real objects of an app, as the lab gets them: without anything that could be secret, and on the storage that the lab has.
-#
-# Only the fields that are listed here are kept. Values of environment variables, arguments and the content of ConfigMaps are not among them.
+# ---- its objects ----
 
 Manifest = dict[str, Any]
 
@@ -189,7 +191,7 @@ def _kept(value: Any, shape: Any) -> Any:
     return {field: _kept(value[field], inner) for field, inner in shape.items() if value.get(field) is not None}
 
 
-# ---- What the objects of an app do not tell the lab: who sends it requests, which of them write, and how the app is deployed there.
+# ---- its use ----
 
 #: The kind of what deploys an app → `deployed` in the lab.
 _DEPLOYED = {"Application": ARGOCD, "HelmRelease": "helm-release", "Kustomization": FLUX}
@@ -200,7 +202,10 @@ _NEEDED = ("Secret", "ConfigMap")
 
 
 class SimulatedUse:
-    """Describes the apps of a home with the fields that `lab/app_facts.py` lists."""
+    """What the objects of an app do not tell the lab: who sends it requests, which of them write, and how the app is deployed there.
+
+    Describes the apps of a home with the fields that `lab/app_facts.py` lists.
+    """
 
     def __init__(self, home: Home, ingress: str) -> None:
         self._home, self._assignment = home, home.assignment

@@ -1,6 +1,6 @@
 """Describes a home for the lab, so that a rehearsal is about the reader's own apps.
 
-The file has the format of `lab/worlds/*.yaml`. Each app has the objects that discovery assigns to it (`simulated_objects.py`). What the lab cannot
+The file has the format of `lab/worlds/*.yaml`. Each app has the objects that discovery assigns to it (`simulated_apps.py`). What the lab cannot
 simulate is simplified or left out, and the file says so: `simplified` lists sentences, and `not-simulated` has a reason for each subject of the plan.
 """
 

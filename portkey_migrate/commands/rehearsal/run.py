@@ -22,7 +22,8 @@ if TYPE_CHECKING:
     from portkey_migrate.lab.scenarios.scenario import Scenario
     from portkey_migrate.lab.world import Simulation
 
-# ---- Lists what `migrate` waited for during an outage, from its events. The lab sees that it waits, but not for what.
+# ---- waits during an outage ----
+# The lab sees that `migrate` waits, but only the events say for what.
 
 #: The commands that report events.
 _COMMANDS_WITH_EVENTS = ("advance", "rollback")
@@ -70,7 +71,7 @@ def _events(stderr: str) -> Iterable[dict[str, Any]]:
                 yield event
 
 
-# ---- `migrate rehearse`: runs the real commands on the real plan in the lab, and judges the result by what users saw.
+# ---- the rehearsal ----
 
 #: Seconds of the lab's time after which nothing changes any more, before two simulations are compared (Argo CD resyncs after 120 to 180 s).
 SETTLE_SECONDS = 240.0

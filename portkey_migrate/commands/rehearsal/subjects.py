@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from portkey_migrate.core.model import Plan
     from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 
-# ---- Reads the plan and the journal for a rehearsal: what has to move first, the state of a subject, and when its window opens.
+# ---- the plan and the journal ----
 
 
 def load_plan(home: Path) -> Plan:
@@ -94,7 +94,8 @@ def refusing_checks(error: dict[str, Any]) -> list[str]:
     ][:1]
 
 
-# ---- The reader's own clusters, as `migrate init` has described them for the lab (`commands/inspection/simulation.py`).
+# ---- the operator's own clusters ----
+# `migrate init` has described them for the lab (`commands/inspection/simulation.py`).
 
 
 def own_world(state: Path | None) -> str:
@@ -118,7 +119,7 @@ def differences_from_own_home(facts: Mapping[str, Any], left_out: Mapping[str, s
     return is_own | ({"not_simulated": dict(left_out)} if left_out or is_own else {})
 
 
-# ---- The plan as a rehearsal of several phases uses it: without the apps that the simulated clusters do not have.
+# ---- the plan without the apps that the lab lacks ----
 
 #: Keys of a cluster that do not apply: the lab has Argo CD and ingress-nginx where their charts put them.
 _PLACES = ("argocd-namespace", "ingress-service")

@@ -40,10 +40,6 @@ class Diagram(NamedTuple):
         return [Verbatim(tuple(one.mermaid.splitlines()), "mermaid") for one in self.diagrams]
 
 
-# ---- Draws a state machine in Mermaid syntax.
-#
-# A label of Mermaid has one line of source, and an arrow can have thirty guards. So they stand in a box on the arrow, which a terminal can show, too.
-
 _WIDTH = 80
 
 
@@ -51,6 +47,9 @@ def state_diagram(title: str, life: Lifecycle, current: str = "", among_steps: M
     """The diagram, with the current state marked. Arrows back to one state share a box. Arrows that change no state are left out.
 
     `among_steps`: by the name of a method, the checks that its recipe runs on the way to the last state. They stand in a note.
+
+    A label of Mermaid has one line of source, and an arrow can have thirty guards. So they stand in a box on the arrow, which a terminal can show,
+    too.
     """
     lines, boxes = [f"[*] --> {life.first}"], list[str]()
     forward = [(f"to_{arrow.dest}{'_again' if arrow.dest in arrow.sources else ''}", [arrow]) for arrow in life.arrows if arrow.trigger == ADVANCE]

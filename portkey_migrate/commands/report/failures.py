@@ -1,4 +1,8 @@
-"""An error on the screen and as a document: code, what happened, why, the current state, the next command."""
+"""An error on the screen and as a document: code, what happened, why, the current state, the next command.
+
+The first sentences about a failed move say where the app runs, whether it answers, and for how long it was down. They are based on the rows of the
+move, which are part of the error, and claim only what a recorded check has confirmed.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +20,7 @@ from portkey_migrate.core.errors import SAFE_UNCHANGED, MigrateError
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.to_undo import leftovers
 
-# ---- The first sentences about a failed move: where the app runs, whether it answers, and for how long it was down.
-#
-# They are based on the rows of the move, which are part of the error. They claim only what a recorded check has confirmed.
+# ---- the summary of a failed move ----
 
 _ROLLED_BACK = "PKM-0611"
 
@@ -82,7 +84,7 @@ def rolled_back(subject: str, rows: Sequence[Any], rollback: Any, now: datetime,
     return f"{subject} was rolled back to K3s and answers ({at}).{writer}"
 
 
-# ---- An error on the screen and as a document: code, what happened, why, the current state, the next command.
+# ---- the screen and the document ----
 
 MOST_FAULTS = 10
 

@@ -12,11 +12,12 @@ from portkey_migrate.commands.report.rehearsal import WHOLE_EXAMPLE
 from portkey_migrate.core.model.kind_names import kind_name
 from portkey_migrate.core.text import count, listed
 
-# ---- `migrate init`: what its reader may not know about their home, and what was written.
-
 
 class InitPage(NamedTuple):
-    """`result`: see `commands/session/inspect.py`."""
+    """`migrate init`: what its reader may not know about their home, and what was written.
+
+    `result`: see `commands/session/inspect.py`.
+    """
 
     result: Any
 
@@ -73,8 +74,6 @@ class InitPage(NamedTuple):
         return [*out, Line(), Line("phases/ was not changed.")]
 
 
-# ---- `migrate inventory`: where each object of K3s belongs, and what blocks each app.
-
 #: The sections after those of the apps.
 _SECTIONS = {"shared": "Shared", "platform": "Platform", "left-behind": "Left behind", "unassigned": "Unassigned"}
 #: The keys of volumes without a claim, as the screen calls them.
@@ -85,7 +84,10 @@ Row = tuple[str, str, str]
 
 
 class InventoryPage(NamedTuple):
-    """`content`: see `commands/inspection/overview.py`."""
+    """`migrate inventory`: where each object of K3s belongs, and what blocks each app.
+
+    `content`: see `commands/inspection/overview.py`.
+    """
 
     content: Mapping[str, Any]
 

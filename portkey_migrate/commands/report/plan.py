@@ -14,7 +14,7 @@ from portkey_migrate.core.text import count, duration, shell_line
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.state_machines.phase import PENDING
 
-# ---- `migrate plan` without a subject: the phases in order, with the state of each item.
+# ---- the phases ----
 
 _PHASE_COLUMNS = (MARK_COLUMN, Column("SUBJECT"), Column("METHOD"), Column("STATE"), Column("GOAL"))
 _NOTE = Column("NOTE", folds=True, below=True)
@@ -123,7 +123,7 @@ def _note(item: PlanItem) -> str:
     return ", ".join(text for text, true in (("in parallel with the item above", item.parallel), (f"runs {item.runs}", item.runs)) if true)
 
 
-# ---- `migrate plan`: every step that would run, each with its undo, and where the app is down.
+# ---- the steps of one subject ----
 
 _WORDS = {"moves": "How", "back": "Rollback", "products": "Products"}
 _STEP_COLUMNS = (
@@ -137,7 +137,10 @@ _STEP_COLUMNS = (
 
 
 class PlanPreview(NamedTuple):
-    """The recipe as it would run now; `view` comes from the session."""
+    """`migrate plan`: every step that would run, each with its undo, and where the app is down.
+
+    The recipe as it would run now; `view` comes from the session.
+    """
 
     view: Any
     world: str = ""

@@ -1,4 +1,7 @@
-"""`migrate preflight`: the checks of the next move that do not pass, each with the line that fixes it. Changes nothing."""
+"""`migrate preflight`: the checks of the next move that do not pass, each with the line that fixes it. Changes nothing.
+
+Failed checks are grouped by cause, because one fix often repairs many of them.
+"""
 
 from __future__ import annotations
 
@@ -12,10 +15,7 @@ from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model.results import RECORDED_ANSWERS
 from portkey_migrate.core.text import count, listed
 
-# ---- Groups the failed checks of a preflight by cause, because one fix often repairs many of them.
-#
-# Two failed checks have the same cause if the same line fixes them, apart from the name of the subject. A check without such a line has a cause of
-# its own.
+# ---- causes ----
 
 _FAILED = ("block", "unknown", "not-yet")
 _FIX_LABELS = (
@@ -38,7 +38,11 @@ class Cause(NamedTuple):
 
 
 def group_by_cause(records: Iterable[Any]) -> list[Cause]:
-    """Causes about data first, then those that repair most checks."""
+    """Causes about data first, then those that repair most checks.
+
+    Two failed checks have the same cause if the same line fixes them, apart from the name of the subject. A check without such a line has a cause of
+    its own.
+    """
     by_fix: dict[str, list[Any]] = {}
     for one in records:
         if one.result.verdict in _FAILED:
@@ -87,7 +91,7 @@ def _by(fix: str) -> str:
     return "commit" if any(word in first.split(" ")[0] for word in _COMMIT_WORDS) else "hand"
 
 
-# ---- `migrate preflight`: the checks of the next move that do not pass, each with the line that fixes it.
+# ---- the page ----
 
 SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
 _REFUSES = ("block", "unknown", "not-yet")

@@ -1,4 +1,4 @@
-"""`migrate rehearse`: the verdict first, then what users saw."""
+"""The screens of the lab. That of `migrate rehearse` shows the verdict first, then what users saw."""
 
 from __future__ import annotations
 
@@ -134,13 +134,13 @@ def _plain(value: Any) -> str:
     return ", ".join(f"{key} {inner}" for key, inner in value.items() if inner not in (None, "")) if isinstance(value, Mapping) else str(value)
 
 
-# ---- `migrate lab up`: what to do with the lab that has started.
-
 #: The world in which the plan of `migrate init --example` runs from its first phase to its last.
 WHOLE_EXAMPLE = "portkey-start-apps"
 
 
 class LabStart(NamedTuple):
+    """`migrate lab up`: what to do with the lab that has started."""
+
     world: str
     seed: int
     kubeconfig: str

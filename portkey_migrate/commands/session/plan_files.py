@@ -1,4 +1,8 @@
-"""Loads the plan with the names that this version knows."""
+"""Loads the plan with the names that this version knows: from `phases/`, or from the copy with which a move was made.
+
+With that copy, a rollback also works while `phases/` has a fault. It is used only if it has the hash that a transition has recorded, so it is as
+trustworthy as the journal.
+"""
 
 from __future__ import annotations
 
@@ -47,9 +51,7 @@ def load_plan(folder: Path) -> Plan:
     return loader.load(folder, names())
 
 
-# ---- Copies of the plans with which moves were made, so that a rollback also works while `phases/` has a fault.
-#
-# A copy is used only if it has the hash that a transition has recorded. So it is as trustworthy as the journal.
+# ---- recorded plans ----
 
 _FOLDER = "plans"
 

@@ -52,12 +52,13 @@ if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
     from portkey_migrate.moves.engine.clusters import Connected
 
-# ---- Writes the log of a command to `state/log.jsonl`.
-
 
 @contextmanager
 def log_progress(state: Path, say: EventHandler, clock: Clock) -> Iterator[EventHandler]:
-    """Returns a function that passes each event to `say` and logs it. Until the block ends, requests are logged in the file, too."""
+    """Writes the log of a command to `state/log.jsonl`.
+
+    Returns a function that passes each event to `say` and logs it. Until the block ends, requests are logged in the file, too.
+    """
     file = os.fdopen(state_files.opened(state / "log.jsonl", os.O_WRONLY | os.O_APPEND | os.O_CREAT), "a", encoding="utf-8")
 
     def report(event: Mapping[str, Any]) -> None:
@@ -72,8 +73,6 @@ def log_progress(state: Path, say: EventHandler, clock: Clock) -> Iterator[Event
         with suppress(OSError):  # on a full disk it tries the lost lines again, and its error would replace the result of the command
             file.close()
 
-
-# ---- Connects the plan, the journal, the systems and the engine for one command.
 
 __all__ = ["LAB", "Connections", "Options", "Prompter", "Session", "Viewer", "home", "load_plan", "open", "view"]
 

@@ -134,7 +134,7 @@ def is_default_class(storage_class: Mapping[str, Any]) -> bool:
     return bool(value_at(storage_class, r"metadata.annotations.storageclass\.kubernetes\.io/is-default-class") == "true")
 
 
-# ---- Names and labels of entrances, relays and the Services between them (docs/traffic.md).
+# ---- entrances and relays (docs/traffic.md) ----
 
 ENTRANCE = "pm-entrance"  # both sides: the namespace of the entrance, and its Deployment, Service and Secret
 AUTHORITY = "pm-authority"  # source, in that namespace: the Secret that signs the certificates of entrances and relays

@@ -1,4 +1,8 @@
-"""The images, requests and limits of the Pods that `migrate` runs."""
+"""The images, requests and limits of the Pods that `migrate` runs.
+
+A Pod that does work has requests, so that it is not the first one to be evicted. It gets limits only if its namespace demands them, because a limit
+would slow a copy down (facts/kubernetes#quotas-for-cpu-and-memory).
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,8 @@ from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 
-# ---- The images of the Pods that `migrate` runs. `helper-images` in phases/migration.yaml replaces them, for example with those of a mirror.
+# ---- images ----
+# `helper-images` in phases/migration.yaml replaces them, for example with those of a mirror.
 
 COPY_IMAGE, EXPORT_IMAGE, STORAGE_TEST = "copy", "export", "storage-test"
 DEFAULT_IMAGES = {
@@ -23,10 +28,7 @@ def helper_image(context: Context, purpose: str) -> str:
     return replaced.get(purpose, DEFAULT_IMAGES[purpose])
 
 
-# ---- Requests and limits for the Pods of `migrate` (facts/kubernetes#quotas-for-cpu-and-memory).
-#
-# A Pod that does work has requests, so that it is not the first one to be evicted. It gets limits only if its namespace demands them, because a limit
-# would slow a copy down.
+# ---- requests and limits ----
 
 Resources = Mapping[str, Mapping[str, str]]
 

@@ -67,7 +67,7 @@ _REMOVABLE_DISKS = "/run/media/"  # where udisks mounts them
 
 
 def workload_kind(kind: str) -> WorkloadKind:
-    """Of any other kind, nothing is known: its `Member` says how it is stopped (`operators.py`)."""
+    """Of any other kind, nothing is known: its `Member` says how it is stopped."""
     return WORKLOADS.get(kind) or WorkloadKind({})
 
 
@@ -187,7 +187,8 @@ def pod_labels(kind: str, workload: Mapping[str, Any]) -> Mapping[str, str]:
     return value_at(workload, "spec.selector.matchLabels") or {}
 
 
-# ---- Workloads whose Pods any other operator makes. The plan says how each kind is stopped, and owners say which Pods it has.
+# ---- workloads of any other operator ----
+# The plan says how each kind is stopped, and owners say which Pods it has.
 
 POSTGRES_CLUSTER = "Cluster.postgresql.cnpg.io"
 #: The Pods of a cluster of CloudNativePG have this label while it follows the other side. They take no writes, and pass the fence.

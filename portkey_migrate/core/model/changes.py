@@ -146,9 +146,6 @@ class Change:
         return "before" if matches(observed.object, self.before) else "elsewhere"
 
 
-# ---- The identity of an object within a cluster.
-
-
 class ObjectKey(NamedTuple):
     """Identifies an object within a cluster. As text it is `KIND/namespace/name`, as in a recorded inventory."""
 

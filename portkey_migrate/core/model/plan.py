@@ -227,7 +227,7 @@ class Cluster:
     kind: str  # k3s | talos
     uid: str = ""  # "": only the pin in the journal counts
     facts: Mapping[str, str] = field(default_factory=dict)  # vip, pods, services, versions
-    products: Mapping[str, str] = field(default_factory=dict)  # `gitops` and `ingress`, see `platforms/`
+    products: Mapping[str, str] = field(default_factory=dict)  # `gitops` and `ingress`, see `apps/platform/`
     vms: Mapping[str, int] = field(default_factory=dict)  # the VM ids of its machines that are not among the plan's nodes
     names: PlatformNames = PlatformNames()
 

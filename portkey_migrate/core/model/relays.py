@@ -7,8 +7,6 @@ from dataclasses import dataclass
 
 from portkey_migrate.core.model.changes import Ref, Side
 
-# ---- A relay stands for a workload on the cluster on which it does not run (docs/traffic.md).
-
 #: How users and callers reach a moved app. Earlier releases have rewritten its routes.
 BY_ROUTES, BY_RELAYS = "routes", "relays"
 #: A relay that is active has the labels of its workload's Pods. On standby it only runs.
@@ -29,7 +27,10 @@ class RelayPort:
 
 @dataclass(frozen=True)
 class Relay:
-    """What Services, routes and policies see of a workload's Pods."""
+    """A relay stands for a workload on the cluster on which it does not run.
+
+    What Services, routes and policies see of a workload's Pods.
+    """
 
     namespace: str
     name: str  # ends the names of its objects
@@ -52,12 +53,12 @@ class Relay:
         return sorted({port.number for port in self.ports})
 
 
-# ---- What Talos needs of an app that is still `planned`, so that Pods there can call it (docs/traffic.md).
-
-
 @dataclass(frozen=True)
 class AppStandIn:
-    """The stand-in of one app, as K3s has the app now. It is never recorded."""
+    """What Talos needs of an app that is still `planned`, so that Pods there can call it.
+
+    The stand-in of one app, as K3s has the app now. It is never recorded.
+    """
 
     app: str
     objects: tuple[Ref, ...] = ()  # on Talos: its NetworkPolicies, its Services, and the endpoints of those without a selector

@@ -101,7 +101,7 @@ def _words(value: Any) -> list[str]:
         raise ValueError(_COMMAND)
     for word in value:
         if not isinstance(word, (str, Undecided)):
-            raise ValueError(f"each word should be text; quote {word!r}" if isinstance(word, int | float) else _COMMAND)  # noqa: TRY004  as in windows.py
+            raise ValueError(f"each word should be text; quote {word!r}" if isinstance(word, int | float) else _COMMAND)  # noqa: TRY004  as in times.py
     return [word if isinstance(word, str) else "" for word in value]
 
 

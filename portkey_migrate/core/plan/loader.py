@@ -444,7 +444,8 @@ def _cluster(entry: SourceEntry | TargetEntry) -> Cluster:
     return Cluster(entry.kind, "" if entry.uid == "pending" else entry.uid, entry.facts(), products, vms, entry.names())
 
 
-# ---- Reads from a plan that cannot be loaded yet, because it has undecided values, only what selects objects. `migrate lint` reports its faults.
+# ---- drafts ----
+# A plan with undecided values cannot be loaded yet, so only what selects objects is read from it. `migrate lint` reports its faults.
 
 
 def draft_app(name: str, entry: Any) -> App:

@@ -1,4 +1,7 @@
-"""The names in a plan: those that it may use, and those of its subjects."""
+"""The names in a plan: those that it may use, and those of its subjects.
+
+The names of subjects are read from the raw data. So invalid entries are included, and shell completion needs no validation.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +13,13 @@ from typing import Any
 from portkey_migrate.core.plan import document, home
 from portkey_migrate.core.plan.document import Document
 
-# ---- The names that a plan may use. The session passes them, from the registries.
-
 
 @dataclass(frozen=True)
 class Names:
-    """The names that this version knows."""
+    """The names that this version knows.
+
+    The session passes them, from the registries.
+    """
 
     methods: frozenset[str]
     checks: frozenset[str]
@@ -38,9 +42,6 @@ class Names:
 
     def states_of(self, kind: str, *, new: bool = False) -> tuple[str, ...]:
         return self.states.get("new-node" if new else kind, ())
-
-
-# ---- The names of the subjects of a plan, from its raw data. So invalid entries are included, and shell completion needs no validation.
 
 
 def by_kind(migration: Document, apps: Document, phases: Sequence[tuple[str, Document]], kinds: Iterable[str]) -> dict[str, dict[str, bool]]:

@@ -1,4 +1,8 @@
-"""The times that an operator writes in a plan: durations and windows."""
+"""The times that an operator writes in a plan: durations and windows.
+
+A duration is written as `3m`, `1h30m`, `90 min` or `1.5h`. A number without a unit is refused, because it could mean seconds or minutes. A window,
+in which a downtime may begin, is written as `Sat 14:00-18:00` or `Mon-Fri 10:00-16:00`, in the plan's timezone.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from zoneinfo import ZoneInfo
 
 from portkey_migrate.core.model import Window
 
-# ---- Durations such as `3m`, `1h30m`, `90 min` and `1.5h`. A number without a unit is refused, because it could mean seconds or minutes.
+# ---- durations ----
 
 #: The seconds of each unit, and its names.
 _UNITS = {86_400: "d|days?", 3_600: "h|hrs?|hours?", 60: "m|mins?|minutes?", 1: "s|secs?|seconds?"}
@@ -29,7 +33,7 @@ def seconds(text: object) -> float:
     return float(total)
 
 
-# ---- Windows in which a downtime may begin, such as `Sat 14:00-18:00` or `Mon-Fri 10:00-16:00`, in the plan's timezone.
+# ---- windows ----
 
 DAYS = ("Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun")
 _DAYS = r"(Mon|Tue|Wed|Thu|Fri|Sat|Sun)(-(Mon|Tue|Wed|Thu|Fri|Sat|Sun))?"

@@ -205,7 +205,8 @@ class ReleaseServices(OfCluster):
         return MakeFollowerService.kind in {name.partition(":")[0] for name in recorded_changes}
 
 
-# ---- What the recipes do for the clusters of CloudNativePG. A rollback does the same as the move, in the other direction.
+# ---- parts of recipes ----
+# A rollback does the same as the move, in the other direction.
 
 
 def links(inventory: AppInventory) -> list[Step]:
@@ -265,7 +266,7 @@ def promote(inventory: AppInventory, side: Side) -> list[Item]:
     return [*undo(StopWrites(*place) for place in places), *(Promote(*place) for place in places)]
 
 
-# ---- Checks of the clusters of CloudNativePG, whose replicas carry their data to the other side.
+# ---- checks ----
 
 _CASE = "test_operators.py::test_rollback_empties_k3s_only_while_talos_has_the_database"
 _FACTS = "facts/databases#cloudnativepg"

@@ -92,7 +92,7 @@ def missing_images(pod: Mapping[str, Any] | None) -> list[str]:
     return [str(status["image"]) for status in statuses if value_at(status, "state.waiting.reason") in _CANNOT_PULL]
 
 
-# ---- The copy of a volume as commands, for the rollback runbook.
+# ---- the same as commands, for the rollback runbook ----
 
 
 def commands_by_hand(

@@ -407,11 +407,11 @@ def _figures(line: Mapping[str, Any]) -> Iterator[str]:
         yield f"{duration(int(line['seconds_left']))} left"
 
 
-# ---- Creates a claim for an app that Talos has already.
-
-
 class MakeMissingClaim(MakeEmptyClaim):
-    """Creates an empty claim unless the app has one of this name. A copy into that one keeps the files that it replaces."""
+    """Creates an empty claim unless the app has one of this name. A copy into that one keeps the files that it replaces.
+
+    It is for an app that Talos has already.
+    """
 
     kind = "missing-claim"
 

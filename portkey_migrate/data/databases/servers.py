@@ -176,7 +176,7 @@ def _problem(stderr: str) -> str:
     return visible(next(filter(_ERROR.search, own), own[-1]))[:300]
 
 
-# ---- Recognises the containers that run a database server with data of its own.
+# ---- which containers run a server with data of its own ----
 
 #: For each engine: the words that name its images, and the folders in which they keep their data.
 _SERVERS = {
@@ -220,7 +220,7 @@ def read_databases(app: App, workloads: Sequence[Workload]) -> tuple[Database, .
 def _databases(app: App, workload: Workload) -> Iterator[Database]:
     containers = workload.pods.get("containers") or ()
     if workload.kind == POSTGRES_CLUSTER:
-        return  # see `operators.py`
+        return  # see `with_operators` in apps/workloads/members.py
     guesses = {str(container["name"]): engine_of(container, workload.pods) for container in containers}
     main = next((name for name, engine in guesses.items() if engine), next(iter(guesses), ""))
     for name, guess in guesses.items():

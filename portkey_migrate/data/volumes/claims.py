@@ -1,6 +1,8 @@
 """Volumes: gives the target a PersistentVolume and a claim for the same data. No node uses the data before a Pod starts.
 
 The volume is created before its claim. Then they bind in 0.07 s; in the other order it can take 30 s (facts/kubernetes#volume-before-claim).
+
+The checks see that an app keeps its claims while it is scaled to 0, and starts again on the volumes that it had.
 """
 
 from __future__ import annotations
@@ -149,7 +151,7 @@ def _protected(original: Mapping[str, Any]) -> Fields:
     return {"metadata.annotations.argocd\\.argoproj\\.io/sync-options": value} if value else {}
 
 
-# ---- Checks that an app keeps its claims while it is scaled to 0, and starts again on the volumes that it had.
+# ---- checks ----
 
 _RETENTION = "persistentVolumeClaimRetentionPolicy"
 _RETAIN = {"whenScaled": "Retain", "whenDeleted": "Retain"}

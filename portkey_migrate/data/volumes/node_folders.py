@@ -1,4 +1,8 @@
-"""The folders of K3s' nodes in which an app keeps data without a claim (`hostPath`). Each becomes a volume that is copied to a claim on Talos."""
+"""The folders of K3s' nodes in which an app keeps data without a claim (`hostPath`). Each becomes a volume that is copied to a claim on Talos.
+
+Talos has few writable folders, which is why a claim takes their place. On K3s the folder gets a claim too, through which it is copied like any other
+volume. The app itself keeps its `hostPath` there.
+"""
 
 from __future__ import annotations
 
@@ -84,9 +88,7 @@ def _other_user(folder: str, names: set[str], nodes: set[str], ways: Ways) -> st
     return ""
 
 
-# ---- Folders of a K3s node that Pods mount with `hostPath`. Talos has few writable folders, so there a claim takes the place of each.
-#
-# On K3s the folder gets a claim too, through which it is copied like any other volume. The app itself keeps its `hostPath` there.
+# ---- steps ----
 
 
 class MakeFolderVolume(Step):

@@ -175,8 +175,7 @@ def object_names(storage_class: str = "") -> tuple[str, ...]:
     return tuple(_objects("", storage_class))
 
 
-# ---- Tasks that test the storage of Talos. Everything is removed afterwards.
-#
+# ---- tasks ----
 # `storage-carries-a-write` writes to a new volume, restores a snapshot of it, and reads it. `storage-keeps-a-write` needs no snapshots: it writes to
 # a new volume of each storage, and reads it from a second Pod.
 

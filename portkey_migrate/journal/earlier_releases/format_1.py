@@ -1,7 +1,6 @@
 """Converts a journal of format 1 (release 90853d10) to format 2.
 
-This package describes two formats that never change. It therefore uses no step, check or recipe of today, whose names and fields can grow.
-`records.py` converts the rows of the tables, and `items.py` the steps and checks in them.
+Both formats never change. The conversion therefore uses no step, check or recipe of today, whose names and fields can grow.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from typing import Any, Final
 from portkey_migrate.core.errors import NotAJournal
 from portkey_migrate.core.model.aliases import CHECKS
 
-# ---- Converts the items of format 1, with their names, changes and results.
+# ---- items, with their names, changes and results ----
 
 Data = dict[str, Any]
 
@@ -141,7 +140,8 @@ def _effects(step: Mapping[str, Any]) -> tuple[str, str]:
     return _EFFECTS.get(step["kind"], ("", ""))
 
 
-# ---- Converts the rows of each table of format 1. What format 2 adds follows from what release 90853d10 could do, or is marked as unknown.
+# ---- rows ----
+# What format 2 adds follows from what release 90853d10 could do, or is marked as unknown.
 
 Cells = dict[str, Any]
 Tables = dict[str, list[Cells]]
@@ -291,7 +291,7 @@ def _text(value: object) -> str:
     return json.dumps(value, separators=(",", ":"), sort_keys=True)
 
 
-# ---- Converts a journal of format 1 (release 90853d10) to format 2.
+# ---- the whole journal ----
 
 _TABLES = ("meta", "lock", "pins", "subjects", "transitions", "rows", "answers")
 #: SHA-256 of the SQL of all triggers of format 1.

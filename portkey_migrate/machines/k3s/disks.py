@@ -15,7 +15,7 @@ from portkey_migrate.machines.proxmox.devices import DeleteK3sEfiDisk
 from portkey_migrate.machines.proxmox.snapshots import DropOldSnapshot
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
 
-# ---- Checks of the disk with K3s, which a VM keeps.
+# ---- checks ----
 
 
 @check(scenario="k3s-disk-deleted", reads=("proxmox",), sources="facts/proxmox#detached-disks")
@@ -48,9 +48,8 @@ def k3s_disk_is_detached(context: Context) -> CheckResult:
     return ok(f"{machine.volume} is detached", cluster="proxmox")
 
 
-# ---- Task `free-k3s-disks`: destroys the disks of the converted machines. Afterwards nothing can return to K3s.
-#
-# So it also removes the objects on Talos that only a rollback needs.
+# ---- task `free-k3s-disks` ----
+# After it, nothing can return to K3s. So it also removes the objects on Talos that only a rollback needs.
 
 
 def _free_disks(task: Task, temporary: CopiedObjects | None) -> Recipe:

@@ -1,4 +1,8 @@
-"""The machines of K3s: their service, K3s' database, and its etcd snapshots (`systems/k3s/hosts.py`)."""
+"""The machines of K3s: their service, K3s' database, and its etcd snapshots (`systems/k3s/hosts.py`).
+
+Before anything on a machine stops, checks see that it can leave K3s, start Talos, and come back. As entry checks they look at one machine. A task
+that stops all apps runs them for every machine of the plan.
+"""
 
 from __future__ import annotations
 
@@ -165,9 +169,7 @@ class CopyK3sEtcdSnapshot(K3sEtcdSnapshot):
     object_kind: ClassVar[str] = "SnapshotCopy"
 
 
-# ---- Checks that a machine can leave K3s, start Talos, and come back. They run before anything on it stops.
-#
-# As entry checks they look at one machine. A task that stops all apps runs them for every machine of the plan.
+# ---- checks ----
 
 _TIMEOUT = 30.0  # seconds
 #: Prints `bios`, or `uefi` and the value of SecureBoot (facts/k3s#firmware).

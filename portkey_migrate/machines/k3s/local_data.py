@@ -18,7 +18,8 @@ from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, bl
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.earlier_releases.names import PROXY
 
-# ---- Checks that all data on a machine of K3s has a copy elsewhere before the machine gets Talos, or that the plan leaves it behind.
+# ---- before a machine gets Talos ----
+# All its data must have a copy elsewhere, unless the plan leaves it behind.
 
 _SHOWN = 8
 _RESOLVER_TIMEOUT = 20.0
@@ -143,7 +144,7 @@ def _advice(lost: Sequence[Data]) -> list[str]:
     return [*advice, *leave_behind_lines(lost)]
 
 
-# ---- Whether K3s can end: checked before its last server is converted.
+# ---- before the last server is converted ----
 
 
 @check(scenario="app-left-on-k3s", reads=("source",), sources="facts/k3s#the-last-server")

@@ -1,4 +1,7 @@
-"""Unattended reboots and updates of K3s' machines, which must not happen while a node is converted (facts/k3s#unattended-reboots)."""
+"""Unattended reboots and updates of K3s' machines, which must not happen while a node is converted (facts/k3s#unattended-reboots).
+
+While etcd has two members, one reboot stops K3s.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +51,7 @@ def stop_updates(node: str) -> list[StopUpdates]:
     return [StopUpdates(node, timer) for timer in UPDATE_TIMERS]
 
 
-# ---- Task `pause-k3s-reboots`: no machine of K3s reboots by itself. While etcd has two members, one reboot stops K3s.
+# ---- task `pause-k3s-reboots` ----
 
 
 def _steps(task: Task) -> list[Step]:

@@ -50,7 +50,7 @@ class TakeOverK3sAddress(TalosStep):
         return str(context.ask("target", "identity-at", address=self.machine)["problem"])
 
 
-# ---- Checks of the takeover of the virtual address that the API server of K3s had.
+# ---- checks ----
 
 _CASE = "test_all_at_once.py::test_one_machine_moves_in_one_evening_and_no_write_is_lost"
 _SOURCES = "facts/talos#a-second-virtual-address"

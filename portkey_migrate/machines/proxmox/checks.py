@@ -1,4 +1,4 @@
-"""Checks of the machines under the nodes, before they are converted."""
+"""What Proxmox must have and allow before the machines under the nodes are converted."""
 
 from __future__ import annotations
 
@@ -136,7 +136,7 @@ def reboots_are_paused(context: Context) -> CheckResult:
     return ok(f"no machine reboots by itself ({len(nodes)} checked)", **values)
 
 
-# ---- The privileges that the API token needs in Proxmox, and where (facts/proxmox#privileges).
+# ---- the privileges of the API token (facts/proxmox#privileges) ----
 
 _CONFIGURE = ("VM.Config.CDROM", "VM.Config.CPU", "VM.Config.Cloudinit", "VM.Config.Disk", "VM.Config.HWType", "VM.Config.Memory",
               "VM.Config.Network", "VM.Config.Options")  # fmt: skip

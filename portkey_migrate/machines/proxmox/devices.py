@@ -13,10 +13,9 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk, VmStep
 from portkey_migrate.systems.proxmox.vm_configuration import EFI_DISK, free_key
 
-# ---- The EFI disk of a VM with UEFI, which holds its boot entries and the keys of Secure Boot (facts/proxmox#uefi).
-#
-# K3s keeps its own, because the firmware deletes the entry of a disk that is missing. Talos gets a new one without keys, because its ISO is not
-# signed with Microsoft's.
+# ---- the EFI disk ----
+# With UEFI, it holds the boot entries and the keys of Secure Boot (facts/proxmox#uefi). K3s keeps its own, because the firmware deletes the entry of
+# a disk that is missing. Talos gets a new one without keys, because its ISO is not signed with Microsoft's.
 
 
 class DetachEfiDisk(VmStep):
@@ -67,11 +66,14 @@ def _has_that_of_k3s(observed: Observation, context: Context) -> bool:
     return context.machine is not None and bool(volume) and volume == context.machine.efi_volume
 
 
-# ---- USB devices that an app needs, such as a Zigbee stick. Proxmox gives a VM the device that a resource mapping names, while it is plugged in.
+# ---- USB devices ----
 
 
 class MapUsbDevice(Step):
-    """Gives the VM of a node a USB device by the name of its resource mapping."""
+    """Gives the VM of a node a USB device by the name of its resource mapping.
+
+    An app can need a device such as a Zigbee stick. Proxmox gives a VM the device that a resource mapping names, while it is plugged in.
+    """
 
     kind = "map-usb-device"
     name_format = "{kind}:{node}/{mapping}"

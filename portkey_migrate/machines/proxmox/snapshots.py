@@ -1,6 +1,6 @@
 """Snapshots of running VMs on Proxmox. They contain only the disks: Proxmox cannot save the memory of a VM with a passed-through device.
 
-See facts/proxmox#snapshots.
+The nodes' own disks can be restored from them, but not the data of apps in Ceph and on NFS (facts/proxmox#snapshots).
 """
 
 from __future__ import annotations
@@ -103,7 +103,7 @@ def _transition_number(key: str) -> int:
     return int(key.rsplit("-", 1)[1])
 
 
-# ---- Checks of VM snapshots, from which the disks of the nodes can be restored. They do not contain the data of apps.
+# ---- checks ----
 
 LIMIT = timedelta(hours=24)
 _AGAIN = "migrate advance task vm-snapshots"
@@ -206,10 +206,8 @@ def only_own_snapshots_hold_k3s_disks(context: Context) -> CheckResult:
     return ok("no other snapshot uses the disks", **values)
 
 
-# ---- Task `vm-snapshots`: takes a snapshot of every VM of the plan before the first app moves. The nodes' own disks can be restored from them.
-#
-# The snapshots do not contain the apps' data, which is in Ceph and on NFS. They expire: when the task is done again, it takes new snapshots and
-# deletes the old ones.
+# ---- task `vm-snapshots` ----
+# It takes a snapshot of every VM of the plan before the first app moves. When it is done again, it replaces them, because they expire.
 
 
 def take_snapshots(task: Task, inventory: None) -> Recipe:

@@ -1,4 +1,7 @@
-"""Finds the Talos machines of the plan, their members of etcd, and the data on their disks."""
+"""Finds the Talos machines of the plan, their members of etcd, and the data on their disks.
+
+After the bootstrap, the new cluster knows the machines. Before it, only the plan and the journal do.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.k3s import hardware
 from portkey_migrate.systems.talos import install_disk, network
 
-# ---- Finds a machine's member of Talos' etcd when the machine itself does not answer (facts/talos#removing-a-member).
+# ---- the etcd member of a machine that does not answer (facts/talos#removing-a-member) ----
 
 CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane"
 
@@ -47,7 +50,7 @@ def control_plane_nodes(context: Context) -> list[Mapping[str, Any]]:
     return [node for node in context.list("target", "Node") if CONTROL_PLANE_LABEL in labels_of(node)]
 
 
-# ---- Finds the Talos machines of the plan. After the bootstrap, the new cluster knows them; before it, only the plan and the journal do.
+# ---- machines ----
 
 CONTROL_PLANE = "controlplane"
 
@@ -172,7 +175,7 @@ def running_control_planes(context: Context) -> list[str]:
     return sorted(filter(None, control_plane_addresses(context).values()))
 
 
-# ---- Finds the data that the new cluster keeps on the disk of one of its machines.
+# ---- data on their disks ----
 
 #: Talos writes the certificates and settings of its control plane there, in memory (facts/talos#folders-on-the-disk).
 _OF_TALOS = "/system/"

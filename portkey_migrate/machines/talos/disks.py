@@ -24,7 +24,7 @@ from portkey_migrate.machines.talos.discovery import data_on, hardware_of
 from portkey_migrate.machines.talos.installation import k3s_machines
 from portkey_migrate.systems.talos.documents import documents_of
 
-# ---- How much of a disk Talos leaves for volumes and images (facts/talos#room-on-the-disk).
+# ---- room for volumes and images (facts/talos#room-on-the-disk) ----
 
 _SYSTEM = 6 * GIB  # the partitions before EPHEMERAL, the images of Kubernetes, etcd and logs
 _USABLE = 0.85  # above this share, the kubelet evicts Pods
@@ -47,7 +47,7 @@ def image_bytes(nodes: Iterable[Mapping[str, Any]], pods: Iterable[Mapping[str, 
     return _UNPACKED * sum({name: int(image.get("sizeBytes") or 0) for image in images for name in image.get("names") or () if name in used}.values())
 
 
-# ---- Compares the disks for Talos with the data that has to move to them.
+# ---- checks ----
 
 
 @check(real_case="../long/moves/test_fit_of_talos.py::test_small_disk_blocks", reads=("source", "hosts"), sources="facts/talos#room-on-the-disk")
@@ -110,8 +110,6 @@ def _disks(context: Context, plan: Plan) -> dict[str, float]:
         disks[name] = node.machine.disk * GIB if node.vm else min((disk.size for disk in erased), default=disks.get(name, 0))
     return disks
 
-
-# ---- Check of the disk with Talos, before the rollback of its machine decides whether to destroy it.
 
 _SHOWN = 8
 

@@ -221,7 +221,7 @@ def talos_gets_the_time(context: Context) -> CheckResult:
     return waiting.changed(fix="\n".join(_NAME_A_TIME_SERVER), values={RETRY_AFTER: 5.0, "cluster": "talos"})
 
 
-# ---- Checks of the image that installs Talos.
+# ---- the installer image ----
 
 _PLATFORM = re.compile(r"/([a-z]+)-installer\b")  # in the name of an image of factory.talos.dev
 
@@ -274,7 +274,8 @@ def _look_for(installer: Installer, context: Context) -> CheckResult:
     return block(missing, fix, **values)
 
 
-# ---- Compares K3s' registries.yaml with the operator's files for Talos. Both contain passwords, so a result names only hosts.
+# ---- registries ----
+# K3s' registries.yaml and the operator's files for Talos contain passwords, so a result names only hosts.
 
 _MIRROR = "RegistryMirrorConfig"
 _KINDS = {"auth": "RegistryAuthConfig", "tls": "RegistryTLSConfig"}

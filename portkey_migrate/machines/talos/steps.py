@@ -259,7 +259,8 @@ class TalosEtcdSnapshot(TalosStep):
         return Ref("talos", "EtcdSnapshot", first_control_plane(context).namespace, f"talos-{context.key}.db")
 
 
-# ---- Task `bootstrap-etcd`: creates the new cluster on the first control plane that has Talos. From then on, commands connect to it.
+# ---- task `bootstrap-etcd` ----
+# It creates the new cluster on the first control plane that has Talos. From then on, commands connect to it.
 
 #: The name of the method, by which a plan has such a task.
 BOOTSTRAP = "bootstrap-etcd"

@@ -146,14 +146,14 @@ def _describe(context: str, server: str, version: str, *, verified: bool) -> str
     return f"{context}, {server} ({version}{'' if verified else ', TLS not verified'})"
 
 
-# ---- Lets the task that creates the new cluster also pin it, with a step like any other. So the pins have the interface of a system
-# (`ports.System`).
-
 _CONFLICT = 409
 
 
 class Pins:
-    """An object for each pinned cluster, with the name `source` or `target`."""
+    """The pins as a system (`ports.System`), so that the task that creates the new cluster can pin it with a step like any other.
+
+    An object for each pinned cluster, with the name `source` or `target`.
+    """
 
     def __init__(self, journal: Any, clock: Clock, created: Callable[[], Mapping[str, Any]]) -> None:
         """`created`: asks the cluster that `migrate` has created for its identity."""

@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     from portkey_migrate.moves.engine.subjects import Subjects
     from portkey_migrate.moves.triggers.preconditions import Preconditions
 
-# ---- The hooks of a subject's transition: its runbook, its questions to the operator, and its outage limit.
 
 _CONTINUE = " Continue?"
 
@@ -62,7 +61,10 @@ class OutageLimit:
 
 @dataclass
 class MoveHooks(Hooks):
-    """The hooks for one transition of a subject."""
+    """The hooks for one transition of a subject.
+
+    They keep its runbook, ask the operator, and watch its outage limit.
+    """
 
     preconditions: Preconditions = field(kw_only=True)
     subject: Subject = field(kw_only=True)
@@ -110,8 +112,6 @@ class MoveHooks(Hooks):
         """None also if the outage was too long before the command began: the operator knows it, so the command continues without a rollback."""
         return self._limit.seconds_left() if self._limit is not None and not self.over_limit_at_start[self.subject.id] else None
 
-
-# ---- What every trigger with steps uses to act: it runs the recorded rows, and keeps the rollback runbook current.
 
 #: The errors with which a step ends its transition.
 STEP_FAILURES = (NotVerified, ExternalChange, OutcomeUnknown, Refused, Unreachable, Usage)

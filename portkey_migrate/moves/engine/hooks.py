@@ -1,4 +1,8 @@
-"""How the engine tells others what it does: hooks and events."""
+"""How the engine tells others what it does: hooks and events.
+
+The transition runner calls the hooks while it runs the rows of a transition: for the runbook, the questions to the operator, and the outage limit.
+Events go to the screen, the log and the notifications.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
     from portkey_migrate.journal.rows import Row, Transition
 
-# ---- Called by the transition runner while it runs the rows of a transition: for the runbook, the questions to the operator, and the outage limit.
+# ---- hooks ----
 
 
 class StoresCopies(Protocol):
@@ -47,12 +51,9 @@ class Hooks:
         return None
 
 
-# ---- Events tell the screen, the log and the notifications what the engine does.
+# ---- events ----
 
 EventHandler = Callable[[Mapping[str, Any]], None]
-
-
-# ---- Adds the length of the current outage to the progress events of a move.
 
 
 class OutageEvents:

@@ -20,7 +20,8 @@ if TYPE_CHECKING:
     from portkey_migrate.journal.writer import Journal
     from portkey_migrate.moves.engine.hooks import EventHandler
 
-# ---- Asks the operator before a command of the plan runs for the first time: the plan may come from somebody else's repository.
+# ---- commands ----
+# The plan may come from somebody else's repository, so the operator is asked before a command runs for the first time.
 
 _SHORT = 12  # characters of a digest that the operator has to copy for `--confirm`
 
@@ -54,10 +55,8 @@ def _digest(command: OwnCommand) -> str:
     return hashlib.sha256(json.dumps([command.task, command.purpose, command.words]).encode()).hexdigest()
 
 
-# ---- Writes the expected downtime into a question: what a check has just measured, else that of an earlier move, else the estimate of its method.
-#
-# A question may contain `{down}` (the move), `{automatic_rollback}`, `{requested_rollback}` and `{rollback_keeps}`. They are filled when the operator
-# is asked, so that the recorded question is the same in every run.
+# ---- the expected downtime ----
+# It is what a check has just measured, else that of an earlier move, else the estimate of the method.
 
 _STEP = 5  # seconds; one measurement does not allow a more precise estimate
 #: What a rollback after the switchover does, by `Guarantee.writes`, and until when.
@@ -70,7 +69,11 @@ _ROLLBACK_KEEPS = {
 
 
 def fill_in(question: str, transitions: Sequence[Transition], method: Method, results: Sequence[CheckResult | None] = ()) -> str:
-    """The question as the operator reads it. `results`: of the rows before it."""
+    """The question as the operator reads it. `results`: of the rows before it.
+
+    A question may contain `{down}` (the move), `{automatic_rollback}`, `{requested_rollback}` and `{rollback_keeps}`. They are filled when the
+    operator is asked, so that the recorded question is the same in every run.
+    """
     if "{" not in question:
         return question
     measured = [result.values for result in results if result is not None and EXPECTED_DOWNTIME in result.values]

@@ -1,4 +1,4 @@
-"""Repeats a check until it no longer returns `not-yet`, or until a timeout. Only this module and the transition runner wait."""
+"""Repeats a check until it no longer returns `not-yet`, or until a timeout. A check itself never waits."""
 
 from __future__ import annotations
 

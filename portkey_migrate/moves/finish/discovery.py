@@ -35,7 +35,7 @@ from portkey_migrate.traffic.relays.beside_apps import BridgeToRelay
 from portkey_migrate.traffic.relays.entrance import MakeOnce
 from portkey_migrate.traffic.stand_ins.steps import StandIn, StandInCopy
 
-# ---- Finds what the moves have created only for the time of the migration: the journal has recorded it, and it still exists.
+# ---- temporary objects that the journal has recorded and that still exist ----
 
 _FENCES = (Fence, MakeFencePolicy)
 #: The steps whose objects no app needs. A name would not do: an object of an app can also begin with `pm-`.
@@ -169,7 +169,7 @@ def _empty_namespaces(steps: Sequence[tuple[Step, Row]], removed: Sequence[Ref],
     return [Ref("target", EMPTY_NAMESPACE, "", ref.name) for ref in unused if not other_contents(context, ref.name, removed)]
 
 
-# ---- Finds everything that `migrate finish` changes: in both clusters, in Ceph, in Proxmox and on the machines of Talos.
+# ---- all changes ----
 
 
 def changes_at_the_end(task: Task, context: Context) -> list[Ref]:

@@ -4,7 +4,7 @@ The result is a journal that a kill could have left, so the usual commands go on
 
 1. The objects show how far the steps of the forecast were sent. These are recorded with their original values.
 2. A rollback is recorded if one was under way, or if it is not certain that Talos has all the data that the recorded steps have given it.
-3. That rollback copies data back only if Talos has the newest (`newest_data.py`).
+3. That rollback copies data back only if Talos has the newest (`Sides`).
 """
 
 from __future__ import annotations
@@ -44,11 +44,7 @@ if TYPE_CHECKING:
     from portkey_migrate.journal.rows import Row, Transition
     from portkey_migrate.moves.engine.execution import Execution
 
-# ---- Finds in the clusters which side has the newest data of an app, without trusting the journal.
-#
-# A recipe opens the fence of a side only after all data has arrived there, and closes it before the data leaves. So the side that is open, or has
-# Pods, has the data. If both are closed, it is Talos exactly if Talos was opened after K3s was closed. Each of these two requests writes the key of
-# its transition into the same object, and the ids of transitions only grow.
+# ---- which side has the newest data ----
 
 
 class SideState(NamedTuple):
@@ -66,6 +62,13 @@ class SideState(NamedTuple):
 
 @dataclass(frozen=True)
 class Sides:
+    """Which side has the newest data of an app, as the clusters show it. The journal is not trusted for this.
+
+    A recipe opens the fence of a side only after all data has arrived there, and closes it before the data leaves. So the side that is open, or has
+    Pods, has the data. If both are closed, it is Talos exactly if Talos was opened after K3s was closed. Each of these two requests writes the key
+    of its transition into the same object, and the ids of transitions only grow.
+    """
+
     source: SideState | None  # None: it does not answer, or does not exist
     target: SideState | None
 
@@ -106,7 +109,7 @@ def _described(state: SideState | None) -> str:
     return f"{fence}, and has {'Pods' if state.has_pods else 'no Pod'} of it"
 
 
-# ---- Brings a restored journal up to date with the clusters, one app at a time (docs/decisions/0112).
+# ---- catching up ----
 
 _CLOSES_K3S = ("blocks-starts:source", "stops:source")
 _OPENS_TALOS = ("allows-starts:target", "starts:target")

@@ -29,7 +29,8 @@ if TYPE_CHECKING:
     from portkey_migrate.journal.rows import Row, Subject, Transition
     from portkey_migrate.moves.engine.subjects import Subjects
 
-# ---- Computes the changes that the next steps of an app will make, while their objects still have the original values. It only reads.
+# ---- the forecast ----
+# It only reads, while the objects still have their original values.
 
 
 class Ahead(NamedTuple):
@@ -119,7 +120,7 @@ def _merged(old: Any, patch: Any) -> Any:
     return patch
 
 
-# ---- Decides when a copy of the journal is stored outside this computer (docs/decisions/0112).
+# ---- when a copy is stored ----
 
 
 class CopyStore(Protocol):

@@ -233,9 +233,6 @@ def _granted(context: Context, node: Node, privileges: Iterable[str]) -> dict[st
     return granted
 
 
-# ---- The calls that a recipe can send. The check `permissions-suffice` and `migrate roles` ask for the permissions that they need.
-
-
 def calls_of(method: Method, entry: Entry, context: Context) -> list[PlannedCall]:
     """All calls that the recipe may send, forward and in a rollback, and what the products of both clusters read."""
     out = {}

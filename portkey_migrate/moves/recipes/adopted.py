@@ -78,7 +78,7 @@ ADOPTION = Method(
 )
 
 
-# ---- Checks of an app that the operator has moved by hand (`migrate adopt`).
+# ---- checks ----
 
 _CASE = "test_tutorial.py::test_tutorial_leads_from_k3s_to_the_end"
 _SOURCES = "facts/kubernetes#endpoints"

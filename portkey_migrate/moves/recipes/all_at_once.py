@@ -1,4 +1,4 @@
-"""The recipe of all methods for apps, in a home in which everything moves at once.
+"""The recipes for a home in which everything moves at once: one for all methods of apps, and those of two tasks.
 
 Each app stops on K3s, and its data is exported. Then it waits in `transferred` until all machines run Talos, where it starts again. A rollback begins
 with the machines, so it finds K3s as it was stopped.
@@ -39,7 +39,8 @@ from portkey_migrate.moves.recipes.stop_and_start import (
 from portkey_migrate.traffic.addresses import steps as addresses_steps
 from portkey_migrate.traffic.relays.policies import EXPORT_POLICY, admit_exports
 
-# ---- Tasks for a home in which everything moves at once: `begin-downtime` asks before all apps stop, `export-k3s` saves the objects of K3s.
+# ---- tasks ----
+# `begin-downtime` asks before all apps stop, and `export-k3s` saves the objects of K3s.
 
 
 def _begin(task: Task, inventory: None) -> Recipe:
@@ -104,7 +105,7 @@ EXPORT = Method(
 ALL_AT_ONCE_TASKS = (BEGIN, EXPORT)
 
 
-# ---- The recipe of all methods for apps, in a home in which everything moves at once.
+# ---- apps ----
 
 
 def forward(app: App, inventory: AppInventory) -> Recipe:

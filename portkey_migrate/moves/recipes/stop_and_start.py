@@ -282,7 +282,8 @@ def delete_namespaces(inventory: AppInventory) -> list[Item]:
     return [*fence, *deletions]
 
 
-# ---- The methods that stop an app on K3s before it starts on Talos. They have one recipe, and differ in what they guarantee about the app's data.
+# ---- methods ----
+# They have one recipe, and differ in what they guarantee about the app's data.
 
 
 def _method(name: str, guarantee: Guarantee, seconds: float, *, moves: str, rollback: str) -> Method:

@@ -1,7 +1,7 @@
-"""Builds the question before the rollback of an app that already runs on Talos. `preconditions.py` asks it.
+"""Builds the questions before a rollback: of an app that already runs on Talos, of a new node, and of everything.
 
-The question says what was written since the switchover (`written.py`) and how long users will be down. After an update of the app on Talos it
-warns that the rollback can lose data.
+For an app, the question says what was written since the switchover (`written.py`) and how long users will be down. After an update of the app
+on Talos it warns that the rollback can lose data.
 """
 
 from __future__ import annotations
@@ -104,11 +104,11 @@ def question_about_all(subjects: Sequence[str], transitions: Sequence[Transition
     ).lstrip()
 
 
-# ---- Finds the data that is lost if a rollback deletes the VM of a new node. Proxmox keeps no disk without its VM, so the operator has to agree.
-
-
 def data_lost_with_vm(context: Context) -> str:
-    """A clause that names the data and says how to save it; "" if the rollback of this subject deletes no VM, or one without data."""
+    """A clause that names the data and says how to save it; "" if the rollback of this subject deletes no VM, or one without data.
+
+    Proxmox keeps no disk without its VM, so the operator has to agree before a rollback deletes the VM of a new node.
+    """
     node = context.node
     if node is None or node.new is None:
         return ""

@@ -1,4 +1,8 @@
-"""What a rollback has to undo, and which objects it may delete."""
+"""What a rollback has to undo, and which objects it may delete: only those that a step of `migrate` has created, identified by uid.
+
+The reply to a POST contains the uid. If the reply was lost, or if Argo CD created the object, a later read recognizes it by our annotation and
+records its uid. Any other object of the same name belongs to someone else.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ if TYPE_CHECKING:
     from portkey_migrate.journal.rows import NewRow, Row
     from portkey_migrate.journal.writer import Journal
 
-# ---- Reads from the journal what the rollback of a subject has to undo.
+# ---- what the journal has recorded ----
 
 
 def rows_of_rollback(subjects: Subjects, subject: Subject, to_state: str) -> tuple[list[NewRow], int | None]:
@@ -50,10 +54,7 @@ def _rows_to_undo(subjects: Subjects, subject: Subject, to_state: str) -> list[t
     return started_rows
 
 
-# ---- Decides which objects a rollback may delete: only those that a step of `migrate` has created, identified by uid.
-#
-# The reply to a POST contains the uid. If the reply was lost, or if Argo CD created the object, a later read recognizes it by our annotation and
-# records its uid. Any other object of the same name belongs to someone else.
+# ---- objects that may be deleted ----
 
 #: A uid that no object has. It stands for "no object of ours has this name".
 NO_UID = "none"
@@ -100,7 +101,8 @@ def _is_ours(undo: Change, observed: Observation) -> bool:
     return bool(expected) and observed.object is not None and matches(observed.object, expected)
 
 
-# ---- Objects that somebody has deleted on Talos. A rollback has nothing to undo in them, and the next move needs them again.
+# ---- objects that somebody has deleted on Talos ----
+# A rollback has nothing to undo in them, and the next move needs them again.
 
 _DELETED = "deleted"  # the key in the values of a result
 

@@ -25,8 +25,7 @@ if TYPE_CHECKING:
     from portkey_migrate.core.ports import OperatorPrompt
     from portkey_migrate.journal.writer import Journal
 
-# ---- The rows of a rollback that wait until Talos runs again.
-#
+# ---- rows that wait until Talos runs again ----
 # A rollback without Talos records them in their places, with the effect `postponed`, and skips them. The next `migrate rollback` runs them as a
 # transition of its own.
 
@@ -85,14 +84,17 @@ def _object(row: Row | NewRow, context: Context) -> Ref | None:
         return Ref("target", "", "", "")  # only Talos knows its name
 
 
-# ---- Lets a machine leave a Talos cluster that does not answer, after the operator has typed the name of the plan.
+# ---- a machine leaves a cluster that does not answer ----
 
 _SILENCE = 120.0  # seconds; etcd chooses a new leader and the virtual address moves in less
 
 
 @dataclass
 class SilentTarget:
-    """The decision for one run of a transition. A repeated command looks and asks again."""
+    """Lets a machine leave a Talos cluster that does not answer, after the operator has typed the name of the plan.
+
+    The decision for one run of a transition. A repeated command looks and asks again.
+    """
 
     context: Context
     operator: OperatorPrompt
@@ -122,7 +124,8 @@ class SilentTarget:
         return True
 
 
-# ---- A new cluster whose machines were all rolled back. It will never answer again, so nothing is left to undo in it.
+# ---- a cluster whose machines were all rolled back ----
+# It will never answer again, so nothing is left to undo in it.
 
 
 def target_has_ended(context: Context) -> bool:

@@ -1,4 +1,4 @@
-"""Reads the disks and the network of a K3s machine, with programs that Debian, Ubuntu and Fedora have (facts/talos#the-old-system)."""
+"""Reads the disks, network and time servers of a K3s machine, with programs that Debian, Ubuntu and Fedora have (facts/talos#the-old-system)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model.hardware import Disk, Hardware, Link, Route
 
-# ---- Reads where a K3s machine gets the time: from timesyncd, chrony, ntpd and its leases of DHCP (facts/k3s#time-servers).
+# ---- time servers ----
+# They come from timesyncd, chrony, ntpd and the leases of DHCP (facts/k3s#time-servers).
 
 _FILES = (
     "/etc/systemd/timesyncd.conf /etc/systemd/timesyncd.conf.d/*.conf /run/systemd/timesyncd.conf.d/*.conf "
@@ -36,7 +37,7 @@ def parse_time_servers(text: str) -> tuple[tuple[str, ...], bool]:
     return tuple(sorted(names, key=lambda name: "pool" in name)), "NTPSynchronized=yes" in text
 
 
-# ---- Reads the disks and the network of a K3s machine, with programs that Debian, Ubuntu and Fedora have (facts/talos#the-old-system).
+# ---- the whole machine ----
 
 Object = Mapping[str, Any]
 

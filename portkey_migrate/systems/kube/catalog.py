@@ -18,7 +18,7 @@ from portkey_migrate.core.model.kind_names import BARE_KINDS, group_and_kind, ki
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.http_client import ApiReply
 
-# ---- How the objects of a kind are addressed in the API and with kubectl. Each cluster says which kinds it has (`catalog`).
+# ---- how a kind is addressed in the API and with kubectl ----
 
 #: Field selectors of lists. Helm stores each revision of a release in a Secret of up to 1 MB, and no app uses them.
 NOT_LISTED = {"Secret": "type!=helm.sh/release.v1"}
@@ -108,7 +108,7 @@ def _plural(kind: str) -> str:
     return f"{word}es" if word.endswith(("s", "x", "ch", "sh")) else f"{word}s"
 
 
-# ---- The kinds that one cluster serves, from its API discovery (facts/kubernetes#discovery).
+# ---- discovery ----
 
 #: All kinds in one document. A server before Kubernetes 1.30 answers with the names of its groups.
 _ACCEPT = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json"

@@ -15,9 +15,9 @@ from portkey_migrate.systems.kube import operation
 from portkey_migrate.systems.kube.catalog import Kind, kind_of
 from portkey_migrate.systems.kube.listings import DEPENDENT_KINDS
 
-# ---- A command for the operator that deletes the object that a step created, and no other object with the same name.
-#
-# `kubectl delete` deletes any object with the name. `kubectl delete --raw` can send the UID as a precondition, which the server checks.
+# ---- deletes ----
+# A command must delete the object that a step created, and no other with the same name. `kubectl delete` deletes any object with the name. `kubectl
+# delete --raw` can send the UID as a precondition, which the server checks.
 
 _OPTIONS = '{"apiVersion":"v1","kind":"DeleteOptions","propagationPolicy":"Background","preconditions":{"uid":"%s"}}'
 #: Objects that every namespace contains, and the fence, as `kubectl get -o name` prints them.
@@ -73,7 +73,7 @@ def _only_if_empty(ref: Ref, kubectl: Sequence[str]) -> list[str]:
     return [f"kinds=$({kinds}) || exit", f"left=$({each})", f'[ -z "$left" ] || {{ echo {shell_line([f"{ref} is not empty:"])} $left; exit; }}']
 
 
-# ---- Converts a change to kubectl commands for the rollback runbook.
+# ---- any change ----
 
 Commands = list[list[str]]
 

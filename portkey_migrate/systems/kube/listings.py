@@ -1,4 +1,8 @@
-"""Lists the objects of all kinds, in a whole cluster or in one namespace."""
+"""Lists the objects of all kinds, in a whole cluster or in one namespace.
+
+A cluster is read with one paged LIST for each kind. The list of a namespace has every kind that the server has at this moment, because deleting the
+namespace would delete them all.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ if TYPE_CHECKING:
     from portkey_migrate.systems.kube.catalog import Kind
     from portkey_migrate.systems.kube.reader import Reader
 
-# ---- Lists all objects of a cluster, with one paged LIST for each kind.
+# ---- a whole cluster ----
 
 Manifest = Mapping[str, Any]
 #: Requests only metadata if the server supports it, so that no values of Secrets are sent.
@@ -99,7 +103,7 @@ def _reduced(kind: Kind, item: Manifest) -> Manifest:
     return {**content, "apiVersion": kind.api_version, "kind": kind.kind, "metadata": metadata}
 
 
-# ---- Lists all objects in a namespace, of every kind that the server has at this moment. Deleting the namespace would delete them.
+# ---- one namespace ----
 
 #: Kubernetes creates and deletes these with other objects. EndpointSlices are not included, because a user can create one without a Service.
 DEPENDENT_KINDS = frozenset({"events", "events.events.k8s.io", "endpoints"})

@@ -57,7 +57,7 @@ def _mac(key: bytes, value: str | None) -> str:
     return _PREFIX + hmac.new(key, raw, hashlib.sha256).hexdigest()
 
 
-# ---- Replaces secrets in a text with `***`: the values of Secrets, and what looks like a credential.
+# ---- secrets in a text ----
 
 MASK = "***"
 _SHORTEST = 4  # characters; a shorter value such as `1` or `db` is only replaced where it is a whole word
@@ -107,9 +107,9 @@ def _forms(stored: str) -> Iterator[str]:
         yield from (part for part in (part.strip(" \t\"',;") for part in parts) if len(part) >= _SHORTEST)
 
 
-# ---- Keeps the content of an unknown custom resource out of the journal, because it can hold secrets.
-#
-# A change has a digest of the content in its place. The content is read again when the change is sent.
+# ---- unknown custom resources ----
+# Their content can hold secrets, so it stays out of the journal. A change has a digest of the content in its place. The content is read again when
+# the change is sent.
 
 
 def resource_digest(key: bytes, original: Mapping[str, Any] | None, annotations: Sequence[str]) -> str:

@@ -1,4 +1,8 @@
-"""The operator's files with credentials, and the kubeconfig among them."""
+"""The operator's files with credentials, and the kubeconfig among them.
+
+A file that other users of this machine can read is refused. The files of a kubeconfig are read as kubectl reads them: missing and empty ones are
+skipped, and the first file that has a name wins.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ import yaml
 from portkey_migrate.core.errors import NoKubeconfig, Usage
 from portkey_migrate.core.text import shell_line, shell_word
 
-# ---- Refuses files with credentials that other users of this machine can read.
+# ---- permissions ----
 
 
 def require_private(path: Path) -> None:
@@ -39,7 +43,7 @@ def copy_command(path: Path) -> str:
     return f"install -D -m 600 -o {os.geteuid()} {shell_word(path)} ~/.kube/{shell_word(path.name)}"
 
 
-# ---- Reads the files of a kubeconfig as kubectl does: missing and empty ones are skipped, and the first file that has a name wins.
+# ---- kubeconfigs ----
 
 #: The keys of a user that hold a secret.
 SECRET_KEYS = ("token", "client-key-data", "password")

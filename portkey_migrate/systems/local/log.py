@@ -96,7 +96,7 @@ def request(clock: Clock, system: str, **values: Any) -> Iterator[dict[str, Any]
         write(clock, "request", system=system, **values, took=round(clock.monotonic() - began, 4))
 
 
-# ---- The ports for programs and for requests to apps, with a line in the log for each use.
+# ---- ports that log each program and each request to an app ----
 
 
 def logged(ports: Ports) -> Ports:

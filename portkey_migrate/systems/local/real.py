@@ -21,7 +21,7 @@ from typing import IO, Any
 from portkey_migrate.core.ports import INTERRUPTED, NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT, Attended, CommandResult, HttpReply, PortReply
 from portkey_migrate.systems.local import http_get
 
-# ---- Runs one command that may take minutes: passes on its output, and interrupts it on request or after its time.
+# ---- a command that may take minutes ----
 
 _TICK = 0.25  # seconds
 #: Seconds between SIGINT and SIGKILL. Helm and Ansible need some to write what they have done.
@@ -29,7 +29,10 @@ GRACE = 30.0
 
 
 def run_attended_process(argv: Sequence[str], timeout: float, attended: Attended) -> CommandResult:
-    """Returns the exit status: 130 if it was interrupted, 124 if it took too long. No process of its group is left."""
+    """Runs one command that may take minutes: passes on its output, and interrupts it on request or after its time.
+
+    Returns the exit status: 130 if it was interrupted, 124 if it took too long. No process of its group is left.
+    """
     try:
         # In a session of its own, so that only `migrate` gets the Ctrl-C of the terminal and decides what happens.
         process = subprocess.Popen(  # noqa: S603 (the operator has confirmed the command, and no shell reads it)
@@ -94,7 +97,7 @@ class _Lines:
             self._attended.output(line)
 
 
-# ---- The real implementations of `ports.py`: the clock, threads, subprocesses, user names and network of this machine.
+# ---- the ports ----
 
 
 class RealClock:

@@ -15,9 +15,8 @@ if TYPE_CHECKING:
     from portkey_migrate.core.ports import Clock
     from portkey_migrate.systems.proxmox.http_client import HttpClient
 
-# ---- Runs a command in a VM through the QEMU guest agent.
-#
-# The agent returns the id of a process, and the result has to be fetched (facts/proxmox#commands-in-a-vm).
+# ---- commands in a VM ----
+# The QEMU guest agent returns the id of a process, and the result has to be fetched (facts/proxmox#commands-in-a-vm).
 
 _POLL_INTERVAL = 0.5  # seconds
 
@@ -41,7 +40,7 @@ def _run_through_agent(http: HttpClient, clock: Clock, vm: Mapping[str, Any], li
     return {"code": int(status.get("exitcode", -9)), "stdout": str(status.get("out-data") or ""), "stderr": str(status.get("err-data") or "")}
 
 
-# ---- Questions to Proxmox that are not about one object.
+# ---- questions ----
 
 
 class Proxmox(Protocol):

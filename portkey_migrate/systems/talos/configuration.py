@@ -161,7 +161,7 @@ def _yaml(documents: Sequence[Mapping[str, Any]]) -> str:
     return "".join(f"---\n{json.dumps(document)}\n" for document in documents)
 
 
-# ---- Finds the image from which a machine installs Talos, in the plan and in the operator's patches or configuration.
+# ---- the installer image ----
 
 _REGISTRY_SETTINGS = ("RegistryMirrorConfig", "RegistryAuthConfig")
 
@@ -172,6 +172,7 @@ class Installer(NamedTuple):
 
 
 def installer_of(node: Node, plan: Plan) -> Installer:
+    """Finds the image from which a machine installs Talos, in the plan and in the operator's patches or configuration."""
     documents = documents_of(node, plan)
     planned = "" if node.config else node.machine.installer or default_installer(plan.target.facts.get("talos", ""))
     named = [str(image) for document in documents if (image := value_at(document, "machine.install.image"))]

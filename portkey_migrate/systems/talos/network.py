@@ -1,4 +1,7 @@
-"""The network of a Talos machine: its cards and its virtual addresses."""
+"""The network of a Talos machine: its cards and its virtual addresses.
+
+A machine gets the network of its old system, as far as cards with addresses and routes can express it.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware, Link
 from portkey_migrate.systems.talos.documents import documents_in
 
-# ---- The network that a machine gets on Talos: that of its old system, as far as cards with addresses and routes can express it.
+# ---- cards ----
 
 _K3S_PODS = "10.42.0.0/16"
 _LINK_DOCUMENTS = ("LinkAliasConfig", "LinkConfig", "BondConfig", "BridgeConfig", "VLANConfig", "DHCPv4Config")
@@ -97,7 +100,7 @@ def _routes(link: Link, default: str, plan: Plan) -> Iterator[Mapping[str, str]]
             yield {"destination": str(ip_network(route.destination)), "gateway": route.gateway}
 
 
-# ---- A further virtual address of a running control plane (facts/talos#a-second-virtual-address).
+# ---- a further virtual address of a running control plane (facts/talos#a-second-virtual-address) ----
 
 VIRTUAL_ADDRESS = "VirtualAddress"
 _DOCUMENT = "Layer2VIPConfig"

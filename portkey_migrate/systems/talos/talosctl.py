@@ -28,7 +28,7 @@ from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.documents import documents_in
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
 
-# ---- Reads what `talosctl` prints (facts/talos#output-of-talosctl).
+# ---- its output (facts/talos#output-of-talosctl) ----
 
 _TAG = re.compile(r"^\s*Tag:\s+(\S+)$", re.MULTILINE)
 _COLUMN = re.compile(r"\S+(?: \S+)*")
@@ -95,7 +95,7 @@ def _key_paths(lines: Sequence[str]) -> list[str]:
     return paths
 
 
-# ---- Runs `talosctl`, and reads machines with it.
+# ---- its commands ----
 
 SECRETS, TALOSCONFIG = "secrets.yaml", "talosconfig"
 READ, WRITE = 15.0, 60.0  # seconds

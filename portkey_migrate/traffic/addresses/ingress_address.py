@@ -1,4 +1,4 @@
-"""Moves the address of K3s' ingress, which DNS gives to all users, to the ingress of Talos.
+"""Moves the address of K3s' ingress, which DNS gives to all users, to the ingress of Talos. No app is routed through K3s afterwards.
 
 Cilium on each cluster does not know what the other one announces, so K3s releases the address before Talos takes it
 (facts/platform-components#one-address-on-two-clusters).
@@ -105,7 +105,7 @@ class TakeAddress(Step):
         return not_yet(f"Talos has {', '.join(found) or 'no address'}", Ref("target", "Service", change.ref.namespace, ""), waits_for)
 
 
-# ---- Checks of the address that users reach, while it moves from K3s to Talos.
+# ---- checks ----
 
 _SHOWN = 3
 
@@ -140,7 +140,7 @@ def apps_answer_at_the_ingress_address(context: Context) -> CheckResult:
     return ok(f"{count(len(requests), 'host and path answers', 'hosts and paths answer')} at {address}", cluster="target")
 
 
-# ---- Task `move-ingress-address`: the address that DNS gives to users moves from K3s to Talos. No app is routed through K3s afterwards.
+# ---- task `move-ingress-address` ----
 
 
 def move_address(task: Task, inventory: None) -> Recipe:

@@ -144,7 +144,7 @@ def ipv4_network(text: str) -> IPv4Network | None:
         return None
 
 
-# ---- The node ports and the addresses of load balancers at which clients reach an app without a route, and which of the addresses can move.
+# ---- where clients reach an app without a route ----
 
 
 def read_open_ports(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context) -> tuple[OpenPort, ...]:

@@ -260,7 +260,7 @@ def _advertisements(context: Context) -> list[tuple[str, Manifest]]:
     return pools.advertisements_of(context, product) if product is not None else []
 
 
-# ---- The steps with which an app keeps its node ports and the addresses of its load balancers.
+# ---- parts of recipes ----
 
 
 def prepare(inventory: AppInventory) -> list[Item]:

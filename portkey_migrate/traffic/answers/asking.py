@@ -1,4 +1,7 @@
-"""Asks an app at each place at which its users reach it."""
+"""Asks an app at each place at which its users reach it: each host and path of its routes, and each TCP port that it opens to the network.
+
+A request goes the way of the users or through the API server. Its reply is reduced to what can be compared.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, Answer, Certi
 from portkey_migrate.core.model.inventory import HTTP, TCP, UDP
 from portkey_migrate.core.ports import HttpReply
 
-# ---- The places at which users reach an app: each host and path of its routes, and each TCP port that it opens to the network.
+# ---- places ----
 
 Pod = Mapping[str, Any]
 _USUAL_PORTS = {"http": 80, "https": 443}
@@ -118,7 +121,7 @@ def container_port(service: Mapping[str, Any], pod: Pod, number: int) -> int:
     return int(named[0]["containerPort"]) if named else int(target) if str(target).isdigit() else 0
 
 
-# ---- Asks an app as its users do, or through the API server, and reduces each reply to what can be compared.
+# ---- requests ----
 
 TIMEOUT = 5.0  # seconds for one request
 #: Seconds for which a TCP port is watched outside of a downtime. A relay that reaches no app closes the connection after about one.

@@ -29,7 +29,7 @@ from portkey_migrate.traffic.answers.asking import (
     service_at,
 )
 
-# ---- Compares an answer with the recorded one, and names the likely remedy for a difference. Nothing here sends a request.
+# ---- differences between two answers, and their likely remedies ----
 
 #: Ingress controllers use different statuses for the same redirect.
 _SAME_REDIRECT = {308: 301, 307: 302, 303: 302}
@@ -166,7 +166,7 @@ def _look_at_pods(place: Place, side: str) -> str:
     return f"look at the Pods of the app, at any relay of it on either cluster, and at their logs: kubectl get pods -n {shell_word(namespace)}"
 
 
-# ---- The record of how an app answers on K3s, and its comparison with the answers now.
+# ---- the record and its requests ----
 
 RECORDING_CHECK = "hosts-answer-before-the-move"
 Record = Mapping[str, Answer]  # by `Place.key`

@@ -19,7 +19,8 @@ from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.traffic.earlier_releases.names import PROBE, PROBE_PATH, key_path, key_url
 
-# ---- The paths of the probe on the source. Its route leads to the app without the app's allow list, so nobody may be able to guess them.
+# ---- the paths of the probe on the source ----
+# Its route leads to the app without the app's allow list, so nobody may be able to guess them.
 
 #: Earlier releases have recorded it without the random part.
 _PREFIX = re.compile(rf"{re.escape(PROBE_PATH)}(-[0-9a-f]+)?")
@@ -55,8 +56,7 @@ def _recorded_prefix(context: Context, namespace: str) -> str:
     return ""
 
 
-# ---- What the checks of `traffic/answers/checks.py` do for a move of an earlier release, which has a probe route and rewrites the app's routes on
-# K3s.
+# ---- checks ----
 
 _KNOWN_KEY = "probe-key"
 

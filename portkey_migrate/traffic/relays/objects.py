@@ -1,4 +1,7 @@
-"""The objects of entrances and relays: their fields, their resources, and what is read from them."""
+"""The objects of entrances and relays: their fields, their resources, and what is read from them.
+
+Their Pods pass the Pod Security profile `restricted`. A relay runs in the namespace of an app, and must fit its quotas and LimitRanges.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ from portkey_migrate.core.model import Fields, escape_key, value_at
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, Relay
 from portkey_migrate.traffic.relays import haproxy
 
-# ---- The fields with which the objects of entrances and relays are created. Their Pods pass the Pod Security profile `restricted`.
+# ---- fields ----
 
 ENTRANCE_REPLICAS = 2
 #: The node ports of the entrances, or the next free ones. They differ, so that a relay is refused at once by a node of its own cluster.
@@ -138,7 +141,7 @@ def _pod(container: Mapping[str, Any], secret: str, own_labels: Mapping[str, str
     }
 
 
-# ---- What steps and checks read about relays and entrances.
+# ---- what steps and checks read ----
 
 #: Of a Service `pm-to-NAME`. It is missing while the Service is open.
 CLOSED_FIELD = f"spec.selector.{escape_key(CLOSED_LABEL)}"
@@ -168,7 +171,7 @@ def _with_label(pods: Sequence[Mapping[str, Any]], key: str, value: str) -> list
     return [pod for pod in pods if (pod["metadata"].get("labels") or {}).get(key) == value and not is_finished(pod)]
 
 
-# ---- The requests and limits of a relay, which runs in the namespace of an app and must fit its quotas and LimitRanges.
+# ---- requests and limits ----
 
 #: Where limits count against a quota, they are low, so that room is left for the app.
 _LOW_LIMITS = {"cpu": "250m", "memory": "64Mi"}

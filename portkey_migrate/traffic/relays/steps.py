@@ -236,10 +236,10 @@ def prepare_way_to_target(relay: Relay) -> list[Step]:
     return [MakeToService("target", relay), MakeRelaySecret("source", relay), MakeRelay("source", relay)]
 
 
-# ---- Keeps new requests from the Pods of an app without data for the seconds in which they end.
-#
+# ---- while the Pods of an app without data end ----
 # Kubernetes signals a Pod at the moment at which it takes it out of its Services, and an ingress controller learns of that later. Many apps stop
-# answering at once. So a Service first selects only the relays, which serve beside the app, and gets its own selector back after the Pods have ended.
+# answering at once. So a Service first selects only the relays, which serve beside the app, and gets its own selector back after the Pods have
+# ended.
 
 _ONLY_RELAYS = f"spec.selector.{escape_key(RELAY_STATE_LABEL)}"
 

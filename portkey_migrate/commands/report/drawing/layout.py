@@ -16,7 +16,8 @@ from rich.text import Text
 from portkey_migrate.commands.report.drawing.pages import Block, Column, Command, Line, Rule, Table, Verbatim
 from portkey_migrate.commands.report.drawing.terminal import MARKS, Terminal, renderer
 
-# ---- Folds sentences with rich, so that a name or a command can still be copied from the screen.
+# ---- folding ----
+# A name or a command can still be copied from the screen after its sentence is folded.
 
 #: Stands for a space at which no line may break; rich breaks at U+00A0 too. It is for private use, so text from outside has it only escaped.
 JOINER = "\ue000"
@@ -54,7 +55,7 @@ def _lines(text: str, width: int) -> list[str]:
     return [line.rstrip() for line in lines]
 
 
-# ---- Pages as fixed-width text, drawn by rich.
+# ---- tables and pages ----
 
 _GAP = 2
 _LEAST = 16  # narrower prose is hard to read

@@ -91,9 +91,9 @@ class Lines(NamedTuple):
         return [Line(line) for line in self.lines]
 
 
-# ---- Escapes text from outside once, before a format gets the page. So all marks, colours and line breaks on a screen come from `migrate`.
-#
-# Why it happens here: docs/decisions/0036-text-from-outside.md.
+# ---- escaping ----
+# Text from outside is escaped once, before a format gets the page. So all marks, colours and line breaks on a screen come from `migrate`
+# (docs/decisions/0036-text-from-outside.md).
 
 #: The characters that are kept at the beginning and the end of a text. A long message must not scroll a question off the screen.
 _FIRST, _LAST = 1500, 500

@@ -10,7 +10,7 @@ from rich.console import Console
 from rich.text import Text
 
 _STYLES = {"✔": "green", "✖": "red", "◐": "yellow", "‖": "cyan", "○": "dim", "▌": "red"}
-#: `escaping.py` replaces these marks in text from outside, so every mark that is left comes from `migrate` and gets its colour.
+#: `pages.py` replaces these marks in text from outside, so every mark that is left comes from `migrate` and gets its colour.
 MARKS = frozenset({*_STYLES, "▏"})
 _ASCII = str.maketrans("✔✖◐‖○▌▏→·—≥≤█░", "+x~=o||>--><#.")
 

@@ -1,4 +1,4 @@
-"""The long form of the progress, for a pipe and for `-o wide`: a line for each step, check, wait and outage."""
+"""The long form of the progress, for a pipe and for `-o wide`: a line for each step, check, wait and outage. Questions stand between them."""
 
 from __future__ import annotations
 
@@ -202,14 +202,15 @@ def _down(event: Mapping[str, Any]) -> str:
     return f"   ▌ down {words.outage(float(seconds), float(event.get('budget') or 0.0))}"
 
 
-# ---- A question on the terminal. One that is longer than a line becomes a list, so that the operator can find each fact.
-
 #: `[y/N]` stays with its sentence.
 _BETWEEN_SENTENCES = re.compile(r"(?<=[\w)`\"'][.?])(?<!\be\.g\.)(?<!\bi\.e\.) (?=[^\[ ])")
 
 
 class QuestionPage(NamedTuple):
-    """The first sentence is the heading, and the last one asks. Only the heading begins at the margin, because a question can quote a cluster."""
+    """A question on the terminal. One that is longer than a line becomes a list, so that the operator can find each fact.
+
+    The first sentence is the heading, and the last one asks. Only the heading begins at the margin, because a question can quote a cluster.
+    """
 
     text: str
     width: int

@@ -14,7 +14,7 @@ from portkey_migrate.journal import outages
 if TYPE_CHECKING:
     from portkey_migrate.journal.guard_file import GuardRecord
 
-# ---- Since when, and why, an app that runs on Talos can no longer be rolled back without loss.
+# ---- since when a rollback would lose data ----
 
 
 class RollbackEnd(NamedTuple):
@@ -73,7 +73,7 @@ def _left_at(snapshot: Any, node: Any) -> datetime:
     return at
 
 
-# ---- Which cluster serves an app, and how it can be rolled back, from the effects that the journal has recorded.
+# ---- which cluster serves ----
 
 #: `Subject.serves` as a screen shows it. An app that was never routed elsewhere is served as before the migration.
 CLUSTERS = {"": "K3s", "source": "K3s", "target": "Talos", "nobody": "nobody", NOWHERE: ""}
@@ -142,9 +142,7 @@ def outage(transitions: Sequence[Any], now: datetime) -> tuple[datetime | None, 
     return (newest.since if newest.until is None else None), newest.seconds(now)
 
 
-# ---- Which cluster may write the data of an app that is down, as far as the journal has evidence.
-#
-# "No writer is active" needs a check that saw it. Without one, the writer is unknown.
+# ---- which cluster may write ----
 
 UNKNOWN_WRITER = "the active writer is unknown"
 
@@ -173,7 +171,12 @@ _BACK = (
 
 
 def describe_writer(moving: OpenTransition | None, *, node: str = "", past: Any = None) -> str:
-    """A clause for the first line. `past`: the earlier moves of the app, whose checks count if they ran in the same outage."""
+    """Which cluster may write the data of an app that is down, as far as the journal has evidence.
+
+    A clause for the first line. `past`: the earlier moves of the app, whose checks count if they ran in the same outage.
+
+    "No writer is active" needs a check that saw it. Without one, the writer is unknown.
+    """
     rows = [*_in_this_outage(past), *(moving.rows if moving is not None else ())]
     back = moving is not None and moving.transition.direction == "back"
     for condition, what, text in _BACK if back else _FORWARD:

@@ -90,7 +90,7 @@ def _text(*sentences: str) -> str:
     return " ".join(sentence for sentence in sentences if sentence)
 
 
-# ---- `migrate announce`: what users should know before the next window.
+# ---- `migrate announce` ----
 
 
 class Announcement(NamedTuple):

@@ -26,7 +26,8 @@ if TYPE_CHECKING:
     from portkey_migrate.journal.guard_file import GuardRecord
     from portkey_migrate.journal.read import Snapshot
 
-# ---- The timeline of the migration: when each phase, app and node was moved, and when users were down. Positions are percentages of its width.
+# ---- the timeline ----
+# It shows when each phase, app and node was moved, and when users were down. Positions are percentages of its width.
 
 _HOUR = timedelta(hours=1)
 _DAY = timedelta(days=1)
@@ -115,7 +116,7 @@ def _row(status: SubjectStatus, transitions: Sequence[Any], scale: _Scale, now: 
     return Row(status.subject, tuple(bars), duration(total) if down else "")
 
 
-# ---- `migrate report` and `migrate serve`: the migration on one page, for users, then for the team, then for the operator.
+# ---- the page ----
 
 #: The clusters in the order of the map.
 CLUSTERS = ("K3s", "Talos", "nobody", "unknown")

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from portkey_migrate.journal.writer import Journal
     from portkey_migrate.moves.engine.subjects import Subjects
 
-# ---- Finds the set of VM snapshots from which K3s can be restored, and says what a restore loses.
+# ---- the set of snapshots ----
 
 _PRIVILEGES = ("VM.Audit", "VM.PowerMgmt", "VM.Snapshot")
 _OTHERWISE = "migrate rollback all"
@@ -201,7 +201,7 @@ def _time(at: datetime) -> str:
     return f"{at:%a %Y-%m-%d %H:%M:%S} UTC"
 
 
-# ---- `migrate rollback all --from-snapshots`: restores the VMs of K3s, and rolls back what had moved before the snapshots were taken.
+# ---- the restore ----
 
 COMMAND = "migrate rollback all --from-snapshots"
 _START = 600.0  # seconds for an app to answer after all nodes have started at once

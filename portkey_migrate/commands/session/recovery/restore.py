@@ -1,4 +1,7 @@
-"""`migrate state restore`: finds the newest copy of the journal, and writes it to this computer. Every refusal comes before the first write."""
+"""`migrate state restore`: finds the newest copy of the journal, and writes it to this computer. Every refusal comes before the first write.
+
+Afterwards it compares each subject of the restored journal with the clusters, and says what comes next.
+"""
 
 from __future__ import annotations
 
@@ -358,7 +361,7 @@ def _write(folder: Path, files: Mapping[str, bytes]) -> None:
             path.chmod(0o700)
 
 
-# ---- The second half of `migrate state restore`: compares each subject of the restored journal with the clusters, and says what comes next.
+# ---- the comparison with the clusters ----
 
 
 def compare_with_clusters(session: Session, stated: Mapping[str, Side]) -> Outcome:

@@ -10,6 +10,8 @@ from portkey_migrate.commands.report.diagram import state_diagram
 from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, Lifecycle
 from portkey_migrate.moves.state_machines.triggers import FIRED_BY
+from portkey_migrate.moves.triggers import back, finish, forward, phase, without_steps
+from portkey_migrate.moves.triggers.model import Model
 
 _HEAD = """# The state machines
 
@@ -54,9 +56,9 @@ def _machine(kind: str, life: Lifecycle) -> str:
 
 
 def page() -> str:
-    lifecycles = [kinds.lifecycle(kind, method) for kind in kinds.KINDS for method in ("", *methods.METHODS)]
-    lifecycles += [life for kind in kinds.KINDS.values() for life in kind.by_strategy.values()]
-    rules = sorted({rule for life in lifecycles for arrow in life.arrows for rule in arrow.rules})
+    members = [member for module in (forward, back, without_steps, phase, finish) for member in vars(module).values()]
+    models = [member for member in members if isinstance(member, type) and issubclass(member, Model)]
+    rules = sorted({rule for model in models for rule, _ in model.rules.values()})
     trigger_rows = "".join(f"\n| `{trigger}` | {fired_by} |" for trigger, fired_by in FIRED_BY.items())
     rule_rows = "".join(f"\n| `{rule.name}` | {rule.meaning} | {'yes' if rule.only_if_clear else ''} |" for rule in rules)
     parts = [

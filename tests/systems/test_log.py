@@ -102,6 +102,6 @@ def test_full_disk_fails_neither_an_event_nor_the_end_of_the_command(tmp_path, m
 
 
 def test_begin_of_a_transition_is_logged_with_its_number(file):
-    execution = Execution(None, None, lambda event: log.write(ToyClock(), **event), bool)
+    execution = Execution(None, lambda event: log.write(ToyClock(), **event), bool)
     execution.say_begin(SimpleNamespace(id=7, subject="app/a", leaves="planned", reaches="prepared", direction="forward", by_itself=False))
     assert [(line["event"], line["transition"]) for line in lines_of(file)] == [("begin", 7)]

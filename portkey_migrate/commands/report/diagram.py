@@ -80,7 +80,7 @@ def _box(name: str, arrows: Sequence[Arrow]) -> Iterator[str]:
     yield f"{name} : {', '.join(arrow.trigger for arrow in arrows)}"
     width = _WIDTH - len(f"  {name} : ")
     for arrow in arrows:
-        rules = ", ".join(rule.name for rule in arrow.rules)
+        rules = ", ".join(arrow.rules)
         if len(arrows) > 1:
             rules = f"{arrow.trigger} if {rules}" if rules else f"{arrow.trigger} has no guard"
         for text in (rules, ", ".join(arrow.checks)):

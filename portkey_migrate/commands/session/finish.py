@@ -25,6 +25,7 @@ from portkey_migrate.data.volumes.ceph import Blocklist
 from portkey_migrate.journal import file, outages, state_files
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.journal.to_undo import leftovers
+from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.finish.discovery import kept_files, sent_steps
 from portkey_migrate.moves.finish.leftovers import EMPTY_NAMESPACE, KEPT_FILES
@@ -82,11 +83,11 @@ class Finisher:
 
         def confirm(context: Context, records: Sequence[CheckRecord]) -> None:
             show(self._ahead(context, records))
-            self.transitions.preconditions.ask("Finish the migration? This cannot be undone.", "migrate finish", typed=True)
+            ask(self.transitions.subjects, "Finish the migration? This cannot be undone.", "migrate finish", typed=True)
 
         try:
             if not finish_has_begun(self.journal):
-                with self.transitions.preconditions.moving(FINISH_TASK):
+                with self.transitions.execution.moving(FINISH_TASK):
                     self._model(confirm).fire()
             elif not is_finished(self.journal):
                 self.transitions.advance(FINISH_TASK)

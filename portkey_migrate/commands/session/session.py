@@ -130,7 +130,7 @@ class Session:
         subjects = self.transitions.subjects
         subject = subjects.find(id_)
         if subject.method != ADOPTED or subject.serves == NOWHERE:
-            with self.transitions.preconditions.moving(id_):
+            with self.transitions.execution.moving(id_):
                 Adopt(subjects.full_lifecycle(subject), subject, "routed", self.transitions.execution).fire()
         mark_restored(self.journal, id_)
         return self._unless_outdated(_with_next(self.transitions.advance(id_)))

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
@@ -18,11 +19,11 @@ from portkey_migrate.moves.engine.hooks import EventHandler, Hooks, OutageEvents
 from portkey_migrate.moves.engine.questions import fill_in
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transition_runner import TransitionRunner
+from portkey_migrate.moves.engine.unfinished import unfinished
 from portkey_migrate.moves.rollback import runbook, undos
 from portkey_migrate.moves.rollback.rows import is_switchover, rollback_rows
 from portkey_migrate.moves.rollback.waivers import RollbackNeeds
 from portkey_migrate.moves.rollback.without_talos import COMPLETES, target_has_ended
-from portkey_migrate.moves.triggers.preconditions import Preconditions
 from portkey_migrate.systems.local import log
 from portkey_migrate.traffic.stand_ins.steps import is_stand_in
 
@@ -30,7 +31,6 @@ if TYPE_CHECKING:
     from portkey_migrate.core.recipes import Method
     from portkey_migrate.journal.rows import Row, Subject, Transition
     from portkey_migrate.moves.engine.subjects import Subjects
-    from portkey_migrate.moves.triggers.preconditions import Preconditions
 
 
 _CONTINUE = " Continue?"
@@ -66,16 +66,17 @@ class MoveHooks(Hooks):
     They keep its runbook, ask the operator, and watch its outage limit.
     """
 
-    preconditions: Preconditions = field(kw_only=True)
+    subjects: Subjects = field(kw_only=True)
     subject: Subject = field(kw_only=True)
     method: Method = field(kw_only=True)
     transition: Transition = field(kw_only=True)
     write_runbook: Callable[[], None] = field(kw_only=True)
+    refuse_downtime: Callable[[], None] = field(kw_only=True)  # raises an error if no downtime may begin now
     over_limit_at_start: dict[str, bool] = field(kw_only=True)  # by subject: whether its outage was too long when this command began
 
     def __post_init__(self) -> None:
         self._has_runbook = False
-        subjects = self.preconditions.subjects
+        subjects = self.subjects
         has_limit = bool(subjects.entry(self.subject).outage) and self.has_outage and self.transition.direction == "forward"
         applies = has_limit and not subjects.switchover_attempted(self.subject)
         self._limit = OutageLimit(subjects, self.subject, self.method, self.transition) if applies else None
@@ -91,11 +92,10 @@ class MoveHooks(Hooks):
         self._has_runbook = True
 
     def before_confirmation(self) -> None:
-        self.preconditions.refuse_while_others_unfinished(self.subject)
-        self.preconditions.refuse_outage(self.subject, self.method, next(iter(self.method.outage_states), ""))
+        self.refuse_downtime()
 
     def question(self, text: str) -> str:
-        journal = self.preconditions.subjects.journal
+        journal = self.subjects.journal
         question = fill_in(text, journal.transitions(self.subject.id), self.method, [row.result for row in journal.rows(self.transition.id)])
         facts = question.removesuffix(_CONTINUE)
         return " ".join([facts, *self._statements_of_checks()]) + question.removeprefix(facts)
@@ -104,7 +104,7 @@ class MoveHooks(Hooks):
         """They are read from the journal, because a check can have run in an earlier command, while K3s still answered."""
         if self.transition.direction != "forward":
             return []
-        journal = self.preconditions.subjects.journal
+        journal = self.subjects.journal
         results = [*(record.result for record in journal.entry_checks(self.subject.id)), *(row.result for row in journal.rows(self.transition.id))]
         return list(dict.fromkeys(str(result.values[FOR_THE_QUESTION]) for result in results if result and FOR_THE_QUESTION in result.values))
 
@@ -122,17 +122,42 @@ class Execution:
     """Runs the transitions of one command."""
 
     subjects: Subjects
-    preconditions: Preconditions
     say: EventHandler
     stopping: Callable[[], bool]  # whether the operator has pressed Ctrl-C
     _over_limit: dict[str, bool] = field(default_factory=dict)  # see MoveHooks.over_limit_at_start
+    _moving: set[str] = field(default_factory=set)  # subjects that this command is moving
+
+    @contextmanager
+    def moving(self, id_: str) -> Iterator[None]:
+        """Marks a subject as moved by this command, so that subjects moved in parallel do not wait for each other."""
+        self._moving.add(id_)
+        try:
+            yield
+        finally:
+            self._moving.discard(id_)
+
+    def refuse_while_others_unfinished(self, subject: Subject, goal: str = "") -> None:
+        """Refuses to advance while users of another app are down, and to begin a cutover while any other move is unfinished."""
+        moves = unfinished(self.subjects)
+        other_moves = [move for move in moves if move.subject.id not in self._moving]
+        down = any(move.subject.id == subject.id and move.down_since for move in moves)
+        life = self.subjects.full_lifecycle(subject)
+        begins_cutover = bool(goal) and not life.is_past_prepared(subject.state) and life.is_past_prepared(goal)
+        if other_moves and not down and (other_moves[0].down_since or begins_cutover):
+            raise other_moves[0].refusal_for(subject.id)
+        machine = next((move for move in other_moves if kinds.by_name(move.subject.kind).changes_machines), None)
+        if machine is not None and kinds.by_name(subject.kind).changes_machines:
+            raise Refused(
+                f"{machine.subject.id} is {machine.subject.state}, and machines are converted one after the other",
+                hint=f"migrate advance {machine.subject.id}",
+            )
 
     def rollback_needs(self, subject: Subject) -> RollbackNeeds | None:
         """None for a machine, whose rollback does not depend on the cluster that it leaves."""
         if kinds.by_name(subject.kind).changes_machines:
             return None
         latest = next(reversed(self.subjects.journal.transitions(subject.id)), None)
-        return RollbackNeeds(self.preconditions, subject, self.subjects.context(subject, latest))
+        return RollbackNeeds(self.subjects, self.say, subject, self.subjects.context(subject, latest))
 
     def say_begin(self, transition: Transition, *, switchover: bool = False, why: str = "") -> None:
         states = {"leaves": transition.leaves, "reaches": transition.reaches}
@@ -144,19 +169,25 @@ class Execution:
         with log.bound(transition=transition.id):
             self.say(event)
 
-    def run(self, transition: Transition, subject: Subject, context: Context) -> None:
-        """Returns when every row is done."""
+    def run(self, transition: Transition, subject: Subject, context: Context, check_window: Callable[[str], None]) -> None:
+        """Returns when every row is done. `check_window` gets the first state of the downtime, before the operator confirms it."""
         context.key, context.rolling_back = transition.key, transition.direction == "back"
         method, journal = self.subjects.method(subject), self.subjects.journal
         has_outage = bool(method.outage_states) and transition.why != COMPLETES
+
+        def refuse_downtime() -> None:
+            self.refuse_while_others_unfinished(subject)
+            check_window(next(iter(method.outage_states), ""))
+
         hooks = MoveHooks(
             self.stopping,
             has_outage,
-            preconditions=self.preconditions,
+            subjects=self.subjects,
             subject=subject,
             method=method,
             transition=transition,
             write_runbook=lambda: self.write_runbook(subject, method),
+            refuse_downtime=refuse_downtime,
             over_limit_at_start=self._over_limit,
         )
         say = self.say

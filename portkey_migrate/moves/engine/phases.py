@@ -18,6 +18,7 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine import questions
 from portkey_migrate.moves.engine.entry_checks import fix_comment
+from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.engine.unfinished import unfinished
 from portkey_migrate.moves.rollback.question import lost_writes_warning, question_about_all
@@ -285,7 +286,7 @@ class Phases:
             undone.update({transition.id: transition for transition, _ in self.subjects.started_rows(subject, first)})
         warning = lost_writes_warning(self.subjects)
         question = question_about_all([subject.id for subject in subjects], [*undone.values()], warning)
-        self.transitions.preconditions.ask(question, f"migrate rollback {what}", typed=bool(warning))
+        ask(self.transitions.subjects, question, f"migrate rollback {what}", typed=bool(warning))
 
 
 def _waiting_for_talos(id_: str, lines: Sequence[str], left: str) -> Outcome:

@@ -8,17 +8,19 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from portkey_migrate.core.errors import Refused, Usage
+from portkey_migrate.core.items import Confirm, Item, Question
 from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult
 from portkey_migrate.core.model.tasks import OwnCommand
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.text import duration, shell_line
 from portkey_migrate.journal import outages, trust
-from portkey_migrate.journal.rows import Transition
+from portkey_migrate.journal.rows import Subject, Transition
 
 if TYPE_CHECKING:
     from portkey_migrate.core.ports import OperatorPrompt
     from portkey_migrate.journal.writer import Journal
     from portkey_migrate.moves.engine.hooks import EventHandler
+    from portkey_migrate.moves.engine.subjects import Subjects
 
 # ---- commands ----
 # The plan may come from somebody else's repository, so the operator is asked before a command runs for the first time.
@@ -95,3 +97,32 @@ def about(measured: float | None, otherwise: float) -> str:
 def rounded(seconds: float) -> str:
     """A duration, rounded up to five seconds."""
     return duration(max(-(-round(seconds) // _STEP) * _STEP, _STEP))
+
+
+# ---- Asks for a confirmation, and finds out before a move whether anybody could answer.
+
+
+def ask(subjects: Subjects, question: str, command: str, *, typed: bool = False, otherwise: str = "migrate status") -> None:
+    """Raises an error if the answer is not yes. `typed`: data can be lost, so `-y` is not enough."""
+    operator, plan = subjects.ports.operator, subjects.plan.name
+    if not operator.can_answer(severe=typed, name=plan):
+        raise Usage(f"there is no terminal to ask on: {question}", hint=f"{command} --confirm {plan}" if typed else f"{command} -y")
+    if not (operator.confirm_typed(question, plan) if typed else operator.confirm(question)):
+        raise Refused("the answer was no", hint=otherwise)
+
+
+def refuse_without_operator(subjects: Subjects, subject: Subject, goal: str, ahead: Sequence[Item], verb: str = "advance") -> None:
+    """Refuses a move that will ask the operator if nobody can answer."""
+    operator, plan, command = subjects.ports.operator, subjects.plan.name, f"migrate {verb} {subject.id}"
+    for item in ahead:
+        match item:
+            case Question() if not operator.can_answer(severe=True):
+                need, hint = "an answer that `-y` cannot give", f"{command} (on a terminal)"
+            case Confirm() if not operator.can_answer(severe=item.typed, name=plan):
+                need, hint = "a confirmation", f"{command} --confirm {plan}" if item.typed else f"{command} -y"
+            case _:
+                continue
+        question = item.question
+        if isinstance(item, Confirm):
+            question = fill_in(question, subjects.journal.transitions(subject.id), subjects.method(subject))
+        raise Usage(f"{subject.id}: the move to {goal} needs {need}, and there is no terminal to ask on", why=question, hint=hint)

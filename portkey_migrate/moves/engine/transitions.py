@@ -13,6 +13,7 @@ from typing import Any, Literal, NoReturn
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, NeedsOperator, Refused, RolledBack, Unreachable, Usage  # fmt: skip
+from portkey_migrate.core.model.tasks import ADOPTED, method_text
 from portkey_migrate.data.copy import copies
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.journal.to_undo import leftovers
@@ -26,7 +27,6 @@ from portkey_migrate.moves.rollback.waivers import OVERWRITE, TALOS_IS_OFF, WITH
 from portkey_migrate.moves.rollback.without_talos import COMPLETES, needs_talos, rows_to_complete, target_has_ended
 from portkey_migrate.moves.triggers.back import Abort, Complete, Continue, ResumeRollback, Rollback, Waive
 from portkey_migrate.moves.triggers.forward import Advance, Resume
-from portkey_migrate.moves.triggers.preconditions import Preconditions
 from portkey_migrate.moves.triggers.without_steps import Resolve
 
 
@@ -47,17 +47,17 @@ class Transitions:
     """Advances and rolls back single subjects."""
 
     subjects: Subjects
-    preconditions: Preconditions
     say: EventHandler
+    rehearsal: bool = False  # in the lab, `--to` may name any state
     waiver: Waiver = field(default_factory=Waiver)
     stopping: bool = False  # the operator has pressed Ctrl-C
 
     def __post_init__(self) -> None:
-        self.execution = Execution(self.subjects, self.preconditions, self.say, lambda: self.stopping)
+        self.execution = Execution(self.subjects, self.say, lambda: self.stopping)
 
     @classmethod
     def of(cls, subjects: Subjects, say: EventHandler, *, rehearsal: bool = False) -> Transitions:
-        return cls(subjects, Preconditions(subjects, say, rehearsal), say)
+        return cls(subjects, say, rehearsal)
 
     # ---- commands ----
 
@@ -66,21 +66,21 @@ class Transitions:
         subject = self.subjects.find(id_)
         if subject.state in self.subjects.full_lifecycle(subject).one_way:
             return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}, nothing to do",))
-        with self.preconditions.moving(id_), self._progress_in_errors(id_):
+        with self.execution.moving(id_), self._progress_in_errors(id_):
             return self._advance(id_, to, limit)
 
     def _advance(self, id_: str, to: str | None, limit: str | None) -> Outcome:
         subject = self.subjects.find(id_)
         life = self.subjects.lifecycle(subject)
-        self.preconditions.report_changed_method(subject)
-        self.preconditions.refuse_invalid_goal(subject, to)
+        self._report_changed_method(subject)
+        self._refuse_invalid_goal(subject, to)
         open_ = self.subjects.journal.open_transition(id_)
         if open_ is not None and open_.direction == "back":
             return self._rolled_back(id_, self._resume_rollback(subject, open_))
         if undone := self._undone_by_operator(subject):
             return self._roll_back_undone(subject, undone)
         if open_ is not None:
-            self.preconditions.refuse_while_others_unfinished(subject)
+            self.execution.refuse_while_others_unfinished(subject)
             self._resume(subject, open_)
             subject = self.subjects.find(id_)
             if to is None and (subject.state in life.gates or subject.state == limit):
@@ -90,15 +90,39 @@ class Transitions:
         goal = to or life.next_gate(subject.state, limit)
         if goal is None or life.reached(subject.state, goal) or (to is None and self.subjects.soaks(subject)):
             return self._at_gate(subject, "nothing to do before that" if self.subjects.soaks(subject) else "nothing to do")
-        self.preconditions.refuse_while_others_unfinished(subject, goal)
+        self.execution.refuse_while_others_unfinished(subject, goal)
         while subject.state != goal:
             self._forward(subject, life.next(subject.state), goal)
             subject = self.subjects.find(id_)
         return self._at_gate(subject)
 
+    def _report_changed_method(self, subject: Subject) -> None:
+        """A method that was changed in the plan takes effect when the subject is back at its first state. Until then the operator is told."""
+        plan, recorded = self.subjects.plan, method_text(subject.method, self.subjects.strategy(subject))
+        planned = method_text(plan.method_of(subject.id), plan.strategy_of(subject.id))
+        if planned not in ("", recorded) and subject.method != ADOPTED:
+            self.say({"event": "method", "subject": subject.id, "in_plan": planned, "recorded": recorded})
+
+    def _refuse_invalid_goal(self, subject: Subject, to: str | None) -> None:
+        """Refuses a `--to` that is not a gate of the subject."""
+        if to is None:
+            return
+        life = self.subjects.full_lifecycle(subject)
+        if to not in life.states:
+            raise Usage(f"{to!r} is not a state of {subject.kind}", hint=f"migrate graph {subject.kind}")
+        if to in life.one_way:
+            raise Usage(f"`advance` does not lead to {to}", hint=f"migrate finish | migrate forget {subject.id}")
+        if to not in life.gates and not self.rehearsal:
+            raise Usage(
+                f"--to must be one of {', '.join(life.gates)}. Only a rehearsal can stop at {to}, which is between two of them",
+                hint=f"migrate advance {subject.id}",
+            )
+        if to not in self.subjects.lifecycle(subject).states:
+            raise Usage(f"method {subject.method} has no state {to}", hint=f"migrate graph {subject.id}")
+
     def _do_again(self, subject: Subject) -> Outcome:
         """Does a finished task again, because its result is too old or incomplete."""
-        self.preconditions.refuse_while_others_unfinished(subject, subject.state)
+        self.execution.refuse_while_others_unfinished(subject, subject.state)
         self._forward(subject, subject.state, subject.state)
         return self._at_gate(self.subjects.find(subject.id))
 
@@ -107,7 +131,7 @@ class Transitions:
 
         `among_others`: the statement that machines are off was made for many apps, so one whose nodes are ready gets its normal rollback.
         """
-        with self.preconditions.moving(id_), self._progress_in_errors(id_):
+        with self.execution.moving(id_), self._progress_in_errors(id_):
             return self._rollback(id_, to, among_others=among_others)
 
     def _rollback(self, id_: str, to: str | None, *, among_others: bool) -> Outcome:

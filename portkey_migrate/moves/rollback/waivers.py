@@ -5,7 +5,7 @@ The operator is told what that means before anything changes, and types the name
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
 
@@ -21,6 +21,9 @@ from portkey_migrate.core.model.inventory import HTTP
 from portkey_migrate.core.text import count
 from portkey_migrate.journal.rows import NewRow, Row, Subject
 from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.engine.hooks import EventHandler
+from portkey_migrate.moves.engine.questions import ask
+from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.copies_back import (
     copy_back,
     half_overwritten,
@@ -33,7 +36,6 @@ from portkey_migrate.moves.rollback.copies_back import (
 )
 from portkey_migrate.moves.rollback.question import data_loss_warning
 from portkey_migrate.moves.rollback.without_talos import is_postponed, needs_machine, needs_talos, postponed, target_has_ended, waits_for_talos
-from portkey_migrate.moves.triggers.preconditions import Preconditions
 
 TALOS_IS_OFF, WITHOUT_COPY, OVERWRITE = "--talos-is-off", "--without-copy", "--overwrite"
 _WATCHER_TIMEOUT = 120.0  # seconds; Ceph stops listing a dead client after 30 (facts/ceph#frozen-writers)
@@ -66,13 +68,14 @@ class Waiver:
 class RollbackNeeds:
     """What the rollback of one subject needs of Talos, and its rows if it has to do without."""
 
-    preconditions: Preconditions
+    subjects: Subjects
+    say: EventHandler
     subject: Subject
     context: Context
 
     def __post_init__(self) -> None:
-        self._subjects, self._command = self.preconditions.subjects, f"migrate rollback {self.subject.id}"
-        self._life = self._subjects.full_lifecycle(self.subject)
+        self._command = f"migrate rollback {self.subject.id}"
+        self._life = self.subjects.full_lifecycle(self.subject)
 
     def has_nothing_on_talos(self, to_state: str) -> bool:
         """Whether a rollback to this state only removes objects from a cluster that has ended. An app that ran there still needs a waiver."""
@@ -114,19 +117,18 @@ class RollbackNeeds:
 
     def confirm_deletion(self, to_state: str) -> None:
         """Asks before the only copy of some writes is deleted with the claims on Talos."""
-        if to_state == self._life.first and target_has_writes(self._subjects.journal, self.subject.id, self._life.first):
+        if to_state == self._life.first and target_has_writes(self.subjects.journal, self.subject.id, self._life.first):
             question = f"Warning: the volumes of {self.subject.id} on Talos have writes that were not copied back to K3s. This deletes them."
-            self.preconditions.ask(question, f"{self._command} --to {to_state}", typed=True)
+            ask(self.subjects, question, f"{self._command} --to {to_state}", typed=True)
 
-    def waive(self, waiver: Waiver, rows: Sequence[NewRow]) -> list[NewRow]:
-        """Tells the operator what is given up, asks, and returns the rows that go without it."""
+    def waive(self, waiver: Waiver, rows: Sequence[NewRow], refuse_impossible: Callable[[], None]) -> list[NewRow]:
+        """Tells the operator what is given up, asks, and returns the rows that go without it.
+
+        `refuse_impossible` raises an error for what no waiver can make up for.
+        """
         context, earlier = self.context, self._earlier_rows()
         off = self._machines_that_are_off() if waiver.talos_is_off else ""
-        if not self._is_rolling_back():  # a rollback that was begun has to end
-            self.preconditions.refuse_step_without_undo(self.subject, self._life.rollback_state)
-            self.preconditions.refuse_while_needed(self.subject, talos_is_off=waiver.talos_is_off)
-        if self._subjects.switchover_attempted(self.subject):
-            self.preconditions.refuse_unready_source(self.subject, context)
+        refuse_impossible()
         if waiver.option == OVERWRITE:
             return self._overwrite(without_returned_clusters(rows, earlier))
         if claims := half_overwritten(earlier):
@@ -134,9 +136,9 @@ class RollbackNeeds:
         if not waiver.talos_is_off:
             self._refuse_emptied_clusters(rows)
         for text in filter(None, (self._loss(rows, earlier), self._second_writer() if off else "")):
-            self.preconditions.say({"event": "note", "text": text})
+            self.say({"event": "note", "text": text})
         question = f"You state that {off} switched off." if off else f"Roll {self.subject.id} back without the writes on Talos?"
-        self.preconditions.ask(question, f"{self._command} {waiver.option}", typed=True)
+        ask(self.subjects, question, f"{self._command} {waiver.option}", typed=True)
         out = without_copies(rows, earlier)
         if not off:
             return out
@@ -155,8 +157,8 @@ class RollbackNeeds:
             f"Warning: the copy back overwrites claim {claims} on K3s, and saves nothing of what it replaces. If Talos fails before the copy "
             "has ended, K3s has neither the old files nor the new ones."
         )
-        question = f"{data_loss_warning(self.subject, self.context, self._subjects)} {warning} Roll {self.subject.id} back?".lstrip()
-        self.preconditions.ask(question, f"{self._command} {OVERWRITE}", typed=True)
+        question = f"{data_loss_warning(self.subject, self.context, self.subjects)} {warning} Roll {self.subject.id} back?".lstrip()
+        ask(self.subjects, question, f"{self._command} {OVERWRITE}", typed=True)
         return overwriting(rows)
 
     def _refuse_half_overwritten(self, claims: Sequence[str], *, can_be_completed: bool) -> None:
@@ -164,7 +166,7 @@ class RollbackNeeds:
         what = f"claim {', '.join(claims)} on K3s was partly overwritten, and its earlier files were not saved"
         if can_be_completed:
             raise Refused(what, why="Only the rest of the copy back makes it whole", hint=f"{self._command} {OVERWRITE}")
-        self.preconditions.say({"event": "note", "text": f"Warning: {what}. {self.subject.name} does not start before you have restored a backup."})
+        self.say({"event": "note", "text": f"Warning: {what}. {self.subject.name} does not start before you have restored a backup."})
 
     def _refuse_emptied_clusters(self, rows: Sequence[NewRow]) -> None:
         """The rollback would stop the only database that has data, and then have none to start."""
@@ -194,23 +196,23 @@ class RollbackNeeds:
         context = self.context
         is_ready = {node["metadata"]["name"]: is_node_ready(node) for node in context.list("target", "Node")}
         used = {*nodes_of(app_pods(context, "target")), *recorded_nodes(context, "target"), *_nodes_of_volumes(context)}
-        if not used and self._is_rolling_back():
+        if not used and self.is_rolling_back():
             used = {*is_ready}  # its Pods are gone, so the rollback waits until every node has responded
         return sorted(node for node in used if not is_ready.get(node))
 
-    def _is_rolling_back(self) -> bool:
-        open_ = self._subjects.journal.open_transition(self.subject.id)
+    def is_rolling_back(self) -> bool:
+        open_ = self.subjects.journal.open_transition(self.subject.id)
         return open_ is not None and open_.direction == "back"
 
     def _earlier_rows(self) -> list[Row]:
         """The rows of the rollbacks that were begun since the last transition forward."""
         out: list[Row] = []
-        for transition in self._subjects.journal.transitions(self.subject.id):
-            out = [*out, *self._subjects.journal.rows(transition.id)] if transition.direction == "back" else []
+        for transition in self.subjects.journal.transitions(self.subject.id):
+            out = [*out, *self.subjects.journal.rows(transition.id)] if transition.direction == "back" else []
         return out
 
     def _has_run_on_talos(self) -> bool:
-        return has_attempt((row for _, row in self._subjects.started_rows(self.subject, self._life.rollback_state)), "starts:target")
+        return has_attempt((row for _, row in self.subjects.started_rows(self.subject, self._life.rollback_state)), "starts:target")
 
     def _loss(self, rows: Sequence[NewRow], earlier: Sequence[Row]) -> str:
         returned = {step.label for row in earlier if row.done_at and (step := copy_back(row)) is not None and step.effect}
@@ -218,7 +220,7 @@ class RollbackNeeds:
         claims += sorted({f"of cluster {replicating.cluster}" for replicating in map(replication_back, rows) if replicating is not None})
         if not claims:
             return ""
-        started = (row for _, row in self._subjects.started_rows(self.subject, self._life.rollback_state))
+        started = (row for _, row in self.subjects.started_rows(self.subject, self._life.rollback_state))
         stopped = min((row.sent_at for row in started if row.sent_at and row.item.get("effect") == "stops:source"), default=None)
         return (
             f"Warning: {self.subject.id} starts on K3s with its files from {f'{stopped:%a %Y-%m-%d %H:%M} UTC' if stopped else 'before the move'}. "
@@ -227,7 +229,7 @@ class RollbackNeeds:
         )
 
     def _second_writer(self) -> str:
-        if not self._has_run_on_talos() or not self._subjects.method(self.subject).outage_states:
+        if not self._has_run_on_talos() or not self.subjects.method(self.subject).outage_states:
             return ""
         return f"Warning: if Talos is not off but only out of reach, {self.subject.name} will run twice, which can damage its data."
 

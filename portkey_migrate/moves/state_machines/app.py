@@ -3,21 +3,7 @@
 from __future__ import annotations
 
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle, advance, back, jump, stay
-from portkey_migrate.moves.state_machines.rules import (
-    IS_GONE,
-    OPERATOR_AGREES,
-    OPERATOR_CAN_ANSWER,
-    PLAN_ALLOWS_IT,
-    PREPARED_OBJECTS_EXIST,
-    ROLLBACK_CAN_END,
-    ROLLBACK_IS_COMPLETE,
-    ROLLBACK_IS_SAFE,
-    RUNS_ONLY_ON_TALOS,
-    SOAK_IS_OVER,
-    TALOS_CAN_BE_CHANGED,
-    UNDOS_ARE_KNOWN,
-    WINDOW_IS_OPEN,
-)
+from portkey_migrate.moves.state_machines.rule_sets import PLAN_ALLOWS_IT, ROLLBACK_CAN_END
 from portkey_migrate.moves.state_machines.triggers import ABORT, ADOPT, COMPLETE, CONTINUE, FINISH, FORGET, RESOLVE, ROLLBACK, WAIVE
 
 FORGOTTEN = "forgotten"
@@ -138,19 +124,19 @@ RELEASE = (
 )
 
 _BEGUN = STATES[1:-2]
-_REQUESTED = (UNDOS_ARE_KNOWN, TALOS_CAN_BE_CHANGED, *ROLLBACK_CAN_END, OPERATOR_AGREES, OPERATOR_CAN_ANSWER)
+_REQUESTED = ("undos-are-known", "talos-can-be-changed", *ROLLBACK_CAN_END, "operator-agrees", "operator-can-answer")
 WAYS_BACK = (
     back(ROLLBACK, _BEGUN, "prepared", *_REQUESTED),
-    back(ABORT, _BEGUN, "prepared", ROLLBACK_IS_SAFE, UNDOS_ARE_KNOWN),
-    back(WAIVE, _BEGUN, "prepared", OPERATOR_AGREES, OPERATOR_CAN_ANSWER),
-    back(CONTINUE, _BEGUN, "prepared", UNDOS_ARE_KNOWN),
+    back(ABORT, _BEGUN, "prepared", "rollback-is-safe", "undos-are-known"),
+    back(WAIVE, _BEGUN, "prepared", "operator-agrees", "operator-can-answer"),
+    back(CONTINUE, _BEGUN, "prepared", "undos-are-known"),
     back(ROLLBACK, ("planned", "prepared"), "planned", *_REQUESTED),
-    back(ABORT, ("planned",), "planned", ROLLBACK_IS_SAFE, UNDOS_ARE_KNOWN),
-    stay(COMPLETE, STATES, TALOS_CAN_BE_CHANGED, OPERATOR_CAN_ANSWER),
-    stay(RESOLVE, STATES, OPERATOR_AGREES),
+    back(ABORT, ("planned",), "planned", "rollback-is-safe", "undos-are-known"),
+    stay(COMPLETE, STATES, "talos-can-be-changed", "operator-can-answer"),
+    stay(RESOLVE, STATES, "operator-agrees"),
 )
-_ADOPTION = jump(ADOPT, STATES[: STATES.index("protected")], "routed", ROLLBACK_IS_COMPLETE, RUNS_ONLY_ON_TALOS, OPERATOR_AGREES)
-_ENDS = (jump(FINISH, ("committed",), "reclaimed"), jump(FORGET, STATES[:-1], FORGOTTEN, IS_GONE, OPERATOR_AGREES))
+_ADOPTION = jump(ADOPT, STATES[: STATES.index("protected")], "routed", "rollback-is-complete", "runs-only-on-talos", "operator-agrees")
+_ENDS = (jump(FINISH, ("committed",), "reclaimed"), jump(FORGET, STATES[:-1], FORGOTTEN, "is-gone", "operator-agrees"))
 
 #: The app moves while both clusters run.
 ONE_BY_ONE = Lifecycle(
@@ -160,13 +146,13 @@ ONE_BY_ONE = Lifecycle(
     soaks=("protected",),
     one_way=("reclaimed", FORGOTTEN),
     arrows=(
-        advance("planned", "prepared", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER, *PREPARATION),
-        advance("prepared", "quiesced", *PLAN_ALLOWS_IT, PREPARED_OBJECTS_EXIST, OPERATOR_CAN_ANSWER, WINDOW_IS_OPEN, *CUTOVER),
+        advance("planned", "prepared", *PLAN_ALLOWS_IT, "operator-can-answer", checks=PREPARATION),
+        advance("prepared", "quiesced", *PLAN_ALLOWS_IT, "prepared-objects-exist", "operator-can-answer", "window-is-open", checks=CUTOVER),
         advance("quiesced", "transferred"),
         advance("transferred", "started"),
-        advance("started", "routed", *CUTOVER),  # only for an app that still serves its users on K3s: see `Lifecycle.of`
-        advance("routed", "protected", *PROTECTION),
-        advance("protected", "committed", *PLAN_ALLOWS_IT, SOAK_IS_OVER, OPERATOR_CAN_ANSWER, *RELEASE),
+        advance("started", "routed", checks=CUTOVER),  # only for an app that still serves its users on K3s: see `Lifecycle.of`
+        advance("routed", "protected", checks=PROTECTION),
+        advance("protected", "committed", *PLAN_ALLOWS_IT, "soak-is-over", "operator-can-answer", checks=RELEASE),
         *WAYS_BACK,
         _ADOPTION,
         *_ENDS,
@@ -177,13 +163,13 @@ ONE_BY_ONE = Lifecycle(
 ALL_AT_ONCE = ONE_BY_ONE._replace(
     gates=("prepared", "transferred", "protected", "committed"),
     arrows=(
-        advance("planned", "prepared", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER, *PREPARATION),
-        advance("prepared", "quiesced", *PLAN_ALLOWS_IT, PREPARED_OBJECTS_EXIST, OPERATOR_CAN_ANSWER, WINDOW_IS_OPEN, *STOP_AT_ONCE),
+        advance("planned", "prepared", *PLAN_ALLOWS_IT, "operator-can-answer", checks=PREPARATION),
+        advance("prepared", "quiesced", *PLAN_ALLOWS_IT, "prepared-objects-exist", "operator-can-answer", "window-is-open", checks=STOP_AT_ONCE),
         advance("quiesced", "transferred"),
-        advance("transferred", "started", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER),
+        advance("transferred", "started", *PLAN_ALLOWS_IT, "operator-can-answer"),
         advance("started", "routed"),
         advance("routed", "protected"),
-        advance("protected", "committed", *PLAN_ALLOWS_IT, SOAK_IS_OVER, OPERATOR_CAN_ANSWER),
+        advance("protected", "committed", *PLAN_ALLOWS_IT, "soak-is-over", "operator-can-answer"),
         *WAYS_BACK,
         _ADOPTION,
         *_ENDS,
@@ -198,8 +184,8 @@ ADOPTED = ONE_BY_ONE._replace(
     arrows=(
         _ADOPTION,
         advance("routed", "committed"),
-        back(ROLLBACK, ("routed", "committed"), "planned", UNDOS_ARE_KNOWN, *ROLLBACK_CAN_END, OPERATOR_AGREES, OPERATOR_CAN_ANSWER),
-        stay(RESOLVE, STATES, OPERATOR_AGREES),
+        back(ROLLBACK, ("routed", "committed"), "planned", "undos-are-known", *ROLLBACK_CAN_END, "operator-agrees", "operator-can-answer"),
+        stay(RESOLVE, STATES, "operator-agrees"),
         *_ENDS,
     ),
 )

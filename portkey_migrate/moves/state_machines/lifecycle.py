@@ -22,48 +22,37 @@ RESUME: Final = "resume"
 RESUME_ROLLBACK: Final = "resume-rollback"
 
 
-class Rule(NamedTuple):
-    """A guard that the engine decides, in the method of the model that has its name. Every other guard is the id of a check."""
-
-    name: str
-    meaning: str
-    only_if_clear: bool = False  # it connects to the clusters or asks the operator, so it is left out after another rule has refused
-    on_resume: bool = False  # it runs again when an interrupted transition continues
-    asks: bool = False  # it is about a question to the operator, and not about the subject
-
-
 class Arrow(NamedTuple):
     """A legal transition, and its guards."""
 
     trigger: str
     sources: tuple[str, ...]
     dest: str  # "": the subject stays in its state
-    rules: tuple[Rule, ...]  # they run first, in this order
+    rules: tuple[str, ...]  # they run first, in this order
     checks: tuple[str, ...]  # sorted. They run if no rule has refused
 
     @property
     def guards(self) -> tuple[str, ...]:
         """The names of all guards, in the order in which they run."""
-        return (*(rule.name for rule in self.rules), *self.checks)
+        return (*self.rules, *self.checks)
 
 
-def advance(source: str, dest: str, *guards: Rule | str) -> Arrow:
+def advance(source: str, dest: str, *rules: str, checks: Collection[str] = ()) -> Arrow:
     """An arrow forward."""
-    rules = dict.fromkeys(guard for guard in guards if isinstance(guard, Rule))
-    return Arrow(ADVANCE, (source,), dest, tuple(rules), tuple(sorted({guard for guard in guards if isinstance(guard, str)})))
+    return Arrow(ADVANCE, (source,), dest, tuple(dict.fromkeys(rules)), tuple(sorted(set(checks))))
 
 
-def back(trigger: str, sources: Sequence[str], dest: str, *rules: Rule) -> Arrow:
+def back(trigger: str, sources: Sequence[str], dest: str, *rules: str) -> Arrow:
     """An arrow back. If `dest` is one of the sources, it undoes a transition that has not reached its state."""
     return Arrow(trigger, tuple(sources), dest, rules, ())
 
 
-def jump(trigger: str, sources: Sequence[str], dest: str, *rules: Rule) -> Arrow:
+def jump(trigger: str, sources: Sequence[str], dest: str, *rules: str) -> Arrow:
     """An arrow forward that has a command of its own, and can skip states."""
     return Arrow(trigger, tuple(sources), dest, rules, ())
 
 
-def stay(trigger: str, states: Sequence[str], *rules: Rule) -> Arrow:
+def stay(trigger: str, states: Sequence[str], *rules: str) -> Arrow:
     """An arrow that changes no state."""
     return Arrow(trigger, tuple(states), "", rules, ())
 
@@ -142,7 +131,7 @@ def _reduced(life: Lifecycle, states: tuple[str, ...], outage_states: tuple[str,
     for source, dest in pairwise(states):
         if replaced := [arrow for arrow in forward if life.reached(arrow.sources[0], source) and life.reached(dest, arrow.dest)]:
             checks = [id_ for arrow in replaced for id_ in arrow.checks if source not in outage_states]
-            arrows.append(advance(source, dest, *(rule for arrow in replaced for rule in arrow.rules), *checks))
+            arrows.append(advance(source, dest, *(rule for arrow in replaced for rule in arrow.rules), checks=checks))
     for arrow in life.arrows:
         sources = tuple(state for state in arrow.sources if state in states)
         if arrow not in forward and sources and arrow.dest in ("", *states):
@@ -155,7 +144,7 @@ class Model(Protocol):
 
     state: str
 
-    def run_rule(self, rule: Rule) -> bool: ...
+    def run_rule(self, name: str) -> bool: ...
     def run_check(self, id_: str) -> bool: ...
     def no_guard_blocks(self) -> bool: ...
     def record(self) -> None: ...
@@ -174,7 +163,7 @@ def _with_resumptions(arrows: Sequence[Arrow]) -> Iterator[Arrow]:
     for arrow in arrows:
         yield arrow
         if arrow.trigger == ADVANCE:
-            yield arrow._replace(trigger=RESUME, rules=tuple(rule for rule in arrow.rules if rule.on_resume))
+            yield arrow._replace(trigger=RESUME)
         elif arrow.dest:
             yield back(RESUME_ROLLBACK, arrow.sources, arrow.dest)
 

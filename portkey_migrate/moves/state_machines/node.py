@@ -3,15 +3,7 @@
 from __future__ import annotations
 
 from portkey_migrate.moves.state_machines.lifecycle import Arrow, Lifecycle, advance, back, stay
-from portkey_migrate.moves.state_machines.rules import (
-    OPERATOR_AGREES,
-    OPERATOR_CAN_ANSWER,
-    PLAN_ALLOWS_IT,
-    ROLLBACK_CAN_END,
-    ROLLBACK_IS_SAFE,
-    UNDOS_ARE_KNOWN,
-    VM_HOLDS_NO_DATA,
-)
+from portkey_migrate.moves.state_machines.rule_sets import PLAN_ALLOWS_IT, ROLLBACK_CAN_END
 from portkey_migrate.moves.state_machines.triggers import ABORT, RESOLVE, ROLLBACK
 
 STATES = ("k3s", "drained", "removed", "detached", "installed", "joined")
@@ -56,9 +48,9 @@ DRAIN = (
 
 def _ways_back(states: tuple[str, ...]) -> tuple[Arrow, ...]:
     return (
-        back(ROLLBACK, states, states[0], UNDOS_ARE_KNOWN, *ROLLBACK_CAN_END, OPERATOR_AGREES, OPERATOR_CAN_ANSWER),
-        back(ABORT, states, states[0], ROLLBACK_IS_SAFE, VM_HOLDS_NO_DATA, UNDOS_ARE_KNOWN),
-        stay(RESOLVE, states, OPERATOR_AGREES),
+        back(ROLLBACK, states, states[0], "undos-are-known", *ROLLBACK_CAN_END, "operator-agrees", "operator-can-answer"),
+        back(ABORT, states, states[0], "rollback-is-safe", "vm-holds-no-data", "undos-are-known"),
+        stay(RESOLVE, states, "operator-agrees"),
     )
 
 
@@ -67,20 +59,20 @@ CONVERTED = Lifecycle(
     gates=("joined",),
     resting=("installed",),  # it waits for the bootstrap of etcd, which is a task of its own
     arrows=(
-        advance("k3s", "drained", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER, *CONVERSION, *DRAIN),
+        advance("k3s", "drained", *PLAN_ALLOWS_IT, "operator-can-answer", checks=CONVERSION + DRAIN),
         advance("drained", "removed"),
         advance("removed", "detached"),
         advance("detached", "installed"),
-        advance("installed", "joined", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER),
+        advance("installed", "joined", *PLAN_ALLOWS_IT, "operator-can-answer"),
         *_ways_back(STATES),
     ),
 )
 
 STOPPED = CONVERTED._replace(
     arrows=(
-        advance("k3s", "detached", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER, *CONVERSION),
+        advance("k3s", "detached", *PLAN_ALLOWS_IT, "operator-can-answer", checks=CONVERSION),
         advance("detached", "installed"),
-        advance("installed", "joined", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER),
+        advance("installed", "joined", *PLAN_ALLOWS_IT, "operator-can-answer"),
         *_ways_back(STATES),
     ),
 )
@@ -90,9 +82,9 @@ NEW = Lifecycle(
     gates=("joined",),
     resting=("provisioned", "installed"),
     arrows=(
-        advance("absent", "provisioned", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER, *CONVERSION, *DRAIN),
-        advance("provisioned", "installed", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER),
-        advance("installed", "joined", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER),
+        advance("absent", "provisioned", *PLAN_ALLOWS_IT, "operator-can-answer", checks=CONVERSION + DRAIN),
+        advance("provisioned", "installed", *PLAN_ALLOWS_IT, "operator-can-answer"),
+        advance("installed", "joined", *PLAN_ALLOWS_IT, "operator-can-answer"),
         *_ways_back(STATES_OF_A_NEW_NODE),
     ),
 )

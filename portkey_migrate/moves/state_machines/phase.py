@@ -5,14 +5,6 @@ from __future__ import annotations
 from typing import Final
 
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle, advance, back
-from portkey_migrate.moves.state_machines.rules import (
-    DONE_WHEN_HOLDS,
-    K3S_HAS_NOT_ENDED,
-    NEEDS_ARE_MET,
-    NOBODY_NEEDS_IT,
-    OPERATOR_AGREES,
-    SOAK_IS_OVER,
-)
 from portkey_migrate.moves.state_machines.triggers import REOPEN, RESET, ROLLBACK
 
 PENDING: Final = "pending"
@@ -25,11 +17,11 @@ PHASE = Lifecycle(
     states=STATES,
     gates=(CLOSED,),
     arrows=(
-        advance(PENDING, OPEN, NEEDS_ARE_MET),
-        advance(OPEN, SOAKING, DONE_WHEN_HOLDS),
-        advance(SOAKING, CLOSED, SOAK_IS_OVER),
-        back(ROLLBACK, STATES, PENDING, NOBODY_NEEDS_IT, OPERATOR_AGREES),
+        advance(PENDING, OPEN, "needs-are-met"),
+        advance(OPEN, SOAKING, "done-when-holds"),
+        advance(SOAKING, CLOSED, "soak-is-over"),
+        back(ROLLBACK, STATES, PENDING, "nobody-needs-it", "operator-agrees"),
         back(RESET, STATES, PENDING),
-        back(REOPEN, (SOAKING, CLOSED), OPEN, K3S_HAS_NOT_ENDED),
+        back(REOPEN, (SOAKING, CLOSED), OPEN, "k3s-has-not-ended"),
     ),
 )

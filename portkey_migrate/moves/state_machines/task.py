@@ -3,18 +3,7 @@
 from __future__ import annotations
 
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle, advance, back, jump, stay
-from portkey_migrate.moves.state_machines.rules import (
-    EVERY_MOVE_HAS_ENDED,
-    K3S_IS_NOT_NEEDED,
-    OPERATOR_AGREES,
-    OPERATOR_CAN_ANSWER,
-    PLAN_ALLOWS_IT,
-    ROLLBACK_CAN_END,
-    ROLLBACK_IS_SAFE,
-    TALOS_CAN_BE_CHANGED,
-    UNDOS_ARE_KNOWN,
-    WINDOW_IS_OPEN,
-)
+from portkey_migrate.moves.state_machines.rule_sets import PLAN_ALLOWS_IT, ROLLBACK_CAN_END
 from portkey_migrate.moves.state_machines.triggers import ABORT, COMPLETE, FINISH, RESET, RESOLVE, ROLLBACK, WAIVE
 
 STATES = ("todo", "done")
@@ -23,15 +12,15 @@ TASK = Lifecycle(
     states=STATES,
     gates=("done",),
     arrows=(
-        advance("todo", "done", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER, WINDOW_IS_OPEN),
-        advance("done", "done", *PLAN_ALLOWS_IT, OPERATOR_CAN_ANSWER, WINDOW_IS_OPEN),  # its result has expired
-        jump(FINISH, ("todo",), "done", EVERY_MOVE_HAS_ENDED, K3S_IS_NOT_NEEDED, OPERATOR_AGREES),  # only the task that this command adds
-        back(ROLLBACK, STATES, "todo", UNDOS_ARE_KNOWN, *ROLLBACK_CAN_END, OPERATOR_AGREES, OPERATOR_CAN_ANSWER),
-        back(ABORT, STATES, "todo", ROLLBACK_IS_SAFE, UNDOS_ARE_KNOWN),
-        back(WAIVE, STATES, "todo", OPERATOR_AGREES, OPERATOR_CAN_ANSWER),
+        advance("todo", "done", *PLAN_ALLOWS_IT, "operator-can-answer", "window-is-open"),
+        advance("done", "done", *PLAN_ALLOWS_IT, "operator-can-answer", "window-is-open"),  # its result has expired
+        jump(FINISH, ("todo",), "done", "every-move-has-ended", "k3s-is-not-needed", "operator-agrees"),  # only the task that this command adds
+        back(ROLLBACK, STATES, "todo", "undos-are-known", *ROLLBACK_CAN_END, "operator-agrees", "operator-can-answer"),
+        back(ABORT, STATES, "todo", "rollback-is-safe", "undos-are-known"),
+        back(WAIVE, STATES, "todo", "operator-agrees", "operator-can-answer"),
         back(RESET, STATES, "todo"),
-        back(ABORT, ("done",), "done", ROLLBACK_IS_SAFE, UNDOS_ARE_KNOWN),  # its earlier result stays
-        stay(COMPLETE, STATES, TALOS_CAN_BE_CHANGED, OPERATOR_CAN_ANSWER),
-        stay(RESOLVE, STATES, OPERATOR_AGREES),
+        back(ABORT, ("done",), "done", "rollback-is-safe", "undos-are-known"),  # its earlier result stays
+        stay(COMPLETE, STATES, "talos-can-be-changed", "operator-can-answer"),
+        stay(RESOLVE, STATES, "operator-agrees"),
     ),
 )

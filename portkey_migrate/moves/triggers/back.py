@@ -9,19 +9,26 @@ from typing import ClassVar, NoReturn
 
 from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import MigrateError, Refused
+from portkey_migrate.core.errors import Blocked, MigrateError, Refused
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
-from portkey_migrate.moves import kinds, stored_items
+from portkey_migrate.moves import kinds, registry, stored_items
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
+from portkey_migrate.moves.engine.questions import ask, refuse_without_operator
+from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.waiting import check_until
-from portkey_migrate.moves.rollback.question import data_lost_with_vm
+from portkey_migrate.moves.rollback import written
+from portkey_migrate.moves.rollback.question import data_loss_warning, data_lost_with_vm, lost_writes_warning, rollback_question
 from portkey_migrate.moves.rollback.reopened_phases import reopen
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
 from portkey_migrate.moves.rollback.waivers import RollbackNeeds, Waiver
 from portkey_migrate.moves.rollback.without_talos import target_has_ended
 from portkey_migrate.moves.state_machines.lifecycle import RESUME_ROLLBACK
 from portkey_migrate.moves.state_machines.triggers import ABORT, COMPLETE, CONTINUE, ROLLBACK, WAIVE
+from portkey_migrate.moves.triggers.forward import Advance, refuse_outside_window
 from portkey_migrate.moves.triggers.model import Model
+from portkey_migrate.moves.triggers.rule import OPERATOR_AGREES, Rule, rule_of
+
+LEASE_TIMEOUT = 25.0  # seconds for a check that waits for a node to renew its Lease, which it does every 10 s
 
 
 @dataclass
@@ -35,7 +42,7 @@ class _Back(Model):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        self.subjects, self.preconditions = self.execution.subjects, self.execution.preconditions
+        self.subjects = self.execution.subjects
         self.method = self.subjects.method(self.subject)
         self.to_state = self.dest or self.subject.state
 
@@ -43,13 +50,13 @@ class _Back(Model):
         """The rows of the rollback, and the first transition that it undoes."""
         return rows_of_rollback(self.subjects, self.subject, self.to_state)
 
+    @Rule("undos-are-known", "The rollback would skip no undo that the journal has recorded")
     def undos_are_known(self) -> None:
         refuse_rollback_that_skips(self.subjects, self.subject, [self.to_state])
 
+    @rule_of(Advance.operator_can_answer)
     def operator_can_answer(self) -> None:
-        self.preconditions.refuse_without_operator(
-            self.subject, self.to_state, [stored_items.from_data(row.item) for row in self.rows()[0]], "rollback"
-        )
+        refuse_without_operator(self.subjects, self.subject, self.to_state, [stored_items.from_data(row.item) for row in self.rows()[0]], "rollback")
 
     def report_left_out(self) -> None:
         if self.left_out:
@@ -77,7 +84,7 @@ class _Back(Model):
         subject = self.subjects.find(self.subject.id)
         context = self.subjects.context(subject, self.transition)
         try:
-            self.execution.run(self.transition, subject, context)
+            self.execution.run(self.transition, subject, context, partial(refuse_outside_window, self.subjects, subject, self.method))
         except STEP_FAILURES as error:
             self.fail(self.transition, subject, context, error)
 
@@ -110,36 +117,71 @@ class Rollback(_Back):
     def undos_are_known(self) -> None:
         refuse_rollback_that_skips(self.subjects, self.subject, [self.dest, *self.later_parts])
 
+    @Rule("talos-can-be-changed", "The cluster, the nodes and the claims that the rollback needs are there", only_if_clear=True)
     def talos_can_be_changed(self) -> None:
         if self._needs is not None:
             self._needs.refuse_unmet(self.rows()[0])
 
+    @Rule("every-step-has-an-undo", "No step was attempted that cannot be undone")
     def every_step_has_an_undo(self) -> None:
-        self.preconditions.refuse_step_without_undo(self.subject, self.dest)
+        _refuse_step_without_undo(self.subjects, self.subject, self.dest)
 
+    @Rule("nobody-needs-it", "Nothing that names the subject under `needs:` has begun")
     def nobody_needs_it(self) -> None:
-        self.preconditions.refuse_while_needed(self.subject)
+        _refuse_while_needed(self.subjects, self.subject)
 
+    @Rule("rollback-is-safe", "The checks pass that the move has stored with its rollback", only_if_clear=True)
     def rollback_is_safe(self) -> None:
         ids = self.method.rollback_checks
         if self.subjects.switchover_attempted(self.subject):
-            self._source_is_ready = self.preconditions.refuse_unready_source(self.subject, self._context)
+            self._source_is_ready = _refuse_unready_source(self.subject, self._context)
         elif self.method.outage_states:
             # Each undo step runs these checks again. If all apps move together, the first one says whether K3s runs.
             ids = ids[:1] if self.method.outage_task else ()
         if self.subject.state == self.life.prepared and self.dest == self.life.first:
-            self.keep_refusal(partial(self.preconditions.refuse_unsafe_rollback, self.subject, "no-name-needs-talos", self._context, self.dest))
+            self.keep_refusal(partial(self._require_check, "no-name-needs-talos", self.dest))
         for id_ in ids:
-            self.keep_refusal(partial(self.preconditions.refuse_unsafe_rollback, self.subject, id_, self._context))
+            self.keep_refusal(partial(self._require_check, id_))
 
+    def _require_check(self, id_: str, to: str = "") -> None:
+        """Refuses a rollback if this check of it does not pass. `to`: the state that the command has to name."""
+        result = check_until(self._context, id_, LEASE_TIMEOUT)
+        if not result.passes:
+            command = f"migrate rollback {self.subject.id} --to {to}" if to else f"migrate rollback {self.subject.id}"
+            hint = f"{command} (when this check passes)"
+            raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
+
+    @OPERATOR_AGREES
     def operator_agrees(self) -> None:
         if self._needs is not None:
             self._needs.confirm_deletion(self.dest)
         if self.subjects.switchover_attempted(self.subject):
             if self.method.outage_states:
-                self.preconditions.ask_before_rollback(self.subject, self.method, self.dest, self._context, self._source_is_ready)
+                self._ask_about_app()
         elif kinds.by_name(self.subject.kind).changes_machines:
-            self.preconditions.ask_before_rollback_of_machine(self.subject, self.method)
+            self._ask_about_machine()
+
+    def _ask_about_machine(self) -> None:
+        lost = data_lost_with_vm(self.subjects.context(self.subject))
+        warning = " ".join(filter(None, (lost_writes_warning(self.subjects), f"Warning: {lost}." if lost else "")))
+        question = f"{warning} {self.subject.id}: {self.method.words['back']}. Continue?".lstrip()
+        ask(self.subjects, question, f"migrate rollback {self.subject.id}", typed=bool(warning))
+
+    def _ask_about_app(self) -> None:
+        transitions, started_rows = self.subjects.journal.transitions(self.subject.id), self.subjects.started_rows(self.subject, self.dest)
+        warning, command = data_loss_warning(self.subject, self._context, self.subjects), f"migrate rollback {self.subject.id}"
+        amount = self._measure_written()
+        question = rollback_question(self.subject, amount, transitions, started_rows, self.method, self._source_is_ready)
+        ask(self.subjects, " ".join(filter(None, (warning, question))), command, typed=bool(warning), otherwise=command)
+
+    def _measure_written(self) -> str:
+        """How much was written since the switchover. It is also recorded for `migrate status`. "": the app has no data."""
+        measured = written.measure(self.subjects, self.subject, self._context)
+        if measured is None:
+            return ""
+        self.subjects.journal.record_checks([measured])
+        self.subjects.journal.flush()
+        return measured.result.message
 
 
 @dataclass
@@ -149,6 +191,7 @@ class Abort(_Back):
     trigger, by_itself = ABORT, True
     failed: Transition | None  # None: an entry check has failed between two gates
 
+    @rule_of(Rollback.rollback_is_safe)
     def rollback_is_safe(self) -> None:
         """Ends at the first check that fails, because users may be down, and each can wait for minutes."""
         for id_ in self.method.rollback_checks:
@@ -156,6 +199,7 @@ class Abort(_Back):
             if not result.passes:
                 raise Refused(f"an automatic rollback is not safe: {result.message}")
 
+    @Rule("vm-holds-no-data", "The rollback deletes no VM that has the only copy of a volume", only_if_clear=True)
     def vm_holds_no_data(self) -> None:
         if lost := data_lost_with_vm(self.subjects.context(self.subject, self.failed)):
             raise Refused(f"an automatic rollback is not safe: {lost}")
@@ -177,8 +221,16 @@ class Waive(_Back):
     waiver: Waiver
     _waived_rows: Sequence[NewRow] | None = field(init=False, default=None)
 
+    @OPERATOR_AGREES
     def operator_agrees(self) -> None:
-        self._waived_rows = self.needs.waive(self.waiver, super().rows()[0])
+        self._waived_rows = self.needs.waive(self.waiver, super().rows()[0], self._refuse_impossible)
+
+    def _refuse_impossible(self) -> None:
+        if not self.needs.is_rolling_back():  # a rollback that was begun has to end
+            _refuse_step_without_undo(self.subjects, self.subject, self.life.rollback_state)
+            _refuse_while_needed(self.subjects, self.subject, talos_is_off=self.waiver.talos_is_off)
+        if self.subjects.switchover_attempted(self.subject):
+            _refuse_unready_source(self.subject, self.needs.context)
 
     def rows(self) -> tuple[Sequence[NewRow], int | None]:
         rows, first = super().rows()
@@ -193,6 +245,7 @@ class Complete(_Back):
     needs: RollbackNeeds
     postponed: Sequence[NewRow]
 
+    @rule_of(Rollback.talos_can_be_changed)
     def talos_can_be_changed(self) -> None:
         if not target_has_ended(self.needs.context):
             self.needs.refuse_unmet(self.postponed)
@@ -210,3 +263,36 @@ class ResumeRollback(_Back):
 
     def record(self) -> None:
         """The journal has it already."""
+
+
+# ---- What the rules of `Rollback` share with `Waive`.
+
+
+def _refuse_step_without_undo(subjects: Subjects, subject: Subject, to_state: str) -> None:
+    if final := subjects.step_without_undo(subject, to_state):
+        raise Refused(f"{subject.id} cannot be rolled back to {to_state}: {final} has no undo", hint=f"migrate advance {subject.id}")
+
+
+def _refuse_while_needed(subjects: Subjects, subject: Subject, *, talos_is_off: bool = False) -> None:
+    """Refuses the rollback of a subject that others need.
+
+    While Talos is off, the others cannot return to their first state. Then it is enough that they are back on K3s.
+    """
+    dependents = [app for app in subjects.journal.subjects() if subjects.needs(app, subject.id)]
+    if talos_is_off:
+        dependents = [app for app in dependents if (life := subjects.full_lifecycle(app)).prepared and life.is_past_prepared(app.state)]
+    if dependents:
+        needing, first = dependents[0].id, subjects.full_lifecycle(dependents[0]).first
+        raise Refused(
+            f"{subject.id} cannot be rolled back while other apps need it: {', '.join(f'{app.id} ({app.state})' for app in dependents)}",
+            hint=f"migrate rollback {needing}" if talos_is_off else f"migrate rollback {needing} --to {first}",
+        )
+
+
+def _refuse_unready_source(subject: Subject, context: Context) -> str:
+    """Refuses a rollback if K3s cannot take the app back. Returns what was checked."""
+    result = registry.check_by_id("rollback-is-possible").run(context.refresh())
+    if not result.passes:
+        what, hint = f"rollback-is-possible: {result.message}", f"migrate preflight {subject.id}"
+        raise Blocked(what, why=result.fix, hint=hint, check="rollback-is-possible", result=result)
+    return result.message

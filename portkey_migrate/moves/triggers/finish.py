@@ -17,6 +17,7 @@ from portkey_migrate.moves.finish import recipe as finish_recipe
 from portkey_migrate.moves.state_machines.triggers import FINISH
 from portkey_migrate.moves.triggers.forward import Advance
 from portkey_migrate.moves.triggers.model import Model
+from portkey_migrate.moves.triggers.rule import OPERATOR_AGREES, Rule
 
 _SHOWN = 8
 
@@ -29,6 +30,7 @@ class Finish(Advance):
     confirm: Callable[[Context, Sequence[CheckRecord]], None]  # shows what will happen, and raises an error unless the operator agrees
     _records: list[CheckRecord] = field(init=False, default_factory=list)
 
+    @Rule("every-move-has-ended", "No move is unfinished, and each app is committed or forgotten")
     def every_move_has_ended(self) -> None:
         if moves := unfinished(self.subjects):
             refusal = moves[0].refusal_for("the end of the migration")
@@ -52,6 +54,7 @@ class Finish(Advance):
         is_wanted = self.subjects.plan.entry(subject.id) is not None or subject.state != life.first
         return bool(life.one_way) and is_wanted and subject.state not in life.done
 
+    @Rule("k3s-is-not-needed", "No user, caller or workload depends on K3s", only_if_clear=True)
     def k3s_is_not_needed(self) -> None:
         context = self.context
         ids = finish_recipe.checks_before(finish_recipe.refs_of(context.copies), k3s_answers="source" in context.sides)
@@ -60,6 +63,7 @@ class Finish(Advance):
             failure.hint = "migrate finish"
             raise failure
 
+    @OPERATOR_AGREES
     def operator_agrees(self) -> None:
         self.confirm(self.context, self._records)
 

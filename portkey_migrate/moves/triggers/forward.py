@@ -5,24 +5,32 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime, timedelta
+from functools import partial
+from itertools import takewhile
 from typing import NoReturn
 
 from portkey_migrate.core import items
 from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import MigrateError, Refused, Unreachable
+from portkey_migrate.core.errors import MigrateError, OutsideWindow, Refused, Unreachable
 from portkey_migrate.core.model.tasks import ADOPTED
+from portkey_migrate.core.plan.times import next_opening
+from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.text import MINUTE, duration
 from portkey_migrate.journal.rows import CheckRecord, NewRow, Row, Subject, Transition
 from portkey_migrate.moves import kinds, stored_items
 from portkey_migrate.moves.engine.entry_checks import checks_of, failure_of, run_check
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
+from portkey_migrate.moves.engine.questions import refuse_without_operator
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.rows import is_switchover
 from portkey_migrate.moves.rollback.stored_recipes import row_names
+from portkey_migrate.moves.rollback.undos import deleted_objects
+from portkey_migrate.moves.rollback.without_talos import rows_to_complete
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, RESUME
 from portkey_migrate.moves.triggers.model import Model
-from portkey_migrate.moves.triggers.preconditions import Preconditions
+from portkey_migrate.moves.triggers.rule import Rule, rule_of
 from portkey_migrate.traffic.stand_ins.discovery import with_stand_ins
 
 
@@ -36,7 +44,7 @@ class _Forward(Model):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        self.subjects, self.preconditions = self.execution.subjects, self.execution.preconditions
+        self.subjects = self.execution.subjects
         self.method = self.subjects.method(self.subject)
 
     @computed_once
@@ -46,8 +54,9 @@ class _Forward(Model):
 
     # ---- guards ----
 
+    @Rule("window-is-open", "A downtime begins inside its window. If all apps stop together, the operator has agreed to that")
     def window_is_open(self) -> None:
-        self.preconditions.refuse_outage(self.subject, self.method, self.dest)
+        refuse_outside_window(self.subjects, self.subject, self.method, self.dest)
 
     def applicable_checks(self) -> list[CheckDefinition]:
         return kinds.entry_checks(self.method, self.life, self.dest, self.context)
@@ -88,7 +97,7 @@ class _Forward(Model):
 
     def act(self) -> None:
         try:
-            self.execution.run(self.transition, self.subject, self.context)
+            self.execution.run(self.transition, self.subject, self.context, partial(refuse_outside_window, self.subjects, self.subject, self.method))
         except STEP_FAILURES as error:
             self.fail(self.transition, self.subject, error)
 
@@ -115,25 +124,56 @@ class Advance(_Forward):
     def _recipe(self) -> items.Recipe:
         return self.method.forward(self.subjects.entry(self.subject), self.context.subject_inventory)
 
+    @Rule("is-in-the-plan", "The subject was not removed from the plan")
     def is_in_the_plan(self) -> None:
-        self.preconditions.refuse_removed(self.subject)
+        _refuse_removed(self.subjects, self.subject)
 
+    @Rule("rollback-is-complete", "No step of an earlier rollback waits for Talos")
     def rollback_is_complete(self) -> None:
-        self.preconditions.refuse_incomplete_rollback(self.subject)
+        refuse_incomplete_rollback(self.subjects, self.subject)
 
+    @Rule("prepared-objects-exist", "Talos has the objects that the last rollback did not find there")
     def prepared_objects_exist(self) -> None:
-        self.preconditions.refuse_deleted_objects(self.subject)
+        """Without them, the move would fail only in its downtime."""
+        life, journal = self.subjects.full_lifecycle(self.subject), self.subjects.journal
+        if self.subject.state != life.prepared:
+            return
+        rollbacks = takewhile(lambda transition: transition.reaches == life.prepared, reversed(journal.transitions(self.subject.id)))
+        deleted = [ref for transition in rollbacks for ref in deleted_objects(journal.rows(transition.id))]
+        if missing := [str(ref) for ref in deleted if self.subjects.connect()[0][ref.system].read(ref).object is None]:
+            raise Refused(
+                f"{self.subject.id} has to be prepared again: Talos lacks {', '.join(missing)}",
+                hint=f"migrate rollback {self.subject.id} --to {life.first}",
+            )
 
+    @Rule("needs-are-met", "Each subject under `needs:` has reached its state")
     def needs_are_met(self) -> None:
-        self.preconditions.refuse_unmet_needs(self.subject)
+        for need in self.subjects.entry(self.subject).needs:
+            if not self.subjects.reached(need.subject, need.state):
+                state = self.subjects.find(need.subject).state
+                raise Refused(f"{self.subject.id} needs {need.subject} {need.state}; it is {state}", hint=f"migrate advance {need.subject}")
 
+    @Rule("soak-is-over", "The soak time has passed")
     def soak_is_over(self) -> None:
-        self.preconditions.refuse_during_soak(self.subject)
+        if self.subjects.soaks(self.subject) and self.subject.soak_until is not None:
+            left = (self.subject.soak_until - self.subjects.ports.clock.now()).total_seconds()
+            raise Refused(
+                f"{self.subject.id} soaks until {self.subject.soak_until:%Y-%m-%d %H:%M} UTC ({duration(left, smallest=MINUTE)} left)",
+                hint="migrate status",
+                check="soak-is-over",
+                until=self.subject.soak_until,
+            )
 
+    @Rule("operator-can-answer", "A terminal, `-y` or `--confirm` can answer each question that lies ahead", only_if_clear=True, asks=True)
     def operator_can_answer(self) -> None:
         states = list(self._recipe)
         ahead = states[states.index(self.dest) : states.index(self.goal) + 1]
-        self.preconditions.refuse_move_without_operator(self.subject, self.context.subject_inventory, self._recipe, ahead)
+        asked = [item for state in ahead for item in self._recipe[state]]
+        if not {*ahead}.isdisjoint(self.method.outage_states):
+            # An automatic rollback can ask too, for example whether a device is back.
+            rollback = self.method.back(self.subjects.entry(self.subject), self.context.subject_inventory)
+            asked += [item for item in rollback[self.life.rollback_state] if isinstance(item, items.Question)]
+        refuse_without_operator(self.subjects, self.subject, self.goal, asked)
 
     def record(self) -> None:
         subject, method, inventory = self.subject, self.method, self.context.subject_inventory
@@ -173,8 +213,13 @@ class Resume(_Forward):
         self._downtime_began = any(row.attempt for row in self.rows if row.n > confirmed)
         self.context = self.subjects.context(self.subject, self.transition)
 
+    def run_rule(self, name: str) -> bool:
+        """A rule runs again only if this class has a body for it. The transition has passed the others on its arrow."""
+        return name not in self.rules or super().run_rule(name)
+
+    @rule_of(Advance.operator_can_answer)
     def operator_can_answer(self) -> None:
-        self.preconditions.refuse_without_operator(self.subject, self.dest, [item for row, item in self._recorded if row.done_at is None])
+        refuse_without_operator(self.subjects, self.subject, self.dest, [item for row, item in self._recorded if row.done_at is None])
 
     def window_is_open(self) -> None:
         if not self._downtime_began:
@@ -190,6 +235,47 @@ class Resume(_Forward):
         return super().no_guard_blocks()
 
 
+# ---- What these rules share with other triggers, and with the confirmation of a downtime.
+
+
+def refuse_outside_window(subjects: Subjects, subject: Subject, method: Method, to_state: str) -> None:
+    """Refuses a transition that begins an outage outside of the window. Never during an outage, and never for a rollback."""
+    _refuse_outage_without_question(subjects, subject, method, to_state)
+    if to_state not in method.outage_states[:1] or (method.outage_task and subjects.others_have_stopped(subject)):
+        return
+    _refuse_removed(subjects, subject)
+    window, timezone = subjects.entry(subject).window, subjects.plan.timezone
+    when = next_opening(window, timezone, subjects.ports.clock.now()) if window else None
+    if window and when is not None:
+        raise OutsideWindow(
+            f"{subject.id} may only move {window.text} ({timezone}). The window opens {when:%a %Y-%m-%d %H:%M}",
+            hint=f"migrate advance {subject.id}",
+            opens=when,
+        )
+
+
+def _refuse_outage_without_question(subjects: Subjects, subject: Subject, method: Method, to_state: str) -> None:
+    """Refuses to stop an app that stays down until all others have moved, before the operator has agreed to that."""
+    if not method.outage_task or to_state not in method.outage_states[:1]:
+        return
+    task = subjects.find(method.outage_task)
+    if task.state == subjects.full_lifecycle(task).first:
+        raise Refused(f"{subject.id} stops together with all other apps, and {task.id} asks before that", hint=f"migrate advance {task.id}")
+
+
+def _refuse_removed(subjects: Subjects, subject: Subject) -> None:
+    """Refuses to start a move of a subject that was removed from the plan. An unfinished one is completed."""
+    if subject.id not in subjects.plan.subjects():
+        first = subjects.full_lifecycle(subject).first
+        raise Refused(f"{subject.id} is no longer in the plan and cannot advance", hint=f"migrate rollback {subject.id} --to {first}")
+
+
+def refuse_incomplete_rollback(subjects: Subjects, subject: Subject) -> None:
+    if rows_to_complete(subjects.journal, subject.id):
+        what = f"{subject.id} was rolled back while Talos was off, and that is not complete there"
+        raise Refused(what, hint=f"migrate rollback {subject.id}")
+
+
 # ---- Runs the rules of a subject's next transition without firing its trigger, for `migrate preflight`.
 
 
@@ -200,13 +286,14 @@ def rules_ahead(subjects: Subjects, subject: Subject) -> dict[str, MigrateError 
     if arrow is None:
         return {}
     is_interrupted = subjects.journal.open_transition(subject.id) is not None
-    execution = Execution(subjects, Preconditions(subjects, lambda _: None), lambda _: None, lambda: False)
+    execution = Execution(subjects, lambda _: None, lambda: False)
     model = Advance(life, subject, arrow.dest, execution, _raise, arrow.dest)
     results: dict[str, MigrateError | None] = {}
-    for rule in arrow.rules if not is_interrupted else ():  # an interrupted transition has passed them
+    for name in arrow.rules if not is_interrupted else ():  # an interrupted transition has passed them
+        rule, _ = model.rules[name]
         if not rule.asks:
-            model.run_rule(rule)
-            results[rule.name] = model.refusals.pop() if model.refusals else None
+            model.run_rule(name)
+            results[name] = model.refusals.pop() if model.refusals else None
     return results
 
 

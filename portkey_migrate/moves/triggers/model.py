@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import ClassVar
 
 from portkey_migrate.core.errors import Interrupted, MigrateError, UnknownName
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves.state_machines import lifecycle
-from portkey_migrate.moves.state_machines.lifecycle import Lifecycle, Rule
+from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
+from portkey_migrate.moves.triggers.rule import Body, Rule, rules_declared_in
 from portkey_migrate.systems.local import log
 
 
 @dataclass
 class Model:
-    """One subject during one trigger. A rule is a method that raises an error to refuse."""
+    """One subject during one trigger. Its rules are the methods that a `Rule` decorates."""
 
     trigger: ClassVar[str]
+    rules: ClassVar[Mapping[str, tuple[Rule, Body]]] = {}  # by the names that the arrows use
 
     life: Lifecycle
     subject: Subject  # as the journal has it before the trigger
@@ -25,6 +27,11 @@ class Model:
     state: str = field(init=False)  # the machine sets it, after `act`
     refusals: list[MigrateError] = field(init=False, default_factory=list)
     left_out: list[str] = field(init=False, default_factory=list)  # the rules that did not run after a refusal
+
+    def __init_subclass__(cls) -> None:
+        """A method that overrides the body of a rule takes its place."""
+        inherited = {name: (rule, vars(cls).get(body.__name__, body)) for name, (rule, body) in cls.rules.items()}
+        cls.rules = inherited | rules_declared_in(cls)
 
     def __post_init__(self) -> None:
         self.state = self.subject.state
@@ -62,9 +69,10 @@ class Model:
 
     # ---- called by the machine, in this order ----
 
-    def run_rule(self, rule: Rule) -> bool:
+    def run_rule(self, name: str) -> bool:
+        rule, body = self.rules[name]
         if not (rule.only_if_clear and self.refusals):
-            self.keep_refusal(getattr(self, rule.name.replace("-", "_")))
+            self.keep_refusal(lambda: body(self))
         elif not rule.asks:
             self.left_out.append(rule.name)
         return True

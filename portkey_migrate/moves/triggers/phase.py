@@ -14,7 +14,10 @@ from portkey_migrate.moves import registry
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE
 from portkey_migrate.moves.state_machines.phase import PENDING, SOAKING
 from portkey_migrate.moves.state_machines.triggers import ROLLBACK
+from portkey_migrate.moves.triggers.back import Rollback
+from portkey_migrate.moves.triggers.forward import Advance
 from portkey_migrate.moves.triggers.model import Model
+from portkey_migrate.moves.triggers.rule import OPERATOR_AGREES, Rule, rule_of
 
 if TYPE_CHECKING:
     from portkey_migrate.core.model import Phase
@@ -30,11 +33,13 @@ class AdvancePhase(Model):
     phase: Phase
     soak_until: datetime | None = field(init=False, default=None)  # set by the commit that begins a soak
 
+    @rule_of(Advance.needs_are_met)
     def needs_are_met(self) -> None:
         for need in self.phase.needs:
             if not self.subjects.reached(need.subject, need.state):
                 raise Refused(f"{self.phase.id} needs {need.subject} {need.state}", hint="migrate advance")
 
+    @Rule("done-when-holds", "The checks under `done-when:` of the phase pass")
     def done_when_holds(self) -> None:
         """Passes for a phase that was opened again: later phases have changed what its checks read."""
         if not _begun_phases_that_need(self.subjects, self.phase.id):
@@ -48,6 +53,7 @@ class AdvancePhase(Model):
         if not result.passes:
             raise Blocked(f"{self.phase.id}: {id_}: {result.message}", why=result.fix, hint="migrate advance", check=id_, result=result)
 
+    @rule_of(Advance.soak_is_over)
     def soak_is_over(self) -> None:
         until = self.subject.soak_until
         if until is not None and self.subjects.ports.clock.now() < until:
@@ -69,10 +75,12 @@ class RollBackPhase(Model):
     roll_back_items: Callable[[], list[str]]
     lines: list[str] = field(init=False, default_factory=list)  # the results of the items
 
+    @rule_of(Rollback.nobody_needs_it)
     def nobody_needs_it(self) -> None:
         if later := _begun_phases_that_need(self.subjects, self.subject.id):
             raise Refused(f"{self.subject.id} cannot be rolled back while {later[0].id} needs it", hint=f"migrate rollback phase {later[0].name}")
 
+    @OPERATOR_AGREES
     def operator_agrees(self) -> None:
         self.confirm()
 

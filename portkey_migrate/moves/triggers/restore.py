@@ -88,4 +88,4 @@ class ReturnMachine(Rollback):
     def rollback_is_safe(self) -> None:
         for id_ in self.method.rollback_checks:
             if id_ != "talos-keeps-quorum":
-                self.preconditions.refuse_unsafe_rollback(self.subject, id_, self._context)
+                self._require_check(id_)

@@ -9,7 +9,6 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.rows import NewRow, Transition
 from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.rollback.copies_back import without_copies
-from portkey_migrate.moves.state_machines.lifecycle import Rule
 from portkey_migrate.moves.triggers.back import Continue
 from portkey_migrate.moves.triggers.forward import Advance
 
@@ -21,7 +20,7 @@ class RecordAdvance(Advance):
     record_rows: Callable[[Transition], None]
     has_ended: bool  # False: the next command resumes it
 
-    def run_rule(self, rule: Rule) -> bool:
+    def run_rule(self, name: str) -> bool:
         return True
 
     def run_check(self, id_: str) -> bool:

@@ -17,10 +17,13 @@ from portkey_migrate.moves import registry
 from portkey_migrate.moves.by_hand import refuse_unless_gone
 from portkey_migrate.moves.engine import entry_checks
 from portkey_migrate.moves.engine.execution import Execution
+from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.kinds import last_server
 from portkey_migrate.moves.rollback.stored_recipes import RollbackRecipe
 from portkey_migrate.moves.state_machines.triggers import ADOPT, FORGET, REOPEN, RESET, RESOLVE
+from portkey_migrate.moves.triggers.forward import Advance, refuse_incomplete_rollback
 from portkey_migrate.moves.triggers.model import Model
+from portkey_migrate.moves.triggers.rule import OPERATOR_AGREES, Rule, rule_of
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.rows import Row
@@ -48,6 +51,7 @@ class Reopen(_Returns):
 
     trigger = REOPEN
 
+    @Rule("k3s-has-not-ended", "The conversion of the last K3s server has not begun")
     def k3s_has_not_ended(self) -> None:
         if server := last_server(self.journal):
             raise Refused(f"nothing of {self.subject.id} can be moved again, because K3s ends with {server}")
@@ -63,6 +67,7 @@ class Resolve(Model):
     outcome: Literal["done", "undone"]
     confirm_typed: Callable[[str, str], bool]
 
+    @OPERATOR_AGREES
     def operator_agrees(self) -> None:
         step = f"{self.row.transition}.{self.row.n}"
         if not self.confirm_typed(f"Step {step} will be recorded as {self.outcome}.", step):
@@ -81,10 +86,11 @@ class _ByHand(Model):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        self.subjects, self.preconditions = self.execution.subjects, self.execution.preconditions
+        self.subjects = self.execution.subjects
 
+    @rule_of(Advance.rollback_is_complete)
     def rollback_is_complete(self) -> None:
-        self.preconditions.refuse_incomplete_rollback(self.subject)
+        refuse_incomplete_rollback(self.subjects, self.subject)
 
     def statement(self) -> Statement:
         """What the journal records in place of steps. `adopt` and `forget` each define it."""
@@ -115,6 +121,7 @@ class Adopt(_ByHand):
         context.subject_inventory = context.migration.discover()
         return context
 
+    @Rule("runs-only-on-talos", "The app is stopped on K3s, and runs and answers on Talos", only_if_clear=True)
     def runs_only_on_talos(self) -> None:
         context = self._context
         self._records = entry_checks.run_checks(context, self.subject.id, [registry.check_by_id("talos-serves-the-app")], self.execution.say)
@@ -122,6 +129,7 @@ class Adopt(_ByHand):
             failure.hint = f"migrate adopt {self.subject.id}"
             raise failure
 
+    @OPERATOR_AGREES
     def operator_agrees(self) -> None:
         facts = f"{self.subject.name} runs on Talos and is stopped on K3s. `migrate` has not compared its data, and will not copy it back."
         inventory, warnings = self._context.inventory, []
@@ -130,7 +138,7 @@ class Adopt(_ByHand):
         if self.subjects.started_rows(self.subject, self.life.first):
             warnings.append("The rest of its move is yours: on Talos, resume its GitOps, remove pinned digests from its images, and set up backups.")
         question = " ".join((facts, *warnings, "Record the move?"))
-        self.preconditions.ask(question, f"migrate adopt {self.subject.id}")
+        ask(self.subjects, question, f"migrate adopt {self.subject.id}")
 
     def statement(self) -> Statement:
         """What an unfinished move has created on Talos belongs to the running app now, so no rollback undoes it."""
@@ -149,6 +157,7 @@ class Forget(_ByHand):
 
     trigger = FORGET
 
+    @Rule("is-gone", "No cluster runs the app, and the one that served it has none of its workloads", only_if_clear=True)
     def is_gone(self) -> None:
         app, recorded = self.subjects.entry(self.subject), self.subjects.inventory(self.subject)
         assert isinstance(app, App)  # noqa: S101 (only the state machines of apps have this trigger)
@@ -156,9 +165,10 @@ class Forget(_ByHand):
             inventory = recorded if isinstance(recorded, AppInventory) else None
             refuse_unless_gone(app, inventory, self.subjects.phase_context(self.subject.id), is_on_talos=self.subject.serves == "target")
 
+    @OPERATOR_AGREES
     def operator_agrees(self) -> None:
         question = f"{self.subject.name} will not be moved, rolled back or watched any more. None of its objects or data is deleted."
-        self.preconditions.ask(question, f"migrate forget {self.subject.id}", typed=True)
+        ask(self.subjects, question, f"migrate forget {self.subject.id}", typed=True)
 
     def statement(self) -> Statement:
         return Statement(self.subject.method, serves=NOWHERE)

@@ -23,11 +23,10 @@ def hooks(down: float | None, now: datetime = NOW, late: dict[str, bool] | None 
         journal=journal, ports=SimpleNamespace(clock=SimpleNamespace(now=lambda: now)), entry=lambda _: SimpleNamespace(outage=180.0),
         switchover_attempted=lambda _: False,
     )  # fmt: skip
-    preconditions: Any = SimpleNamespace(subjects=subjects)
     subject: Any = SimpleNamespace(id="app/a")
     return MoveHooks(
-        lambda: False, has_outage=True, preconditions=preconditions, subject=subject, method=METHOD, transition=MOVE,
-        write_runbook=lambda: None, over_limit_at_start={} if late is None else late,
+        lambda: False, has_outage=True, subjects=subjects, subject=subject, method=METHOD, transition=MOVE,
+        write_runbook=lambda: None, refuse_downtime=lambda: None, over_limit_at_start={} if late is None else late,
     )  # fmt: skip
 
 

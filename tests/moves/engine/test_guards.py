@@ -29,7 +29,6 @@ from portkey_migrate.moves.state_machines.lifecycle import ADVANCE
 from portkey_migrate.moves.triggers import back, finish, forward, phase, without_steps
 from portkey_migrate.moves.triggers.forward import rules_ahead
 from portkey_migrate.moves.triggers.model import Model
-from portkey_migrate.moves.triggers.preconditions import Preconditions
 from tests.moves.engine import toy_system
 from tests.moves.engine.test_interrupted_moves import APP, PLAN, ConfirmingOperator, advance, harness, rollback
 
@@ -64,8 +63,8 @@ class Probe(Model):
         super().__init__(life, Subject("kind", "name", source, 0, ""), dest)
         self.trigger, self.failing, self.stages = trigger, failing, []
 
-    def run_rule(self, rule):
-        return self.run_check(rule.name)
+    def run_rule(self, name):
+        return self.run_check(name)
 
     def run_check(self, id_):
         if id_ == self.failing:
@@ -133,7 +132,19 @@ def test_all_lifecycles_are_tested():
 def test_each_rule_has_a_method_in_the_model_of_its_trigger(name):
     models = {model.trigger: model for model in (*MODELS.get(name, MODELS[""]), without_steps.Adopt, without_steps.Forget, finish.Finish)}
     for arrow in LIFECYCLES[name].arrows:
-        assert [rule.name for rule in arrow.rules if not hasattr(models[arrow.trigger], rule.name.replace("-", "_"))] == []
+        assert [rule for rule in arrow.rules if rule not in models[arrow.trigger].rules] == []
+
+
+def test_each_rule_is_declared_once_and_is_on_an_arrow():
+    models = (*MODELS["phase"], *MODELS[""], forward.Resume, without_steps.Adopt, without_steps.Forget, finish.Finish)
+    declared = {rule for model in models for rule, _ in model.rules.values()}
+    named = {rule for life in LIFECYCLES.values() for arrow in life.arrows for rule in arrow.rules}
+    assert sorted(rule.name for rule in declared) == sorted(named)
+
+
+def test_resumed_transition_runs_its_own_bodies_of_two_rules():
+    bodies = {name: body for name, (_, body) in forward.Resume.rules.items()}
+    assert bodies == {"window-is-open": forward.Resume.window_is_open, "operator-can-answer": forward.Resume.operator_can_answer}
 
 
 @pytest.mark.parametrize("method", [method for method in methods.METHODS.values() if method.kind == "app"], ids=lambda method: method.name)
@@ -252,11 +263,15 @@ def test_phase_names_each_done_when_check_that_fails(harness, monkeypatch):
     assert harness.run(lambda engine: engine.subjects.find("phase/1-first").state) == "open"
 
 
-@pytest.mark.parametrize(("command", "guard"), [(advance("started"), "refuse_unmet_needs"), (rollback("planned"), "refuse_while_needed")])
-def test_trigger_guards_records_acts_and_commits_in_this_order(harness, monkeypatch, command, guard):
+@pytest.mark.parametrize(
+    ("command", "model", "guard"), [(advance("started"), forward.Advance, "needs-are-met"), (rollback("planned"), back.Rollback, "nobody-needs-it")]
+)
+def test_trigger_guards_records_acts_and_commits_in_this_order(harness, monkeypatch, command, model, guard):
     harness.run(advance("prepared"))
     stages = []
-    for owner, name in ((Preconditions, guard), (Journal, "begin"), (Execution, "run"), (Journal, "end_transition")):
+    rule, body = model.rules[guard]
+    monkeypatch.setitem(model.rules, guard, (rule, lambda trigger: stages.append(guard) or body(trigger)))
+    for owner, name in ((Journal, "begin"), (Execution, "run"), (Journal, "end_transition")):
         original = getattr(owner, name)
         monkeypatch.setattr(owner, name, lambda *args, _name=name, _original=original, **values: stages.append(_name) or _original(*args, **values))
     harness.run(command)

@@ -23,11 +23,12 @@ from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.moves.engine.hooks import OutageEvents, resumed_event
-from portkey_migrate.moves.engine.questions import about, fill_in, rounded
+from portkey_migrate.moves.engine.questions import about, fill_in, refuse_without_operator, rounded
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.rollback.question import data_loss_warning, question_about_all, rollback_question
+from portkey_migrate.moves.state_machines.node import CONVERTED
 from portkey_migrate.moves.stored_items import to_data
-from portkey_migrate.moves.triggers.preconditions import Preconditions
+from portkey_migrate.moves.triggers.back import Rollback
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import Route
 from tests.inventories import make_image, make_inventory
 
@@ -118,22 +119,22 @@ def test_durations_are_rounded_up_to_five_seconds(seconds: float, text: str) -> 
     assert about(seconds, 0) == f"about {text}"
 
 
-def _preconditions(**answers: bool) -> Preconditions:
+def _subjects_with_operator(**answers: bool) -> Any:
     operator = SimpleNamespace(can_answer=lambda **_: "yes" in answers, confirm=lambda _: answers["yes"])
     subjects: Any = SimpleNamespace(
         ports=SimpleNamespace(operator=operator),
         plan=SimpleNamespace(name="home"),
         journal=SimpleNamespace(transitions=lambda _: []),
-        method=lambda _: METHODS["handover"],
+        method=lambda subject: METHODS[subject.method],
         switchover_attempted=lambda _: False,
         context=lambda _: None,
     )
-    return Preconditions(subjects, lambda _: None, rehearsal=False)
+    return subjects
 
 
 def test_question_that_nobody_can_answer_is_shown_with_its_durations() -> None:
     with pytest.raises(Usage) as refused:
-        _preconditions().refuse_without_operator(Subject("app", "vaultwarden", "prepared", 7, "handover"), "quiesced", [Confirm(QUESTION)])
+        refuse_without_operator(_subjects_with_operator(), Subject("app", "vaultwarden", "prepared", 7, "handover"), "quiesced", [Confirm(QUESTION)])
     assert refused.value.why.startswith("Expected: about 1m (estimate).")
 
 
@@ -143,11 +144,11 @@ def test_machine_is_rolled_back_only_after_a_confirmation(
 ) -> None:
     """The Pods on it move to other nodes."""
     for warning in ("lost_writes_warning", "data_lost_with_vm"):
-        monkeypatch.setattr(f"portkey_migrate.moves.triggers.preconditions.{warning}", lambda _: "")
-    machine, method = Subject("node", "metal2", "drained", 7, "convert"), METHODS["convert"]
-    preconditions = _preconditions(**answers)
+        monkeypatch.setattr(f"portkey_migrate.moves.triggers.back.{warning}", lambda _: "")
+    machine = Subject("node", "metal2", "drained", 7, "convert")
+    rollback = Rollback(CONVERTED, machine, "k3s", SimpleNamespace(subjects=_subjects_with_operator(**answers)), None, "", ())
     with pytest.raises(error) if error else nullcontext():
-        preconditions.ask_before_rollback_of_machine(machine, method)
+        rollback.operator_agrees()
 
 
 def _steps_since_the_snapshot() -> list[tuple[Transition, Row]]:

@@ -8,10 +8,10 @@ import pytest
 
 from portkey_migrate.core.errors import Refused
 from portkey_migrate.core.model import Phase
-from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves.engine.phases import Phases
 from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.triggers.preconditions import Preconditions
+from portkey_migrate.moves.triggers.forward import Advance
+from portkey_migrate.moves.triggers.rule import rule_of
 from tests.moves.engine.test_interrupted_moves import PLAN, ConfirmingOperator, Harness, advance, harness
 
 __all__ = ["harness"]
@@ -20,11 +20,11 @@ __all__ = ["harness"]
 def test_error_after_a_completed_transition_says_how_far_the_app_was_moved(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     """It must not say that nothing was changed."""
 
-    def refuse_after_preparation(_: Preconditions, subject: Subject) -> None:
-        if subject.state == "prepared":
+    def refuse_after_preparation(trigger: Advance) -> None:
+        if trigger.state == "prepared":
             raise Refused("app/x soaks")
 
-    monkeypatch.setattr(Preconditions, "refuse_unmet_needs", refuse_after_preparation)
+    monkeypatch.setitem(Advance.rules, "needs-are-met", (rule_of(Advance.needs_are_met), refuse_after_preparation))
     error = harness.run(advance("committed"))
     assert isinstance(error, Refused)
     assert error.safe == "app/x was moved from planned to prepared."

@@ -10,8 +10,8 @@ from portkey_migrate.core.errors import UnfinishedMove
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves import methods
+from portkey_migrate.moves.engine import execution
 from portkey_migrate.moves.engine.unfinished import Unfinished
-from portkey_migrate.moves.triggers import preconditions
 from tests.moves.engine import test_interrupted_moves, toy_system
 from tests.moves.engine.test_interrupted_moves import Harness, advance, run_until_done
 from tests.moves.engine.test_unanswered import forward
@@ -24,7 +24,7 @@ def test_outage_does_not_begin_if_another_app_has_gone_down(harness: Harness, mo
     monkeypatch.setattr(methods, "METHODS", {"toy": Method("toy", forward, toy_system.back, 0.0, (), {"moves": "", "back": ""})})
     run_until_done(harness, advance("prepared"))
     other = Unfinished(Subject("app", "y", "quiesced", 1), None, datetime(2026, 1, 10, tzinfo=UTC))
-    monkeypatch.setattr(preconditions, "unfinished", lambda _journal: [other] if harness.toy.sends > 1 else [])
+    monkeypatch.setattr(execution, "unfinished", lambda _journal: [other] if harness.toy.sends > 1 else [])
     refused = harness.run(advance("routed"))
     assert isinstance(refused, UnfinishedMove)
     assert (harness.state(), harness.values()) == ("prepared", {"a": None, "old": 0})

@@ -51,15 +51,14 @@ def rows(*steps):
 
 def waive(waiver, steps, context, done=(), begun=()):
     """The names of the rows that replace a rollback which has completed the steps `done`, and has stopped in `begun`."""
-    preconditions, now = Mock(), datetime(2026, 1, 1, tzinfo=UTC)
-    subjects = preconditions.subjects
+    subjects, now = Mock(), datetime(2026, 1, 1, tzinfo=UTC)
     subjects.started_rows.return_value = []
     subjects.journal.transitions.return_value = [Mock(direction="back")]
     earlier = [(step, now) for step in done] + [(step, None) for step in begun]
     subjects.journal.rows.return_value = [
         Row(1, n, step.name, stored_items.to_data(step), attempt=1, done_at=at) for n, (step, at) in enumerate(earlier)
     ]
-    return [row.name for row in RollbackNeeds(preconditions, Mock(id="app/shop"), context).waive(waiver, rows(*steps))]
+    return [row.name for row in RollbackNeeds(subjects, Mock(), Mock(id="app/shop"), context).waive(waiver, rows(*steps), lambda: None)]
 
 
 @pytest.mark.parametrize(("source", "has_arrived"), [(SHUT_DOWN, False), (PLAIN, True)], ids=["as the move has left it", "filled and promoted"])

@@ -30,6 +30,7 @@ from portkey_migrate.machines.proxmox.steps import PowerOff
 from portkey_migrate.machines.talos import steps as talos_steps
 from portkey_migrate.moves import kinds, stored_items
 from portkey_migrate.moves.engine.phases import Phases
+from portkey_migrate.moves.engine.questions import ask, refuse_without_operator
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.engine.waiting import check_until
 from portkey_migrate.moves.rollback.copies_back import copy_back, has_attempt
@@ -253,7 +254,7 @@ class FromSnapshots:
         return newest if newest is not None and newest.why == RESTORES and newest.outcome != "blocked" else None
 
     def _ask(self, question: str) -> None:
-        self.transitions.preconditions.ask(question, COMMAND, typed=True)
+        ask(self.transitions.subjects, question, COMMAND, typed=True)
         self.agreed()
         self.say({"event": "note", "text": "Do not start a VM of Talos from now on.", "stops_all_apps": True})
 
@@ -268,7 +269,7 @@ class FromSnapshots:
         task, rows = self.subjects.find(snapshots.taken_by.subject), self._rows(snapshots)
         for line in losses(self.subjects, snapshots):
             self.say({"event": "note", "text": line})
-        self.transitions.preconditions.refuse_without_operator(task, "its snapshots", [stored_items.from_data(row.item) for row in rows], "rollback")
+        refuse_without_operator(self.transitions.subjects, task, "its snapshots", [stored_items.from_data(row.item) for row in rows], "rollback")
         self._ask("All apps are down until K3s runs again, and this cannot be undone. Restore K3s from these snapshots?")
         self._restore(task, rows, snapshots.taken_by.id, None)
 

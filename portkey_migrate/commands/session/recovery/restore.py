@@ -42,6 +42,7 @@ from portkey_migrate.core.text import shell_word
 from portkey_migrate.data.exports.journal_snapshots import JournalSnapshots
 from portkey_migrate.journal import archive, encryption, state_files
 from portkey_migrate.journal.archive import Archive
+from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.engine.transition_runner import SERVER_TIMEOUT
 from portkey_migrate.moves.engine.transitions import Outcome
 from portkey_migrate.moves.engine.unfinished import Unfinished, unfinished
@@ -398,7 +399,7 @@ def _catch_up(catch_up: CatchUp, stated: Side | None) -> Side | None:
         if stated is None or not error.data.get("can_be_stated"):
             raise
         question = f"{error.why}. You state that {CLUSTERS[stated]} has the newest data of {catch_up.id_}. If it has not, newer writes are lost."
-    catch_up.execution.preconditions.ask(question, "migrate state restore", typed=True)
+    ask(catch_up.execution.subjects, question, "migrate state restore", typed=True)
     return replace(catch_up, stated=stated).run()
 
 

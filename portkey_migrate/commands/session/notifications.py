@@ -17,6 +17,7 @@ from portkey_migrate.apps.assignment.pods import interrupted_apps
 from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.messages import Message
 from portkey_migrate.core.errors import MigrateError, NeedsOperator
+from portkey_migrate.core.model import AppInventory
 from portkey_migrate.machines.nodes import Cordon
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.kinds import NODE, lifecycle
@@ -53,7 +54,7 @@ class Notifications:
         self._messenger: Messenger | None = None
         self.problems: list[str] = []
         self._down_since: dict[str, datetime] = {}
-        self._namespaces: dict[str, str] = {}  # of the apps whose downtime can begin
+        self._namespaces: dict[str, tuple[str, ...]] = {}  # of the apps whose downtime can begin
         self._sent: dict[int, Message] = {}
         addresses = self._addresses(settings, silences=silences)
         if addresses:
@@ -159,7 +160,8 @@ class Notifications:
         if event["reaches"] == life.prepared and event["leaves"] == life.first:
             return
         if method is not None and method.outage_states and event["reaches"] != life.first:
-            self._namespaces[app] = str(getattr(subjects.inventory(subject), "namespace", app))
+            inventory = subjects.inventory(subject)
+            self._namespaces[app] = inventory.namespaces if isinstance(inventory, AppInventory) else ()
             self._silence(app)
 
     def _silence(self, app: str) -> None:
@@ -167,14 +169,14 @@ class Notifications:
             return
         from portkey_migrate.systems.message_sender import ALERTMANAGER
 
-        matchers = []
-        for text in self._alertmanager.matchers:
-            found = MATCHER.fullmatch(text.replace("{app}", app).replace("{namespace}", self._namespaces[app]))
-            if found is not None:
-                matchers.append({"name": found[1], "value": found[3], "isRegex": found[2] == "=~", "isEqual": True})
         entry = self._plan.apps.get(app)
         limit = entry.outage if entry is not None and entry.outage else _SILENCE_WITHOUT_LIMIT
-        self._messenger.send(ALERTMANAGER, app=app, matchers=matchers, seconds=limit + _SILENCE_AFTER)
+        for namespace in self._namespaces[app]:
+            texts = (text.replace("{app}", app).replace("{namespace}", namespace) for text in self._alertmanager.matchers)
+            parsed = filter(None, map(MATCHER.fullmatch, texts))
+            matchers = [{"name": found[1], "value": found[3], "isRegex": found[2] == "=~", "isEqual": True} for found in parsed]
+            name = app if len(self._namespaces[app]) == 1 else f"{app} in {namespace}"  # a silence replaces the earlier one of its name
+            self._messenger.send(ALERTMANAGER, app=name, matchers=matchers, seconds=limit + _SILENCE_AFTER)
 
     def asking(self, prompt: Prompt | None, clock: Clock, command: Callable[[], str]) -> Prompt | None:
         """The same prompt. If nobody answers it for a minute, the operator gets a message."""

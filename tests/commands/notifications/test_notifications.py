@@ -8,6 +8,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -16,11 +17,13 @@ from portkey_migrate.commands.report.team.user_notices import ComingMove
 from portkey_migrate.commands.session import notifications, session
 from portkey_migrate.commands.session.notifications import Notifications
 from portkey_migrate.core.errors import NeedsOperator, PlanInvalid, Usage
-from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model import Member, Plan
 from portkey_migrate.journal.rows import Subject
+from portkey_migrate.moves.state_machines.app import ONE_BY_ONE
 from portkey_migrate.systems.local.installation import command_for_extras
 from portkey_migrate.systems.local.real import RealClock
 from portkey_migrate.systems.settings import Settings
+from tests.inventories import make_inventory
 
 THURSDAY = datetime(2026, 1, 8, 12, tzinfo=UTC)
 
@@ -33,6 +36,21 @@ def plan(repo: Path) -> Plan:
 def notifications_for(plan: Plan, values: Mapping[str, Any], lines: list[str] | None = None) -> Notifications:
     said = lines if lines is not None else []
     return Notifications(plan, Settings("settings.yaml", values), "real", lambda event: said.append(event["text"]))
+
+
+@pytest.mark.world("subprocess", "sleep")
+def test_alerts_are_silenced_in_each_namespace_of_the_app(plan: Plan, server: Any) -> None:
+    members = (Member("Deployment", "server", 1, "passwords"), Member("StatefulSet", "postgres", 1, "databases"))
+    subjects = Mock(
+        find=lambda _: Subject("app", "vaultwarden", "prepared", 1, "handover"),
+        full_lifecycle=lambda _: ONE_BY_ONE,
+        strategy=lambda _: plan.strategy_of("app/vaultwarden"),
+        inventory=lambda _: replace(make_inventory("vaultwarden"), members=members),
+    )
+    told = notifications_for(plan, {"alertmanager": {"url": f"http://{server.address}", "matchers": ["namespace={namespace}"]}})
+    told.on_event({"event": "begin", "subject": "app/vaultwarden", "leaves": "prepared", "reaches": "quiesced"}, subjects)
+    told.close()
+    assert [(silence["matchers"][0]["value"], "id" in silence) for silence in server.silences] == [("passwords", False), ("databases", False)]
 
 
 # ---- questions ----

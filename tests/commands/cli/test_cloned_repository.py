@@ -63,6 +63,7 @@ def test_each_verb_is_in_a_list() -> None:
         "serve",
         "doctor",
         "init",
+        "unpatch",
     } == set(VERBS)
 
 

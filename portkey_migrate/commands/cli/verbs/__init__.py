@@ -37,6 +37,7 @@ PURPOSES: dict[str, dict[str, str]] = {
         "resolve": "Records the result of a step that `migrate` cannot check.",
         "state": "Copies the journal off this computer, or restores it.",
         "trust": "Accepts a journal that was not written on this machine.",
+        "unpatch": "Rebuilds a file from the blocks that a rollback has kept.",
     },
     "Practise": {
         "rehearse": "Runs the plan in the lab, with faults and crashes.",

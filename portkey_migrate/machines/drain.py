@@ -121,11 +121,12 @@ def pods_on(context: Context, node: str, side: str = "source") -> list[Mapping[s
 
 
 def _is_accepted(pod: Mapping[str, Any], node: Node, context: Context) -> bool:
-    """Whether the plan accepts that this Pod waits. It names the app, or for a Pod of no app the namespace or the workload."""
-    if apps := apps_of_pod(context, "source", pod):
-        return all(app in node.accept_waiting for app in apps)
+    """Whether the plan accepts that this Pod waits. It names the app, the namespace or the workload."""
     names = (pod["metadata"]["namespace"], controller_of(pod).get("name", ""))
-    return any(has_prefix(name, accepted) for name in names for accepted in node.accept_waiting)
+    if any(has_prefix(name, accepted) for name in names for accepted in node.accept_waiting):
+        return True
+    apps = apps_of_pod(context, "source", pod)
+    return bool(apps) and all(app in node.accept_waiting for app in apps)
 
 
 def _device(pod: Mapping[str, Any]) -> str:

@@ -383,7 +383,8 @@ def test_relay_is_restarted_at_any_time(home: Home) -> None:
 def test_waiting_pod_is_accepted_by_the_name_of_its_app(home: Home) -> None:
     context, check = with_jellyfin(home, requests={GPU: "1"}), check_by_id("pods-fit-on-other-nodes")
     assert "accept-waiting: [jellyfin]" in check.run(context).fix
-    assert not check.run(replace(context, node=replace(NODE, accept_waiting=("media",)))).passes
+    assert not check.run(replace(context, node=replace(NODE, accept_waiting=("grocy",)))).passes
+    assert check.run(replace(context, node=replace(NODE, accept_waiting=("media",)))).passes  # as earlier releases advised
     assert check.run(replace(context, node=replace(NODE, accept_waiting=("jellyfin",)))).passes
 
 

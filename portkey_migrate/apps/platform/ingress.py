@@ -11,11 +11,9 @@ from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import Ref, Side
 
 
+# ingress-nginx, with a Service of type LoadBalancer.
 class IngressNginx(Ingress):
-    """ingress-nginx, with a Service of type LoadBalancer.
-
-    Routes move unchanged. An Ingress gets the class `nginx` if the other cluster has another controller.
-    """
+    """Routes move unchanged. An Ingress gets the class `nginx` if the other cluster has another controller."""
 
     name = "ingress-nginx"
     ingress_class = "nginx"
@@ -24,11 +22,9 @@ class IngressNginx(Ingress):
         return [PlannedCall("get", service_of(context, self.side))]
 
 
+# Traefik, as K3s or its chart installs it.
 class Traefik(Ingress):
-    """Traefik, as K3s or its chart installs it.
-
-    Routes move unchanged. An Ingress gets the class `traefik` if the other cluster has another controller.
-    """
+    """Routes move unchanged. An Ingress gets the class `traefik` if the other cluster has another controller."""
 
     name = "traefik"
     ingress_class = "traefik"

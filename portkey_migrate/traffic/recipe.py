@@ -12,17 +12,13 @@ from typing import ClassVar, TypeVar
 
 from portkey_migrate.core.items import Check, Item, Undo, undo
 from portkey_migrate.core.model import AppInventory, Side
-from portkey_migrate.core.model.inventory import BY_QUOTA
 from portkey_migrate.core.steps import Step
-from portkey_migrate.traffic.earlier_releases.calls import stop_leading_to_source
 from portkey_migrate.traffic.earlier_releases.recipe import Rerouting
-from portkey_migrate.traffic.relays.beside_apps import BridgeToRelay, EndBridge, ExcludeRelays, RestoreBudget, StopRelay
-from portkey_migrate.traffic.relays.entrance import SIDES, prepare_entrances
-from portkey_migrate.traffic.relays.policies import admit_copies, admit_relay, guard_standby
+from portkey_migrate.traffic.relays.beside_apps import BridgeToRelay, EndBridge
+from portkey_migrate.traffic.relays.policies import admit_relay, guard_standby
 from portkey_migrate.traffic.relays.steps import (
     ActivateRelay,
     CloseTo,
-    MakeRelayPriority,
     OfRelay,
     OpenTo,
     RestoreSelector,
@@ -31,7 +27,6 @@ from portkey_migrate.traffic.relays.steps import (
     lead_to_source,
     prepare_way_to_target,
 )
-from portkey_migrate.traffic.stand_ins.steps import AddStandIns, RemoveStandIns, ReturnToStandIn
 
 #: Seconds after which kube-proxy and an ingress controller have followed a change. Traefik reloads at most every 2 s (facts/traefik).
 _SETTLE = 3.0
@@ -175,49 +170,3 @@ def _bridged(steps: Sequence[Step]) -> list[Step]:
 
 def traffic_of(inventory: AppInventory) -> Traffic | Rerouting:
     return Traffic(inventory) if inventory.has_relays else Rerouting(inventory)
-
-
-# ---- calls between apps (docs/traffic.md#calls-between-apps) ----
-# These items let an app call the others from Talos, and keep its relays out of its own way. A move without relays has none.
-
-
-def before_objects(inventory: AppInventory) -> list[Item]:
-    """The app's Services come from its stand-in, so that its rollback does not delete them under the callers on Talos."""
-    return [*_entrances(inventory), AddStandIns()] if inventory.has_relays else []
-
-
-def after_relays(inventory: AppInventory) -> list[Item]:
-    """When the relays are ready, they replace the way on which an earlier release has led callers from Talos to K3s."""
-    if not inventory.has_relays:
-        return []
-    return [*_budgets(ExcludeRelays, "target", inventory), *stop_leading_to_source(inventory), *admit_copies(inventory)]
-
-
-def after_move(inventory: AppInventory) -> list[Item]:
-    """After the downtime, while GitOps is paused on both clusters."""
-    return [*_budgets(RestoreBudget, "target", inventory), *_budgets(ExcludeRelays, "source", inventory)]
-
-
-def commit_callers(inventory: AppInventory) -> list[Item]:
-    return [StopRelay("target", relay) for relay in inventory.relays]
-
-
-def before_rollback(inventory: AppInventory) -> list[Item]:
-    return undo([*after_move(inventory), *commit_callers(inventory)])
-
-
-def after_objects(inventory: AppInventory) -> list[Item]:
-    """In a rollback to `planned`, before the namespaces are deleted."""
-    if not inventory.has_relays:
-        return []
-    services = [name.split("/")[1:] for name in inventory.owned if name.startswith("Service/") and not inventory.installed]
-    return [*(ReturnToStandIn(*place) for place in services), RemoveStandIns(), *undo(_entrances(inventory))]
-
-
-def _entrances(inventory: AppInventory) -> list[Step]:
-    """Also for an app without a Service, which can call others."""
-    return [*prepare_entrances(), *(MakeRelayPriority(side) for side in SIDES if inventory.fence(side) == BY_QUOTA)]
-
-
-def _budgets(step: type[ExcludeRelays], side: Side, inventory: AppInventory) -> list[Step]:
-    return [step(side, *place) for place in dict.fromkeys((relay.namespace, budget) for relay in inventory.relays for budget in relay.budgets)]

@@ -51,12 +51,12 @@ def _text(context: click.Context, option: str) -> str | None:
 
 def states(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
     """The states of the kind that was typed, or those of an app."""
-    from portkey_migrate.moves import kinds as moves_kinds
+    from portkey_migrate.moves.kinds import KINDS, lifecycle
 
     typed = context.params.get("subject")
     words = (typed if isinstance(typed, tuple) else ()) or context.args  # click leaves the subject unparsed while an option lacks its value
     kind = words[0].partition("/")[0] if words else "app"
-    return [state for state in moves_kinds.lifecycle(kind, "").states if state.startswith(incomplete)] if kind in moves_kinds.KINDS else []
+    return [state for state in lifecycle(kind, "").states if state.startswith(incomplete)] if kind in KINDS else []
 
 
 def scenarios(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.commands.cli import journal_status, paths, printing, progress_output, signals
-from portkey_migrate.commands.cli import subjects as cli_subjects
 from portkey_migrate.commands.cli.lab_hints import LabHints
+from portkey_migrate.commands.cli.subjects import require_known
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
@@ -92,7 +92,7 @@ def known_subject(shared: SharedOptions, subject: str | None, *, rolls_back: boo
     from portkey_migrate.commands.session.plan_files import load_for_rollback
 
     plan = load_for_rollback(shared.plan_folder, shared.state_folder)[0] if rolls_back else session.load_plan(shared.plan_folder)
-    return cli_subjects.require_known(subject, plan.subjects(), lambda wanted: journal_knows(shared.state_folder, wanted))
+    return require_known(subject, plan.subjects(), lambda wanted: journal_knows(shared.state_folder, wanted))
 
 
 def known_app(shared: SharedOptions, subject: str | None) -> str:

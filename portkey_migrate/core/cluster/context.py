@@ -12,6 +12,7 @@ from datetime import datetime
 from functools import partial
 from typing import Any, TypeVar
 
+from portkey_migrate.core.cluster.conditions import condition_holds
 from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, WORKLOADS, by_owner, is_owned, is_pod_of, own_pods, pod_labels
 from portkey_migrate.core.migration import Migration
 from portkey_migrate.core.model import App, AppInventory, Change, Inventory, Node, NodeInventory, Observation, Plan, Ref, Side, Task, value_at
@@ -201,8 +202,7 @@ def begun_apps(context: Context) -> list[AppInventory]:
 
 def is_ready(pod: Mapping[str, Any]) -> bool:
     """Whether a Pod is Ready and not Terminating."""
-    conditions = pod.get("status", {}).get("conditions", [])
-    return "deletionTimestamp" not in pod["metadata"] and any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)
+    return "deletionTimestamp" not in pod["metadata"] and condition_holds(pod, "Ready")
 
 
 def is_finished(pod: Mapping[str, Any]) -> bool:
@@ -211,4 +211,4 @@ def is_finished(pod: Mapping[str, Any]) -> bool:
 
 
 def is_node_ready(node: Mapping[str, Any]) -> bool:
-    return any(one["type"] == "Ready" and one["status"] == "True" for one in value_at(node, "status.conditions") or [])
+    return condition_holds(node, "Ready")

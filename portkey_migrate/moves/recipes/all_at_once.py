@@ -20,7 +20,7 @@ from portkey_migrate.core.model import App, AppInventory, Task
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
-from portkey_migrate.data import recipe as data_recipe
+from portkey_migrate.data import recipe as volumes
 from portkey_migrate.data.exports.steps import ExportObjects
 from portkey_migrate.machines.proxmox.devices import MapUsbDevice
 from portkey_migrate.moves.earlier_releases.namespace_fence import always_fenced, fenced_for_calls
@@ -36,7 +36,7 @@ from portkey_migrate.moves.recipes.stop_and_start import (
     start_source,
     try_dumps,
 )
-from portkey_migrate.traffic.addresses import steps as addresses_steps
+from portkey_migrate.traffic.addresses import steps as addresses
 from portkey_migrate.traffic.relays.policies import EXPORT_POLICY, admit_exports
 
 # ---- tasks ----
@@ -114,10 +114,10 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
     return {
         "prepared": [
             *_prepare_fence(inventory),
-            *data_recipe.prepare_source(inventory),
+            *volumes.prepare_source(inventory),
             *back_up(inventory),
             *admit_exports("source", inventory),
-            *data_recipe.export(inventory, "first"),
+            *volumes.export(inventory, "first"),
         ],
         "quiesced": [
             *source.gitops.pause(inventory),
@@ -129,7 +129,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("source-is-quiet"),
             Check("node-is-responsive"),
         ],
-        "transferred": [*data_recipe.export(inventory, "last"), *snapshot_of_files(app, inventory)],
+        "transferred": [*volumes.export(inventory, "last"), *snapshot_of_files(app, inventory)],
         "started": [
             *by_hand(app, "talos"),
             *([MapUsbDevice(*app.usb)] if app.usb else []),
@@ -137,14 +137,14 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *prepare_fence("target", inventory, closed=True),
             *(Fence("target", namespace, on=True) for namespace in fenced_for_calls(inventory)),
             *([] if inventory.installed else copy_secrets(inventory)),
-            *(data_recipe.create_missing_claims(inventory) if inventory.installed else []),
+            *(volumes.create_missing_claims(inventory) if inventory.installed else []),
             *admit_exports("target", inventory),  # another app can have brought the policies of the namespace
-            *data_recipe.restore(inventory),
+            *volumes.restore(inventory),
             *([] if inventory.installed else target.gitops.create_app(inventory)),
-            *data_recipe.mount_claims(inventory),
+            *volumes.mount_claims(inventory),
             *arrival.pin_images(inventory),
             *scale("target", inventory, up=False),
-            *addresses_steps.without_source(inventory),
+            *addresses.without_source(inventory),
             *open_fence("target", inventory),
             *(Fence("target", namespace, on=False) for namespace in fenced_for_calls(inventory)),
             *scale("target", inventory, up=True, switchover=True),
@@ -157,11 +157,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *arrival.say_where_names_lead(inventory),
         ],
         "committed": [
-            *(
-                []
-                if inventory.installed
-                else data_recipe.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])
-            ),
+            *([] if inventory.installed else volumes.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])),
             *(RemoveTemporary(*place) for place in objects_of_fence(inventory)),
             *(RemoveTemporary("NetworkPolicy", step.namespace, EXPORT_POLICY) for step in admit_exports("target", inventory)),
             *(RemoveTemporary("ResourceQuota", namespace, FENCE) for namespace in fenced_for_calls(inventory)),
@@ -187,13 +183,13 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *undo(try_dumps(inventory)),
             *undo(source.gitops.pause(inventory)),
-            *data_recipe.end_exports(inventory, "last"),
+            *volumes.end_exports(inventory, "last"),
         ],
         "planned": [
-            *data_recipe.end_exports(inventory, "all"),
+            *volumes.end_exports(inventory, "all"),
             *undo(admit_exports("source", inventory)),
             *undo(back_up(inventory)),
-            *data_recipe.release_source(inventory),
+            *volumes.release_source(inventory),
             *undo(_prepare_fence(inventory)),
         ],
     }

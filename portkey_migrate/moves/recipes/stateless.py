@@ -15,8 +15,8 @@ from portkey_migrate.core.recipes import APP_NEXT, Guarantee, Method
 from portkey_migrate.moves.earlier_releases.namespace_fence import always_fenced
 from portkey_migrate.moves.recipes import arrival
 from portkey_migrate.moves.recipes.stop_and_start import delete_namespaces, prepare_namespaces
-from portkey_migrate.traffic import recipe as traffic_recipe
-from portkey_migrate.traffic.addresses import steps as addresses_steps
+from portkey_migrate.traffic import callers
+from portkey_migrate.traffic.addresses import steps as addresses
 from portkey_migrate.traffic.recipe import traffic_of
 
 
@@ -26,15 +26,15 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
     return {
         "prepared": [
             *prepare_namespaces(inventory),
-            *traffic_recipe.before_objects(inventory),
+            *callers.before_objects(inventory),
             *copy_secrets(inventory),
             *target.gitops.create_app(inventory),
             *scale("target", inventory, up=False),
-            *addresses_steps.prepare(inventory),
+            *addresses.prepare(inventory),
             Check("node-selectors-match"),
             Check("target-admits-the-pods"),
             *traffic.prepare(stops=False),
-            *traffic_recipe.after_relays(inventory),
+            *callers.after_relays(inventory),
             *([Check("target-ingress-answers")] if inventory.is_public else []),
         ],
         "started": [
@@ -53,7 +53,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             ),
             Check("objects-are-as-prepared"),
             *traffic.hand_over(),
-            *addresses_steps.to_target(inventory),
+            *addresses.to_target(inventory),
             Check("app-answers-publicly" if inventory.is_public else "app-runs-on-target"),
         ],
         "protected": [
@@ -62,11 +62,11 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *([Check("app-answers-publicly")] if inventory.relays and inventory.is_public else []),
             *arrival.carry_last_runs("target", inventory),
             *scale("target", cron_jobs, up=True),
-            *traffic_recipe.after_move(inventory),
+            *callers.after_move(inventory),
             *arrival.give_to_helm(inventory),
             *arrival.say_where_names_lead(inventory),
         ],
-        "committed": [*release_fence(inventory), *target.gitops.resume(inventory), *traffic_recipe.commit_callers(inventory)],
+        "committed": [*release_fence(inventory), *target.gitops.resume(inventory), *callers.commit(inventory)],
     }
 
 
@@ -79,13 +79,13 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *target.gitops.pause(inventory),
             *target.gitops.check_paused(),
             *undo(release_fence(inventory)),
-            *traffic_recipe.before_rollback(inventory),
+            *callers.before_rollback(inventory),
             *traffic.make_room_on_source(),
             *undo(scale("source", serving, up=False)),
             *traffic.beside_source(),
             *([Check("source-answers")] if inventory.hosts else []),
             *traffic.hand_back(),
-            *addresses_steps.to_source(inventory),
+            *addresses.to_source(inventory),
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *undo(open_fence("target", always_fenced(inventory))),
             *traffic.around_stop("target", undo(scale("target", inventory, up=True))),
@@ -95,13 +95,13 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *arrival.say_where_names_lead(inventory),
         ],
         "planned": [
-            *undo(traffic_recipe.after_relays(inventory)),
+            *undo(callers.after_relays(inventory)),
             *traffic.remove(stops=False),
-            *addresses_steps.remove(inventory),
+            *addresses.remove(inventory),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
             *undo(target.gitops.create_app(inventory)),
             *undo(copy_secrets(inventory)),
-            *traffic_recipe.after_objects(inventory),
+            *callers.after_objects(inventory),
             *delete_namespaces(inventory),
         ],
     }

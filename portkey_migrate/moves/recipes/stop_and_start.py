@@ -17,13 +17,13 @@ from portkey_migrate.core.items import Check, Confirm, Item, Question, Recipe, u
 from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.recipes import APP_NEXT, Guarantee, Method
 from portkey_migrate.core.text import as_in_a_plan
-from portkey_migrate.data import recipe as data_recipe
+from portkey_migrate.data import recipe as volumes
 from portkey_migrate.data.cloudnative_pg import replication
 from portkey_migrate.data.databases.dumps import DumpDatabase, TryDump
 from portkey_migrate.machines.proxmox.devices import MapUsbDevice
 from portkey_migrate.moves.recipes import arrival
-from portkey_migrate.traffic import recipe as traffic_recipe
-from portkey_migrate.traffic.addresses import steps as addresses_steps
+from portkey_migrate.traffic import callers
+from portkey_migrate.traffic.addresses import steps as addresses
 from portkey_migrate.traffic.recipe import traffic_of
 
 #: If an old Pod of the source is still running when its workload is started again, two Pods write to the data.
@@ -36,7 +36,7 @@ def _start_target(inventory: AppInventory) -> list[Scale | Suspend]:
     # Users and callers on Talos reach the app as soon as it is ready, so each rollback after this start copies its files back (`CopyVolume`).
     has_later_switchover = bool(inventory.relays) if inventory.has_relays else bool(inventory.hosts) and not inventory.called
     is_switchover = bool(inventory.copied or inventory.replicated) and not has_later_switchover
-    return scale("target", inventory, up=True, required_checks=data_recipe.no_writer(inventory, "source"), switchover=is_switchover)
+    return scale("target", inventory, up=True, required_checks=volumes.no_writer(inventory, "source"), switchover=is_switchover)
 
 
 def keeps_claims(inventory: AppInventory) -> tuple[str, ...]:
@@ -95,18 +95,18 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "prepared": [
             *prepare_namespaces(inventory),
             *prepare_fence("source", inventory, closed=False),  # now, so that the downtime needs only a patch to close it
-            *traffic_recipe.before_objects(inventory),
-            *([*data_recipe.prepare_source(inventory), *data_recipe.create_missing_claims(inventory)] if inventory.installed else _create(inventory)),
+            *callers.before_objects(inventory),
+            *([*volumes.prepare_source(inventory), *volumes.create_missing_claims(inventory)] if inventory.installed else _create(inventory)),
             *scale("target", inventory, up=False),
-            *addresses_steps.prepare(inventory),
+            *addresses.prepare(inventory),
             Check("node-selectors-match"),
             Check("target-admits-the-pods"),
             *(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             *replication.links(inventory),
             *traffic.prepare(stops=True),
-            *traffic_recipe.after_relays(inventory),
+            *callers.after_relays(inventory),
             *([Check("target-ingress-answers")] if inventory.is_public else []),
-            *data_recipe.copy(inventory, "source", "first"),
+            *volumes.copy(inventory, "source", "first"),
         ],
         "quiesced": [
             *source.gitops.pause(inventory),
@@ -115,17 +115,17 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *back_up(inventory),
             *count_and_dump(app, inventory),
             *replication.follow(inventory, "target"),
-            *data_recipe.copy(inventory, "source", "again"),
+            *volumes.copy(inventory, "source", "again"),
             *arrival.pin_images_again(inventory),
-            *data_recipe.record_writer(inventory),
-            *data_recipe.check_downtime(inventory),
+            *volumes.record_writer(inventory),
+            *volumes.check_downtime(inventory),
             _confirm_downtime(app, inventory, traffic.note),
             # Again, because the operator may answer much later.
             *platforms.check_paused(source, target),
             Check("objects-are-as-prepared"),
             *arrival.compare_images(inventory),
             *([Check("rows-are-counted")] if is_counted else []),
-            *data_recipe.check_downtime(inventory),
+            *volumes.check_downtime(inventory),
             *replication.check_replicas(inventory),
             *close_fence("source", inventory),
             *replication.around_stop(inventory, "source", scale("source", inventory, up=False)),
@@ -133,41 +133,37 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("source-is-quiet"),
             *([] if switches_early else traffic.after_stop()),
             Check("node-is-responsive"),
-            *data_recipe.block_writer(inventory),
+            *volumes.block_writer(inventory),
         ],
-        "transferred": [*data_recipe.hand_over(inventory, "source"), *snapshot_of_files(app, inventory), *by_hand(app, "talos")],
+        "transferred": [*volumes.hand_over(inventory, "source"), *snapshot_of_files(app, inventory), *by_hand(app, "talos")],
         "started": [
-            *(Check(check) for check in data_recipe.no_writer(inventory, "source")),
+            *(Check(check) for check in volumes.no_writer(inventory, "source")),
             *traffic.before_start(),
             *arrival.carry_last_runs("target", inventory),
             *open_fence("target", inventory),
             *replication.promote(inventory, "target"),
             *replication.around_start(_start_target(inventory)),
-            *data_recipe.check_one_writer(inventory, "target"),
+            *volumes.check_one_writer(inventory, "target"),
             *([Check("database-is-complete")] if is_counted else []),
             *([Check("app-answers-on-target")] if inventory.hosts else []),
         ],
         "routed": [
             *traffic.switch_over(),
-            *addresses_steps.to_target(inventory),
+            *addresses.to_target(inventory),
             Check("app-answers-publicly" if inventory.is_public else "app-runs-on-target"),
         ],
         "protected": [
-            *data_recipe.end_copies(inventory, "last"),
-            *traffic_recipe.after_move(inventory),
+            *volumes.end_copies(inventory, "last"),
+            *callers.after_move(inventory),
             *arrival.give_to_helm(inventory),
             *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
             *arrival.say_where_names_lead(inventory),
         ],
         "committed": [
             *release_fence(inventory),
-            *(
-                []
-                if inventory.installed
-                else data_recipe.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])
-            ),
-            *data_recipe.check_one_writer(inventory, "target"),
-            *traffic_recipe.commit_callers(inventory),
+            *([] if inventory.installed else volumes.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])),
+            *volumes.check_one_writer(inventory, "target"),
+            *callers.commit(inventory),
         ],
     }
 
@@ -178,48 +174,48 @@ def back(app: App, inventory: AppInventory) -> Recipe:
         "prepared": [
             *([] if inventory.installed else _pause_target_again(inventory)),
             *undo(release_fence(inventory)),
-            *traffic_recipe.before_rollback(inventory),
+            *callers.before_rollback(inventory),
             *replication.follow(inventory, "source"),
-            *data_recipe.copy(inventory, "target", "again"),
+            *volumes.copy(inventory, "target", "again"),
             *traffic.close(),
             *undo(open_fence("target", inventory)),
             *replication.around_stop(inventory, "target", undo(_start_target(inventory), required_checks=keeps_claims(inventory))),
-            *(Check(check) for check in data_recipe.no_writer(inventory, "target")),
-            *data_recipe.hand_over(inventory, "target"),
-            *data_recipe.stop_copies(inventory, "again", "last"),
-            *undo(data_recipe.block_writer(inventory), required_checks=SOURCE_HAS_ENDED),
+            *(Check(check) for check in volumes.no_writer(inventory, "target")),
+            *volumes.hand_over(inventory, "target"),
+            *volumes.stop_copies(inventory, "again", "last"),
+            *undo(volumes.block_writer(inventory), required_checks=SOURCE_HAS_ENDED),
             *undo(close_fence("source", inventory), required_checks=SOURCE_HAS_ENDED),
             *by_hand(app, "k3s"),
             *arrival.carry_last_runs("source", inventory),
             *traffic.before_start_on_source(),
             *replication.promote(inventory, "source"),
             *start_source(inventory),
-            *data_recipe.check_one_writer(inventory, "source"),
+            *volumes.check_one_writer(inventory, "source"),
             *traffic.switch_back(),
-            *addresses_steps.to_source(inventory),
+            *addresses.to_source(inventory),
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *(undo(target.gitops.create_backup(inventory)) if inventory.backups else []),
             *undo(try_dumps(inventory)),
             *undo(_backups(inventory)),
             # Sync stays paused on the target, where the app remains prepared for the next move.
             *undo(source.gitops.pause(inventory)),
-            *data_recipe.end_copies(inventory, "again", "last"),  # last, because it needs Talos
-            *data_recipe.end_copies(inventory, "last", sender="target"),
+            *volumes.end_copies(inventory, "again", "last"),  # last, because it needs Talos
+            *volumes.end_copies(inventory, "last", sender="target"),
             *arrival.say_where_names_lead(inventory),
         ],
         "planned": [
-            *data_recipe.stop_copies(inventory, "first"),  # also if Talos has ended
-            *data_recipe.end_copies(inventory, "first"),
-            *undo(traffic_recipe.after_relays(inventory)),
+            *volumes.stop_copies(inventory, "first"),  # also if Talos has ended
+            *volumes.end_copies(inventory, "first"),
+            *undo(callers.after_relays(inventory)),
             *traffic.remove(stops=True),
             *replication.remove(inventory),
-            *addresses_steps.remove(inventory),
+            *addresses.remove(inventory),
             *undo(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
             # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
-            *([*data_recipe.delete_claims(inventory), *data_recipe.release_source(inventory)] if inventory.installed else _delete(inventory)),
+            *([*volumes.delete_claims(inventory), *volumes.release_source(inventory)] if inventory.installed else _delete(inventory)),
             *undo(prepare_fence("source", inventory, closed=False)),
             *([] if inventory.installed else undo(target.gitops.pause(inventory))),
-            *traffic_recipe.after_objects(inventory),
+            *callers.after_objects(inventory),
             *delete_namespaces(inventory),
         ],
     }
@@ -230,10 +226,10 @@ def _create(inventory: AppInventory) -> list[Item]:
     _, target = platforms.clusters_of(inventory.platforms)
     return [
         *copy_secrets(inventory),
-        *data_recipe.prepare_source(inventory),
-        *data_recipe.create_claims(inventory),
+        *volumes.prepare_source(inventory),
+        *volumes.create_claims(inventory),
         *target.gitops.create_app(inventory),
-        *data_recipe.mount_claims(inventory),
+        *volumes.mount_claims(inventory),
         *arrival.pin_images(inventory),
         *arrival.compare_images(inventory),
     ]
@@ -249,8 +245,8 @@ def _delete(inventory: AppInventory) -> list[Item]:
     _, target = platforms.clusters_of(inventory.platforms)
     return [
         *undo(target.gitops.create_app(inventory)),
-        *data_recipe.delete_claims(inventory),
-        *data_recipe.release_source(inventory),
+        *volumes.delete_claims(inventory),
+        *volumes.release_source(inventory),
         *undo(copy_secrets(inventory)),
     ]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate.apps.platform import product as platforms_product
+from portkey_migrate.apps.platform.product import DEFAULTS
 from portkey_migrate.commands.session import session
 from portkey_migrate.core.errors import PlanInvalid
 
@@ -13,7 +13,7 @@ from .conftest import FILES, Write
 
 def test_cluster_without_names_has_the_default_products(write: Write) -> None:
     plan = session.load_plan(write({}))
-    assert plan.platforms == {"source": platforms_product.DEFAULTS, "target": platforms_product.DEFAULTS}
+    assert plan.platforms == {"source": DEFAULTS, "target": DEFAULTS}
 
 
 @pytest.mark.parametrize(
@@ -32,4 +32,4 @@ def test_unknown_product_is_a_fault(write: Write, product: str, fault: str) -> N
 
 def test_storage_of_a_cluster_is_accepted_and_has_no_effect(write: Write) -> None:
     migration = FILES["migration.yaml"].replace("source: {kind: k3s}", "source: {kind: k3s, volumes: org.democratic-csi.local-hostpath}")
-    assert session.load_plan(write({"migration.yaml": migration})).platforms["source"] == platforms_product.DEFAULTS
+    assert session.load_plan(write({"migration.yaml": migration})).platforms["source"] == DEFAULTS

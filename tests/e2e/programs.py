@@ -1,6 +1,6 @@
-"""Installs the real programs that `make e2e` and `make conformance` run, once on a machine.
+"""Installs the real programs that `make e2e` runs, once on a machine.
 
-    python -m tests.e2e.programs [--servers]        installs what is missing; --servers: only what `make conformance` needs
+    python -m tests.e2e.programs [--servers]        installs what is missing; --servers: only what the suite `conformance` needs
 
 Programs come ready built from conda-forge and Debian. Those that neither has in a usable version are built from the Go modules in `go/`. All
 but Debian's packages go into the user's cache, in folders whose names change with the versions.
@@ -140,12 +140,12 @@ def find(name: str) -> Path:
     """The path of a program from conda-forge or `go/`. Raises `Missing` if it is not installed."""
     path = _go_folder(name) / name if name in go_programs() else conda_folder() / "bin" / name
     if not os.access(path, os.X_OK):
-        raise Missing(f"{name} is not installed in {CACHE}. `make e2e` and `make conformance` install it.")
+        raise Missing(f"{name} is not installed in {CACHE}. `make e2e` installs it.")
     return path
 
 
 def find_servers() -> dict[str, Path]:
-    """The programs of `make conformance`, by name."""
+    """The programs of the suite `conformance`, by name."""
     return {name: find(name) for name in SERVERS}
 
 
@@ -248,7 +248,7 @@ def _install_libraries(folder: Path) -> None:
 
 
 def install_servers() -> None:
-    """Installs what `make conformance` needs. This does not need root."""
+    """Installs what the suite `conformance` needs. This does not need root."""
     _install_once(conda_folder(), "Kubernetes, Traefik, helm, restic and talosctl from conda-forge", _install_conda_packages)
     _build("etcd")
 

@@ -1,5 +1,5 @@
 # Allowed differences between two simulations: one object and one field each, with the reason. There are no wildcards. K stands for the key in our
-# names. `make crash` fails if an entry is not needed, unless it has `of`. `of: node`: it occurs when a node returns to K3s. `of: data`: it is allowed for
+# names. The crash suite fails if an entry is not needed, unless it has `of`. `of: node`: it occurs when a node returns to K3s. `of: data`: it is allowed for
 # the image and the backup source of any app, written as DATA.
 - object: DATA
   field: snapshots[K-t0]

@@ -1,4 +1,4 @@
-"""Mutation tests run only with `make mutation` or `pytest tests/long/mutation`, because each one runs several complete moves."""
+"""Mutation tests run only with `make test-lab`, because each one runs several complete moves."""
 
 from __future__ import annotations
 

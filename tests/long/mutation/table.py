@@ -1,4 +1,4 @@
-"""The table at the end of `make mutation`. For each mutation it shows the metric that rose, and the checks that hide it."""
+"""The table at the end of the suite. For each mutation it shows the metric that rose, and the checks that hide it."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The formats of the journal: how the tables of an older one are upgraded, and how its JSON is converted when it is read.
 
-Each change of the tables or of the stored JSON that an older version would misread is a new format (tests/releases/README.md). Nothing here imports a step,
-a recipe or `tables.py`: those follow today's format, and an upgrade must stay the same.
+Each change of the tables or of the stored JSON that an older version would misread is a new format (tests/releases/README.md).
+Nothing here imports a step, a recipe or `tables.py`: those follow today's format, and an upgrade must stay the same.
 """
 
 from __future__ import annotations

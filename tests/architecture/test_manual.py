@@ -1,4 +1,4 @@
-"""The links of the manual lead somewhere, and its list of errors is complete."""
+"""The links and paths of the manual lead somewhere, and its list of errors is complete."""
 
 import re
 from pathlib import Path
@@ -11,6 +11,8 @@ REPOSITORY = Path(__file__).parents[2]
 PAGES = sorted(
     [*REPOSITORY.glob("*.md"), *REPOSITORY.glob("[!.]*/README.md"), *REPOSITORY.glob("docs/**/*.md"), *REPOSITORY.glob("tests/*/README.md")]
 )
+#: Folders that exist only after a command or a test has run, and the prefix of a key in a ResourceQuota.
+NOT_IN_THE_REPOSITORY = re.compile(r"state/.+|(undo|charts|runs|site0|count)/")
 
 
 def anchors(page):
@@ -28,6 +30,28 @@ def leads_somewhere(page, link):
 def test_each_link_leads_to_a_file_and_a_heading(page):
     links = re.findall(r"\]\((?!https?:)([^)\s]+)\)", page.read_text(encoding="utf-8"))
     assert [link for link in links if not leads_somewhere(page, link)] == []
+
+
+def ends_of_real_paths():
+    """For a/b/c.py: `c.py`, `b/c.py`, `a/b/c.py`, `b/`, `a/b/` and `a/`. A folder with only a cache does not count."""
+    folders = ("portkey_migrate", "tests", "benchmarks", "docs", "phases", "talos")
+    files = [*PAGES, *REPOSITORY.glob("*.py"), *(path for folder in folders for path in (REPOSITORY / folder).rglob("*.*") if path.suffix != ".pyc")]
+    ends = set()
+    for file in files:
+        parts = re.findall(r"[^/]+/?", file.relative_to(REPOSITORY).as_posix())
+        ends.update("".join(parts[start:end]) for end in range(len(parts) + 1) for start in range(end))
+    return ends
+
+
+def test_each_module_and_folder_that_is_named_in_backticks_exists():
+    real = ends_of_real_paths()
+    missing = [
+        f"{file.relative_to(REPOSITORY)}: {path}"
+        for file in [*PAGES, *REPOSITORY.glob("portkey_migrate/**/*.py"), *REPOSITORY.glob("phases/*.yaml")]
+        for path in re.findall(r"`(\w[\w/]*(?:\.py|/))(?:::\w+)?`", file.read_text(encoding="utf-8"))
+        if path not in real and not NOT_IN_THE_REPOSITORY.fullmatch(path)
+    ]
+    assert not missing, "\n".join(missing)
 
 
 def test_readme_leads_to_each_page_of_the_manual():

@@ -99,7 +99,7 @@ def rounded(seconds: float) -> str:
     return duration(max(-(-round(seconds) // _STEP) * _STEP, _STEP))
 
 
-# ---- Asks for a confirmation, and finds out before a move whether anybody could answer.
+# ---- confirmations, and whether anybody could give them ----
 
 
 def ask(subjects: Subjects, question: str, command: str, *, typed: bool = False, otherwise: str = "migrate status") -> None:

@@ -1,7 +1,7 @@
-"""State machines: the types in which `kinds/lifecycles/` declares them, and the `transitions` machine that runs a declaration.
+"""State machines: the types in which `state_machines/` declares them, and the `transitions` machine that runs a declaration.
 
 A trigger runs the guards of its arrow. If none blocks, it records the transition with its rollback, acts, and commits the new state. The journal
-is the truth about the state: the engine builds a model from it for one trigger, and discards it afterwards (`engine/triggers/`).
+is the truth about the state: the engine builds a model from it for one trigger, and discards it afterwards (`moves/triggers/`).
 
 Only this module imports the library. A machine is not bound to its models, because 10,000 bound machines take 4.3 s to create.
 """

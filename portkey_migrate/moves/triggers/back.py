@@ -265,7 +265,7 @@ class ResumeRollback(_Back):
         """The journal has it already."""
 
 
-# ---- What the rules of `Rollback` share with `Waive`.
+# ---- shared by `Rollback` and `Waive` ----
 
 
 def _refuse_step_without_undo(subjects: Subjects, subject: Subject, to_state: str) -> None:

@@ -235,7 +235,7 @@ class Resume(_Forward):
         return super().no_guard_blocks()
 
 
-# ---- What these rules share with other triggers, and with the confirmation of a downtime.
+# ---- shared with other triggers, and with the confirmation of a downtime ----
 
 
 def refuse_outside_window(subjects: Subjects, subject: Subject, method: Method, to_state: str) -> None:
@@ -276,7 +276,7 @@ def refuse_incomplete_rollback(subjects: Subjects, subject: Subject) -> None:
         raise Refused(what, hint=f"migrate rollback {subject.id}")
 
 
-# ---- Runs the rules of a subject's next transition without firing its trigger, for `migrate preflight`.
+# ---- the rules alone, for `migrate preflight` ----
 
 
 def rules_ahead(subjects: Subjects, subject: Subject) -> dict[str, MigrateError | None]:

@@ -77,7 +77,7 @@ class Resolve(Model):
         self.journal.resolve(self.row.transition, self.row.n, self.outcome, self.journal.who)
 
 
-# ---- The triggers that record what the operator has done without `migrate`. They check the clusters and change none.
+# ---- what the operator has done without `migrate` ----
 
 
 @dataclass

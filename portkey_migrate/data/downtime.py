@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.storage.postgres import seconds_to_shut_down
-from portkey_migrate.apps.workloads.on_source import pods_of
+from portkey_migrate.apps.workloads.running_app import pods_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.conditions import condition_holds, condition_of
 from portkey_migrate.core.cluster.context import Context

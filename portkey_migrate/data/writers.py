@@ -12,7 +12,7 @@ from typing import Any
 from portkey_migrate.apps.nodes.node_liveness import allow_silent_node, app_pods, claims_of, copy_pods, nodes_of, nodes_responded, record_nodes
 from portkey_migrate.apps.storage.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.apps.storage.volsync import mover_of
-from portkey_migrate.apps.workloads.on_source import pods_of
+from portkey_migrate.apps.workloads.running_app import pods_of
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.names import is_copy_pod

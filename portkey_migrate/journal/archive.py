@@ -21,7 +21,7 @@ from typing import Final
 
 from portkey_migrate.core.errors import CopyRefused, JournalUnusable, NewerSchema, UnsafeFile
 from portkey_migrate.core.ports import Clock, Ids
-from portkey_migrate.journal import file, state_files, trust
+from portkey_migrate.journal import file, hmac_keys, state_files, trust
 from portkey_migrate.journal.lock import Flock, Holder, locked_error
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.journal.read import reading
@@ -168,7 +168,7 @@ def _set_aside(path: Path) -> Path | None:
     kept, existed = path.with_name(path.name + _REPLACED), path.exists()
     if existed:
         kept.with_name(f"{kept.name}-wal").unlink(missing_ok=True)
-    moves = {path.name: kept.name, f"{path.name}-wal": f"{kept.name}-wal", trust.HMAC_KEY_FILE: trust.HMAC_KEY_FILE + _REPLACED}
+    moves = {path.name: kept.name, f"{path.name}-wal": f"{kept.name}-wal", hmac_keys.HMAC_KEY_FILE: hmac_keys.HMAC_KEY_FILE + _REPLACED}
     for old, new in moves.items():
         if path.with_name(old).exists():
             path.with_name(old).replace(path.with_name(new))

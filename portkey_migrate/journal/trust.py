@@ -9,15 +9,13 @@ This module must be fast to import, because `migrate status` uses it.
 
 from __future__ import annotations
 
-import hashlib
 import os
 import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from portkey_migrate.core.errors import JournalUnusable, NotAJournal, UntrustedJournal
-from portkey_migrate.core.text import shell_word
+from portkey_migrate.core.errors import NotAJournal, UntrustedJournal
 from portkey_migrate.journal import state_files
 
 SEAL: Final = "seal"  # the row in `meta` that holds the number of commits and the HMAC
@@ -108,37 +106,3 @@ def _path(lineage: str, folder: str = "journals") -> Path:
     if not _LINEAGE.fullmatch(lineage):
         raise NotAJournal(f"{lineage[:80]!r} is not the lineage of a journal")
     return own_folder() / folder / lineage
-
-
-# ---- state/hmac.key ----
-# Values of Secrets are recorded and compared as HMACs with this key. Each journal has its own. The key is not in the journal, because journals are
-# copied and sent to others for support, and whoever has the key can guess a short password from its HMAC. The journal contains a digest of the key.
-# Without it, a wrong key would look as if every Secret had changed.
-
-HMAC_KEY_FILE: Final = "hmac.key"
-
-
-def hmac_key_digest(key: bytes) -> str:
-    return hashlib.sha256(key).hexdigest()
-
-
-def make_hmac_key(state: Path, key: bytes) -> str:
-    """Writes the key to disk and returns its digest for the journal."""
-    state_files.replace(state / HMAC_KEY_FILE, key.hex().encode())
-    return hmac_key_digest(key)
-
-
-def load_hmac_key(state: Path, expected: str) -> bytes:
-    path = state / HMAC_KEY_FILE
-    if path.exists() and path.stat().st_mode & 0o077:
-        raise JournalUnusable(f"other users of this machine can read {path}", why="it is a key", hint=f"chmod 600 {shell_word(path)}")
-    try:
-        key = bytes.fromhex(state_files.read(path).decode("ascii"))
-    except (OSError, ValueError):
-        key = b""
-    if hmac_key_digest(key) != expected:
-        raise JournalUnusable(
-            f"{path} is not the key of this journal",
-            why="Secrets are recorded as HMACs with the key, so without it they cannot be compared",
-        )
-    return key

@@ -23,7 +23,7 @@ from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, W
 from portkey_migrate.core.model import Change, Direction, Plan
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.ports import Clock, Ids
-from portkey_migrate.journal import file, state_files, statements, trust
+from portkey_migrate.journal import file, hmac_keys, state_files, statements, trust
 from portkey_migrate.journal.commit import Commits, require_one_row
 from portkey_migrate.journal.earlier_releases.upgrade import upgrade
 from portkey_migrate.journal.for_restores import ForRestores
@@ -56,7 +56,7 @@ def create_journal(path: Path, world: str, ids: Ids) -> None:
     The caller must hold the lock.
     """
     lineage = ids.hex(32)
-    meta = {"lineage": lineage, "world": world, "made": __version__, "key": trust.make_hmac_key(path.parent, bytes.fromhex(ids.hex(64)))}
+    meta = {"lineage": lineage, "world": world, "made": __version__, "key": hmac_keys.make(path.parent, bytes.fromhex(ids.hex(64)))}
     seal = Seal(lineage, bytes.fromhex(ids.hex(64))) if trust.needs_seal(world) else None
     if seal is not None:
         seal.store()
@@ -167,7 +167,7 @@ class Journal(ForRestores):
 
     def secret_key(self) -> bytes:
         """The journal's key for HMACs of Secret values."""
-        return trust.load_hmac_key(self.state, self._meta["key"])
+        return hmac_keys.load(self.state, self._meta["key"])
 
     def folder_id(self) -> str:
         """Tells this copy of the journal from others. A lab has one folder, which crash tests copy."""

@@ -10,7 +10,7 @@ from portkey_migrate.apps.objects import changes, copying, namespace, secrets, t
 from portkey_migrate.apps.platform import argocd, argocd_checks, flux, identity, seed
 from portkey_migrate.apps.platform import installation as platform_installation
 from portkey_migrate.apps.storage import volsync
-from portkey_migrate.apps.workloads import admission, cron_jobs, on_source, scaling
+from portkey_migrate.apps.workloads import admission, cron_jobs, running_app, scaling
 from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.model import aliases
@@ -55,7 +55,7 @@ from portkey_migrate.traffic.stand_ins import steps as stand_ins_steps
 MODULES = (
     # apps
     fence, images, changes, copying, namespace, secrets, temporary, argocd, argocd_checks, flux, identity, platform_installation, seed, volsync,
-    admission, cron_jobs, on_source, scaling,
+    admission, cron_jobs, running_app, scaling,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps,

@@ -10,7 +10,7 @@ import pytest
 
 from portkey_migrate.commands.cli.main import main
 from portkey_migrate.core.errors import NewerSchema, NotAJournal, UntrustedJournal
-from portkey_migrate.journal import acceptance, formats, read, seal, tables, trust
+from portkey_migrate.journal import acceptance, formats, hmac_keys, read, seal, tables, trust
 from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.releases import replay
 from tests.releases.upgrades import KILLED, check_recovery, content, edit, open_and_close, restore, stored_format
@@ -73,7 +73,7 @@ def test_files_that_the_page_in_state_names_are_a_usable_backup(state, tmp_path,
     shutil.rmtree(trust.own_folder())
     acceptance.accept(backup, RealClock(), RealIds())
     with read.reading(backup / "journal.db") as db:
-        assert trust.load_hmac_key(backup, dict(db.execute("SELECT name, value FROM meta"))["key"])
+        assert hmac_keys.load(backup, dict(db.execute("SELECT name, value FROM meta"))["key"])
     assert content(backup / "journal.db") == content(state / "journal.db")
 
 

@@ -77,7 +77,7 @@ def _objects_of(inventory: AppInventory) -> Iterator[ObjectKey]:
     yield from (ObjectKey(CLAIM, volume.namespace, volume.claim) for volume in inventory.volumes)
 
 
-REFUSING_CHECK = "app-is-as-planned"  # the check id of the errors here; apps/workloads/on_source.py registers it
+REFUSING_CHECK = "app-is-as-planned"  # the check id of the errors here; apps/workloads/running_app.py registers it
 
 
 def refuse(app: App, what: str, fix: str | Sequence[str] = "", check: str = REFUSING_CHECK) -> NoReturn:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from portkey_migrate.apps.fence import Fence, close_fence
 from portkey_migrate.apps.platform import platforms
-from portkey_migrate.apps.workloads.on_source import pods_of
+from portkey_migrate.apps.workloads.running_app import pods_of
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.commands.report.drawing import fixes, words
 from portkey_migrate.commands.report.team import messages

@@ -9,7 +9,7 @@ from typing import Any
 
 from portkey_migrate.apps.fence import close_fence, prepare_fence
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
-from portkey_migrate.apps.workloads.on_source import pods_are_ready, pods_of
+from portkey_migrate.apps.workloads.running_app import pods_are_ready, pods_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.workloads import stopped_fields

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 from http import HTTPStatus
 from typing import Any
 
-from portkey_migrate.apps.workloads.on_source import pods_are_ready
+from portkey_migrate.apps.workloads.running_app import pods_are_ready
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD

@@ -8,7 +8,7 @@ import yaml
 
 from portkey_migrate.apps.assignment.assignment import assign
 from portkey_migrate.apps.assignment.objects import ClusterObjects
-from portkey_migrate.apps.workloads.on_source import app_keeps_no_data
+from portkey_migrate.apps.workloads.running_app import app_keeps_no_data
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.home import Home, warnings
 from portkey_migrate.commands.inspection.overview import overview

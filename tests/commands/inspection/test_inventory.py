@@ -8,7 +8,7 @@ import pytest
 from portkey_migrate.commands.inspection.overview import overview
 from portkey_migrate.commands.report.drawing.formats import render
 from portkey_migrate.commands.report.drawing.terminal import Terminal
-from portkey_migrate.commands.report.init import InventoryPage
+from portkey_migrate.commands.report.inventory import InventoryPage
 from portkey_migrate.core.model import Selector
 from tests.apps.assignment.manifests import assigned, claim, ingress, manifest, plan, website, workload
 from tests.commands.report.golden_files import check_golden

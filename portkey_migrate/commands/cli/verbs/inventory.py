@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
-from portkey_migrate.commands.report.init import InventoryPage
+from portkey_migrate.commands.report.inventory import InventoryPage
 
 
 @click.command("inventory")

@@ -19,7 +19,7 @@ from portkey_migrate.core.errors import MigrateError, SendError
 from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.data.exports.journal_snapshots import JournalSnapshots
 from portkey_migrate.data.exports.repository import PASSWORD
-from portkey_migrate.journal import archive, file, state_files, trust
+from portkey_migrate.journal import archive, file, hmac_keys, state_files
 from portkey_migrate.journal.encryption import CopyKey
 from portkey_migrate.journal.rows import when
 from portkey_migrate.moves import kinds
@@ -190,7 +190,7 @@ class JournalCopies:
         """The journal as it is now, with all that belongs to it. A file outlasts the migration, so it also says which clusters had a Lease."""
         journal, state = self.journal, self.journal.state
         position, image = journal.image()
-        of_state = [state / trust.HMAC_KEY_FILE, state / "guard.json", *state.glob("undo/*.md"), *state.glob("plans/*/phases/*")]
+        of_state = [state / hmac_keys.HMAC_KEY_FILE, state / "guard.json", *state.glob("undo/*.md"), *state.glob("plans/*/phases/*")]
         of_state += [state / state_files.LEASES_FILE] if for_file else []
         files = {
             f"{archive.STATE}/{file.NAME}": image,

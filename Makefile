@@ -77,7 +77,6 @@ docs: $(READY) ## Update the generated pages in docs/
 	@$(BIN)/python -m portkey_migrate.core.plan.jsonschema > .venv/page.md && cp .venv/page.md docs/plan.schema.json
 
 lock: $(READY) ## Update requirements.lock from pyproject.toml
-	@$(BIN)/python -m pip install --quiet uv
 	@$(BIN)/uv pip compile pyproject.toml --group dev --universal --python-version 3.11 --generate-hashes --upgrade \
 		--no-emit-index-url --no-header --no-annotate --quiet --output-file requirements.lock
 	@$(BIN)/uv pip compile --group pyproject.toml:browser --universal --python-version 3.11 --generate-hashes --upgrade \
@@ -129,16 +128,24 @@ suite-services: .venv/.browser-ready
 
 # ---- the installation ----
 
-# hatchling is in the lock and the build is not isolated, so the second pip command needs no network.
+# Most files of the libraries are never imported, so Python compiles the others when it first needs them.
+PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile
+
+# uv installs the lock in a tenth of pip's time, but does not read pip's settings. So pip does it if these name an index or a proxy, or if uv fails.
+# hatchling is in the lock and the build is not isolated, so the last installation needs no network.
 $(READY): pyproject.toml requirements.lock
 	@test -n "$(PYTHON)" || { echo "Python 3.11 or newer is required. To name one: make PYTHON=/path/to/python3" >&2; exit 1; }
-	@echo "Installing into .venv (first run only, 1-2 minutes)" >&2
+	@echo "Installing into .venv (first run only)" >&2
 	@$(BIN)/python -c '' 2>/dev/null || $(PYTHON) -m venv --clear .venv || \
 		{ echo "$(PYTHON) cannot create a virtual environment. On Debian and Ubuntu, install the package python3-venv." >&2; exit 1; }
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes --requirement requirements.lock
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation --editable .
+	@awk '/^[a-z]/ { is_uv = /^uv==/ } is_uv' requirements.lock >.venv/uv.txt
+	@{ ! $(BIN)/python -m pip config list | grep -Eq '\.(index-url|no-index|proxy)=' && \
+		$(PIP_INSTALL) --require-hashes --requirement .venv/uv.txt && \
+		$(BIN)/uv pip install --quiet --no-cache --python $(BIN)/python --require-hashes --requirement requirements.lock; } || \
+		$(PIP_INSTALL) --require-hashes --requirement requirements.lock
+	@$(PIP_INSTALL) --no-deps --no-build-isolation --editable .
 	@touch $@
 
 .venv/.browser-ready: $(READY) tests/servers/browser/requirements.lock
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes --requirement tests/servers/browser/requirements.lock
+	@$(PIP_INSTALL) --require-hashes --requirement tests/servers/browser/requirements.lock
 	@touch $@

@@ -20,7 +20,7 @@ from typing import Any, SupportsIndex
 import pytest
 from hypothesis import settings
 
-pytest.register_assert_rewrite("tests.commands.report.golden_files")  # so that a failure shows the difference
+pytest.register_assert_rewrite("tests.support", "tests.commands.report.golden_files")  # so that a failure shows the difference
 
 # Each run uses the same random values, so that a failure can be repeated.
 settings.register_profile("reproducible", derandomize=True, deadline=None, database=None, print_blob=False)

@@ -4,78 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from portkey_migrate.core.model import App, Change, Cluster, Phase, PhaseItem, Plan, Ref, Task
 from portkey_migrate.journal.rows import NewRow, Transition
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.kinds import lifecycle
-
-STATES = ("planned", "prepared", "started", "routed", "protected", "committed", "reclaimed")
-CHANGE = Change(Ref("source", "Deployment", "a", "a"), {"spec.replicas": 1}, {"spec.replicas": 0})
-
-
-class TickingClock:
-    """Advances whenever it is read."""
-
-    def __init__(self, seconds: int = 1) -> None:
-        self.step = timedelta(seconds=seconds)
-        self.at = datetime(2026, 11, 24, 12, 0, tzinfo=UTC)
-
-    def now(self) -> datetime:
-        self.at += self.step
-        return self.at
-
-    def monotonic(self) -> float:
-        return self.at.timestamp()
-
-    def sleep(self, seconds: float) -> None:
-        self.at += timedelta(seconds=seconds)
-
-
-class FixedIds:
-    def __init__(self, who: str = "anna", pid: int = 4411) -> None:
-        self._who, self._pid = who, pid
-
-    def hex(self, length: int) -> str:
-        return ("7c1e" * length)[:length]
-
-    def who(self) -> str:
-        return self._who
-
-    def host(self) -> str:
-        return "ws-12"
-
-    def pid(self) -> int:
-        return self._pid
-
-
-def plan_of(*apps: str, **more: Any) -> Plan:
-    """A plan with one task and these apps, in one phase."""
-    items = tuple((PhaseItem(f"app/{name}", "committed"),) for name in apps)
-    fields: dict[str, Any] = {
-        "name": "small",
-        "timezone": "UTC",
-        "source": Cluster("k3s"),
-        "target": Cluster("talos"),
-        "nodes": {},
-        "apps": {name: App(name, "stateless", (name,), outage=60.0, soak=0.0) for name in apps},
-        "tasks": {"agree": Task("agree", "ask")},
-        "phases": (Phase("1-first", "the apps move", ((PhaseItem("task/agree", "done"),), *items)),),
-        "at_once": {},
-        "hash": "8f2c",
-        "home": "",
-    }
-    return Plan(**{**fields, **more})
+from tests.support.fake_clock import FakeClock, ticking_clock
+from tests.support.journals import FixedIds, plan_of
 
 
 @pytest.fixture
-def clock() -> TickingClock:
-    return TickingClock()
+def clock() -> FakeClock:
+    return ticking_clock()
 
 
 @pytest.fixture
@@ -84,7 +27,7 @@ def state(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def open_journal(state: Path, clock: TickingClock) -> Iterator[Callable[..., Journal]]:
+def open_journal(state: Path, clock: FakeClock) -> Iterator[Callable[..., Journal]]:
     """Opens the journal of the test. Journals that are still open at the end of the test are closed."""
     with ExitStack() as stack:
 

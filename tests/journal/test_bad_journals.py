@@ -14,8 +14,8 @@ from portkey_migrate.journal import file, state_files
 from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
-
-from .conftest import CHANGE, FixedIds, TickingClock
+from tests.support.fake_clock import ticking_clock
+from tests.support.journals import CHANGE, FixedIds
 
 Open = Callable[..., Journal]
 Begin = Callable[..., Transition]
@@ -43,7 +43,7 @@ def database_of_another_program(path: Path) -> None:
 
 def journal_edited_with(statement: str) -> Callable[[Path], None]:
     def edit(path: Path) -> None:
-        Journal.open(path.parent, world="real", clock=TickingClock(), ids=FixedIds()).close()
+        Journal.open(path.parent, world="real", clock=ticking_clock(), ids=FixedIds()).close()
         db = sqlite3.connect(path)
         db.execute(statement)
         db.commit()
@@ -53,12 +53,12 @@ def journal_edited_with(statement: str) -> Callable[[Path], None]:
 
 
 def journal_of_the_lab(path: Path) -> None:
-    Journal.open(path.parent, world="lab:7", clock=TickingClock(), ids=FixedIds()).close()
+    Journal.open(path.parent, world="lab:7", clock=ticking_clock(), ids=FixedIds()).close()
 
 
 def journal_with_mode(bits: int) -> Callable[[Path], None]:
     def change(path: Path) -> None:
-        Journal.open(path.parent, world="real", clock=TickingClock(), ids=FixedIds()).close()
+        Journal.open(path.parent, world="real", clock=ticking_clock(), ids=FixedIds()).close()
         path.chmod(bits)
 
     return change

@@ -9,9 +9,8 @@ from sqlmodel import func, select
 
 from portkey_migrate.core.model import Ref
 from portkey_migrate.journal.queries import ReadOnlyJournal
-
-from .conftest import CHANGE
-from .test_two_operators import start_process
+from tests.journal.other_process import start_process
+from tests.support.journals import CHANGE
 
 READS = {
     "subjects": lambda journal: journal.subjects(),

@@ -18,9 +18,9 @@ from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.kinds import lifecycle
-
-from .conftest import CHANGE, FixedIds, TickingClock, plan_of
-from .test_two_operators import start_process
+from tests.journal.other_process import start_process
+from tests.support.fake_clock import ticking_clock
+from tests.support.journals import CHANGE, FixedIds, plan_of
 
 Begin = Callable[..., Transition]
 
@@ -29,7 +29,7 @@ Begin = Callable[..., Transition]
 @pytest.mark.parametrize("last", range(1, 9))
 def test_rows_survive_a_crash_after_each_commit(last: int, state: Path, begin: Begin) -> None:
     """A child process exits without cleanup after its n-th commit."""
-    Journal.open(state, world="real", clock=TickingClock(), ids=FixedIds()).close()
+    Journal.open(state, world="real", clock=ticking_clock(), ids=FixedIds()).close()
     read_end, write_end = os.pipe()
     child = os.fork()
     if child == 0:  # pragma: no cover - the child ends with _exit
@@ -44,7 +44,7 @@ def test_rows_survive_a_crash_after_each_commit(last: int, state: Path, begin: B
                 if commits == last:
                     os._exit(0)
 
-            journal = Journal.open(state, world="real", clock=TickingClock(), ids=FixedIds(), committed=committed)
+            journal = Journal.open(state, world="real", clock=ticking_clock(), ids=FixedIds(), committed=committed)
             journal.seed(plan_of("a", "b"), lifecycle)
             row = journal.rows(begin(journal).id)[0]
             while True:
@@ -58,7 +58,7 @@ def test_rows_survive_a_crash_after_each_commit(last: int, state: Path, begin: B
     attempts = max(committed_count - 3, 0)  # the first three commits contain the lock, the plan and the move
     rows = ReadOnlyJournal(state).rows(1)
     assert (last, attempts) == (committed_count, rows[0].attempt if rows else 0)
-    with Journal.open(state, world="real", clock=TickingClock(), ids=FixedIds()) as journal:
+    with Journal.open(state, world="real", clock=ticking_clock(), ids=FixedIds()) as journal:
         if rows:
             assert attempts + 1 == journal.attempt(journal.row(1, 1), CHANGE, (), "2").attempt
 
@@ -74,7 +74,7 @@ def test_copy_of_the_folder_is_a_complete_journal(journal: Journal, begin: Begin
     snapshot = load(copy)
     assert snapshot is not None
     assert (snapshot.held, [row.attempt for row in snapshot.open[0].rows]) == (False, [1, 0, 0])
-    with Journal.open(copy, world="real", clock=TickingClock(), ids=FixedIds("bob", 2)) as reopened:
+    with Journal.open(copy, world="real", clock=ticking_clock(), ids=FixedIds("bob", 2)) as reopened:
         assert journal.secret_key() == reopened.secret_key()
         assert reopened.attempt(reopened.row(move.id, 1), CHANGE, (), "2").attempt == 2
     assert journal.row(move.id, 1).attempt == 1
@@ -131,7 +131,7 @@ def test_journal_uses_wal_with_full_synchronization(journal: Journal, pragma: st
 @pytest.mark.world("subprocess")
 def test_reading_a_journal_imports_only_the_standard_library(state: Path) -> None:
     """Importing SQLModel takes a second."""
-    Journal.open(state, world="real", clock=TickingClock(), ids=FixedIds()).close()
+    Journal.open(state, world="real", clock=ticking_clock(), ids=FixedIds()).close()
     code = """
         import json, sys
         from portkey_migrate.journal.read import history, load
@@ -145,7 +145,7 @@ def test_reading_a_journal_imports_only_the_standard_library(state: Path) -> Non
 @pytest.mark.world("subprocess")
 def test_first_page_of_ten_thousand_apps_takes_little_memory(state: Path) -> None:
     """The page and the totals are read through an index."""
-    with Journal.open(state, world="real", clock=TickingClock(), ids=FixedIds()) as journal:
+    with Journal.open(state, world="real", clock=ticking_clock(), ids=FixedIds()) as journal:
         journal.seed(plan_of(*(f"app{n}" for n in range(10_000))), lifecycle)
     code = """
         import sys

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from portkey_migrate.core.model import Ref
 from portkey_migrate.journal.rows import NewRow
-from tests.journal.conftest import CHANGE
+from tests.support.journals import CHANGE
 
 
 def test_repeated_question_runs_no_statement_until_the_journal_changes(journal, begin):

@@ -24,8 +24,8 @@ from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.systems.local.real import RealIds
-
-from .conftest import CHANGE, FixedIds, TickingClock, plan_of
+from tests.support.fake_clock import FakeClock
+from tests.support.journals import CHANGE, FixedIds, plan_of
 
 Open = Callable[..., Journal]
 Begin = Callable[..., Transition]
@@ -69,7 +69,7 @@ def test_journal_is_trusted_after_it_has_lost_the_pin_of_talos(journal, open_jou
     assert "target" not in open_journal().pins()
 
 
-def test_moved_folder_is_trusted(closed_journal: Path, tmp_path: Path, clock: TickingClock) -> None:
+def test_moved_folder_is_trusted(closed_journal: Path, tmp_path: Path, clock: FakeClock) -> None:
     """The journal is identified by its lineage and not by its path."""
     new_folder = tmp_path / "moved"
     closed_journal.rename(new_folder)
@@ -241,9 +241,7 @@ def test_invalid_lineage_is_not_used_as_a_file_name(lineage: str) -> None:
         trust.store_key(lineage, bytes(32), 0)
 
 
-def test_accepted_journal_is_trusted_and_its_older_copies_are_not(
-    closed_journal: Path, open_journal: Open, tmp_path: Path, clock: TickingClock
-) -> None:
+def test_accepted_journal_is_trusted_and_its_older_copies_are_not(closed_journal: Path, open_journal: Open, tmp_path: Path, clock: FakeClock) -> None:
     """Accepting a journal gives it a new key."""
     edit_database(closed_journal, "UPDATE subjects SET gate = 'by hand'")
     shutil.copytree(closed_journal, tmp_path / "copy")
@@ -255,14 +253,14 @@ def test_accepted_journal_is_trusted_and_its_older_copies_are_not(
         open_journal()
 
 
-def test_journal_with_an_additional_trigger_is_not_accepted(closed_journal: Path, clock: TickingClock) -> None:
+def test_journal_with_an_additional_trigger_is_not_accepted(closed_journal: Path, clock: FakeClock) -> None:
     """The trigger could change rows after the operator has checked them."""
     edit_database(closed_journal, "CREATE TRIGGER later AFTER UPDATE ON rows BEGIN UPDATE subjects SET state = 'prepared'; END")
     with pytest.raises(NotAJournal, match="not a journal of this version"):
         accept(closed_journal, clock, FixedIds())
 
 
-def test_locked_journal_is_not_accepted(journal: Journal, state: Path, clock: TickingClock) -> None:
+def test_locked_journal_is_not_accepted(journal: Journal, state: Path, clock: FakeClock) -> None:
     """The running command would continue with the old key."""
     journal.seed(plan_of("a"), lifecycle)
     with pytest.raises(Locked):

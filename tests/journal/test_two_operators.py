@@ -4,54 +4,23 @@ from __future__ import annotations
 
 import signal
 import sqlite3
-import subprocess
-import sys
-import textwrap
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-import portkey_migrate
 from portkey_migrate.core.errors import Locked
 from portkey_migrate.journal import lock
 from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.kinds import lifecycle
-
-from .conftest import CHANGE, FixedIds, plan_of
+from tests.journal.other_process import start_process
+from tests.support.journals import CHANGE, FixedIds, plan_of
 
 Open = Callable[..., Journal]
 Begin = Callable[..., Transition]
-
-REPOSITORY = Path(portkey_migrate.__file__).parent.parent
-PROLOGUE = """
-import os, sys, time
-from datetime import UTC, datetime
-from pathlib import Path
-from portkey_migrate.core.errors import Locked
-from portkey_migrate.journal.writer import Journal
-from portkey_migrate.core.model import Change, Ref
-
-class Ports:
-    def now(self): return datetime.now(UTC)
-    def hex(self, length): return os.urandom(length).hex()[:length]
-    def who(self): return "bob"
-    def host(self): return "ws-3"
-    def pid(self): return os.getpid()
-
-state = Path(sys.argv[1])
-def opened(): return Journal.open(state, world="real", clock=Ports(), ids=Ports())
-change = Change(Ref("source", "Deployment", "a", "a"), {"spec.replicas": 1}, {"spec.replicas": 0})
-"""
-
-
-def start_process(code: str, state: Path, before: Sequence[str] = (), *, without_prologue: bool = False) -> subprocess.Popen[str]:
-    """Another operator in a separate process. `before`: the command that it is started with, such as strace."""
-    argv = [*before, sys.executable, "-c", ("" if without_prologue else PROLOGUE) + textwrap.dedent(code), str(state)]
-    return subprocess.Popen(argv, cwd=REPOSITORY, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
 def test_error_about_a_lock_names_its_operator_and_command(journal: Journal, open_journal: Open) -> None:

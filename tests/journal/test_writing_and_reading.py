@@ -21,8 +21,8 @@ from portkey_migrate.journal.read import comparable_text, history, load
 from portkey_migrate.journal.rows import CheckRecord, NewRow, Row, Transition
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.kinds import lifecycle
-
-from .conftest import CHANGE, STATES, TickingClock, plan_of
+from tests.support.fake_clock import FakeClock
+from tests.support.journals import CHANGE, STATES, plan_of
 
 Begin = Callable[..., Transition]
 Open = Callable[..., Journal]
@@ -279,7 +279,7 @@ def test_unknown_state_in_the_journal_is_an_error(journal: Journal, begin: Begin
         journal.started_rows("app/a", "planned", STATES)
 
 
-def test_outage_lasts_from_the_first_down_to_the_last_up(journal: Journal, begin: Begin, clock: TickingClock) -> None:
+def test_outage_lasts_from_the_first_down_to_the_last_up(journal: Journal, begin: Begin, clock: FakeClock) -> None:
     move, times = begin(journal), [clock.now() for _ in range(4)]
     journal.record_outage_start(move.id, times[0])
     journal.record_outage_end(move.id, times[1])

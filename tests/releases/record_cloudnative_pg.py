@@ -19,10 +19,11 @@ from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves import kinds, methods, stored_items
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.rollback.stored_recipes import RollbackRecipe, row_names
-from tests.apps.assignment.manifests import manifest, website
-from tests.apps.discovery.test_routes import controller
-from tests.apps.discovery.two_clusters import Manifests
-from tests.journal.conftest import FixedIds, TickingClock
+from tests.support.fake_clock import ticking_clock
+from tests.support.fake_cluster import FakeCluster
+from tests.support.journals import FixedIds
+from tests.support.manifests import manifest, website
+from tests.support.two_clusters import controller
 
 APP, SUBJECT = "orders", "app/orders"
 
@@ -51,12 +52,12 @@ def write_journal(home, state):
     """Pauses after each attempt with the kind of its step, and after each transition with the state that it has reached."""
     plan = session.load_plan(home)
     app, method = plan.apps[APP], methods.METHODS["copy"]
-    systems = {"source": Manifests(objects_on_k3s()), "target": Manifests(controller("traefik", "192.0.2.20"))}
+    systems = {"source": FakeCluster(objects_on_k3s()), "target": FakeCluster(controller("traefik", "192.0.2.20"))}
     context = Context(SUBJECT, "", None, systems, None, None, app, migration=NothingBegun(), plan=plan, products=platforms.names(plan.platforms))
     inventory = read_inventory(app, context, "copied")
     recorded = {"direction": "forward", "method": method.name, "plan_hash": plan.hash, "found": asdict(inventory)}
     recorded |= {"guarantee": asdict(method.guarantee), "recipe": RollbackRecipe.of(method, app, inventory).data()}
-    with closing(Journal.open(state, world="lab:1", clock=TickingClock(), ids=FixedIds())) as journal:
+    with closing(Journal.open(state, world="lab:1", clock=ticking_clock(), ids=FixedIds())) as journal:
         journal.seed(plan, kinds.lifecycle)
         for reached, part in method.forward(app, inventory).items():
             rows = [NewRow(name, stored_items.to_data(item)) for name, item in zip(row_names(part), part, strict=True)]

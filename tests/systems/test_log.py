@@ -17,7 +17,7 @@ from portkey_migrate.moves.engine.execution import Execution
 from portkey_migrate.systems.local import log
 from portkey_migrate.systems.local.log import LoggedRun, LoggedTransport
 from portkey_migrate.systems.local.real import RealTasks
-from tests.moves.engine.toy_system import ToyClock
+from tests.support.fake_clock import FakeClock
 
 SECRET = "canary-5f1c"
 
@@ -33,7 +33,7 @@ def lines_of(file):
 
 
 def test_threads_keep_their_own_subject_and_attempt(file):
-    both_are_bound, clock = threading.Barrier(2), ToyClock()
+    both_are_bound, clock = threading.Barrier(2), FakeClock()
 
     def move(subject, attempt):
         with log.bound(subject=subject, attempt=0):
@@ -49,20 +49,20 @@ def test_threads_keep_their_own_subject_and_attempt(file):
 
 def test_nothing_stays_bound_after_a_step(file):
     with log.bound(step="scale", attempt=0):
-        log.attempt(ToyClock(), 1)
-    log.write(ToyClock(), "note")
+        log.attempt(FakeClock(), 1)
+    log.write(FakeClock(), "note")
     assert set(lines_of(file)[-1]) == {"event", "at"}
 
 
 def test_failed_request_is_logged_with_the_type_of_its_error_only(file):
-    with pytest.raises(ValueError, match=SECRET), log.request(ToyClock(), "proxmox"):
+    with pytest.raises(ValueError, match=SECRET), log.request(FakeClock(), "proxmox"):
         raise ValueError(SECRET)
     assert lines_of(file)[0]["error"] == "ValueError"
     assert SECRET not in file.getvalue()
 
 
 def test_program_is_logged_without_its_arguments_input_and_output(file):
-    run = LoggedRun(lambda *_: CommandResult(3, SECRET, SECRET), ToyClock())
+    run = LoggedRun(lambda *_: CommandResult(3, SECRET, SECRET), FakeClock())
     assert run(["/usr/bin/sshpass", "-p", SECRET], 1.0, SECRET).stdout == SECRET
     assert [(line["program"], line["status"]) for line in lines_of(file)] == [("sshpass", 3)]
     assert SECRET not in file.getvalue()
@@ -75,7 +75,7 @@ def test_request_to_an_app_is_logged_without_its_query_and_headers(file):
 
         get = fetch
 
-    transport = LoggedTransport(Replies(), ToyClock())
+    transport = LoggedTransport(Replies(), FakeClock())
     transport.fetch("192.0.2.1", "app.example", f"/health?key={SECRET}", 1.0)
     transport.get(f"https://user:{SECRET}@registry.example/token?key={SECRET}", {"Authorization": SECRET}, 1.0)
     assert [line["path"] for line in lines_of(file)] == ["/health", "/token"]
@@ -88,7 +88,7 @@ def test_full_disk_does_not_fail_a_request():
             raise OSError("No space left on device")
 
     shown = []
-    with log.to_screen(shown.append), log.to_file(FullDisk()), log.request(ToyClock(), "kubernetes") as values:
+    with log.to_screen(shown.append), log.to_file(FullDisk()), log.request(FakeClock(), "kubernetes") as values:
         values["status"] = 200
     assert shown[0].endswith(" request system=kubernetes status=200 took=0.0")
 
@@ -96,12 +96,12 @@ def test_full_disk_does_not_fail_a_request():
 def test_full_disk_fails_neither_an_event_nor_the_end_of_the_command(tmp_path, monkeypatch):
     monkeypatch.setattr(state_files, "opened", lambda *_: os.open("/dev/full", os.O_WRONLY))
     said, shown = [], []
-    with log_progress(tmp_path, said.append, ToyClock()) as report, log.to_screen(shown.append):
+    with log_progress(tmp_path, said.append, FakeClock()) as report, log.to_screen(shown.append):
         report({"event": "down", "subject": "app/a"})
     assert (len(said), len(shown)) == (1, 1)
 
 
 def test_begin_of_a_transition_is_logged_with_its_number(file):
-    execution = Execution(None, lambda event: log.write(ToyClock(), **event), bool)
+    execution = Execution(None, lambda event: log.write(FakeClock(), **event), bool)
     execution.say_begin(SimpleNamespace(id=7, subject="app/a", leaves="planned", reaches="prepared", direction="forward", by_itself=False))
     assert [(line["event"], line["transition"]) for line in lines_of(file)] == [("begin", 7)]

@@ -21,8 +21,8 @@ from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.local.http_get import fetch
 from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTasks, RealTransport
 from portkey_migrate.systems.settings import KubeContext, load_settings
-
-from .conftest import PEM, Api, FakeClock
+from tests.support.fake_clock import FakeClock
+from tests.systems.api_servers import PEM, Api
 
 CERTIFICATE_SHA256 = hashlib.sha256(ssl.PEM_cert_to_DER_cert(PEM.read_text()[PEM.read_text().index("-----BEGIN CERT") :])).hexdigest()
 

@@ -205,7 +205,7 @@ _ON_TALOS = re.compile(
 )
 
 
-@check(real_case="../apps/checks/test_host_paths.py::test_path_of_the_node", reads=("source",), sources="facts/talos#paths-of-the-host")
+@check(real_case="../apps/workloads/test_host_paths.py::test_path_of_the_node", reads=("source",), sources="facts/talos#paths-of-the-host")
 def host_paths_exist_on_talos(context: Context) -> CheckResult:
     """Talos has each `hostPath` of the app that is neither copied nor left behind."""
     inventory = inventory_of(context)

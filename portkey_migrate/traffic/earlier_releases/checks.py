@@ -17,7 +17,7 @@ from portkey_migrate.traffic.earlier_releases.probe_checks import of_all_hosts
 
 @check(
     blocks=False,
-    real_case="../apps/checks/test_claims_and_opened_services.py::test_node_port_of_an_opened_service_is_a_warning",
+    real_case="../data/test_claims_and_opened_services.py::test_node_port_of_an_opened_service_is_a_warning",
     sources="facts/kubernetes#connections-between-clusters",
 )
 def only_nodes_reach_called_services(context: Context) -> CheckResult:
@@ -37,7 +37,7 @@ def only_nodes_reach_called_services(context: Context) -> CheckResult:
 
 
 @check(
-    real_case="../data/handover/test_handover_checks.py::test_check_fails_on_its_fault",
+    real_case="../data/test_handover_checks.py::test_check_fails_on_its_fault",
     when="moving",
     reads=("source",),
     timeout=60.0,

@@ -3,7 +3,7 @@
 import pytest
 
 from portkey_migrate.apps.assignment.platform_parts import product_of_image
-from tests.apps.assignment.manifests import (
+from tests.support.manifests import (
     claim,
     manifest,
     of_kustomization,

@@ -4,7 +4,7 @@ import pytest
 
 from portkey_migrate.apps.network.routes import rules_of
 from portkey_migrate.core.model.changes import ObjectKey
-from tests.apps.assignment.manifests import claim, ingress, manifest, place_of, proposed, service, website, workload
+from tests.support.manifests import claim, ingress, manifest, place_of, proposed, service, website, workload
 
 ACCOUNT = [{"kind": "ServiceAccount", "namespace": "default", "name": "robot"}]
 POLICY = {"podSelector": {"matchExpressions": [{"key": "app", "operator": "In", "values": ["wiki", "other"]}]}}

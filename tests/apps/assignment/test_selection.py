@@ -7,7 +7,7 @@ import pytest
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.model import Selector
 from portkey_migrate.core.model.changes import ObjectKey
-from tests.apps.assignment.manifests import assigned, claim, ingress, manifest, place_of, website, workload, workloads_by_app
+from tests.support.manifests import assigned, claim, ingress, manifest, place_of, website, workload, workloads_by_app
 
 MEDIA = [
     *website("media", "films", claims=["films"], secrets=["token"]),

@@ -1,6 +1,6 @@
 """Layouts that are common in home clusters. `migrate init` plans each one, and each app then moves or is refused by the name of its obstacle."""
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -16,14 +16,12 @@ from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import Observation
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.inventory import read_inventory
-from tests.apps.assignment.manifests import claim, ingress, manifest, service, website, workload
-from tests.commands.inspection.conftest import answer
-from tests.commands.inspection.test_written_plans import write
-from tests.inventories import all_objects
+from tests.support.fake_cluster import FakeCluster
+from tests.support.homes import answer, write
+from tests.support.manifests import claim, ingress, manifest, service, website, workload
 
 CASES = Path(__file__).parent / "cases"
 WITHOUT_NGINX = ("no-ingress-controller", "route-without-host", "two-ingress-controllers")
@@ -57,23 +55,6 @@ MOVES = {
 }
 
 
-@dataclass
-class K3s:
-    """A cluster that answers reads from its manifests."""
-
-    objects: ClusterObjects
-
-    def read(self, ref):
-        return Observation(self.objects.get(ObjectKey(ref.kind, ref.namespace, ref.name)))
-
-    def list(self, kind, namespace=""):
-        return self.objects.list(kind, namespace), "1"
-
-    def ask(self, question):
-        assert question == "all-objects"
-        return all_objects(found for _, found in self.objects.items())
-
-
 class Case:
     """A cluster, and the plan that `migrate init` writes for it."""
 
@@ -86,9 +67,12 @@ class Case:
         self.plan = load_plan(folder)
         self.assignment = assign(self.objects, self.plan)
 
+    def k3s(self):
+        return FakeCluster(manifest for _, manifest in self.objects.items())
+
     def inventory(self, name):
         app = self.plan.apps[name]
-        context = Context(f"app/{name}", "", None, {"source": K3s(self.objects)}, None, None, migration=NothingBegun(), app=app, plan=self.plan)
+        context = Context(f"app/{name}", "", None, {"source": self.k3s()}, None, None, migration=NothingBegun(), app=app, plan=self.plan)
         return read_inventory(app, context, methods.METHODS[app.method].guarantee.data)
 
     def steps(self, name):
@@ -230,7 +214,7 @@ def test_apps_on_one_claim_move_together_if_its_file_server_ends_with_k3s(tmp_pa
 )
 def test_volume_that_ends_with_its_pod_or_is_only_read_needs_no_method_for_data(source, passes, tmp_path):
     case = Case("image-by-tag", tmp_path, [workload("Deployment/tool/tool", pods={"volumes": [{"name": "extra", **source}]})])
-    context = Context("app/tool", "", None, {"source": K3s(case.objects)}, None, None, migration=NothingBegun(), inventory=case.inventory("tool"))
+    context = Context("app/tool", "", None, {"source": case.k3s()}, None, None, migration=NothingBegun(), inventory=case.inventory("tool"))
     assert (case.plan.apps["tool"].method, app_keeps_no_data(context).passes) == ("stateless", passes)
 
 

@@ -16,8 +16,8 @@ from portkey_migrate.commands.inspection.files import files
 from portkey_migrate.commands.inspection.home import Home, changes, summary, warnings
 from portkey_migrate.commands.inspection.products import Products, component_of
 from portkey_migrate.commands.inspection.simulation import simulation
-from tests.apps.assignment.manifests import manifest
-from tests.commands.inspection.conftest import home
+from tests.support.homes import home
+from tests.support.manifests import manifest
 
 HomeOf = Callable[[str], Home]
 TOKEN = "ghp_0123456789abcdefghijklmnopqrstuvwxyzAB"

@@ -27,9 +27,8 @@ from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.errors import Usage, WrongCluster
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.systems.settings import KubeContext, load_settings
-from tests.commands.inspection.conftest import load
-from tests.commands.inspection.test_written_plans import write
 from tests.lab_operator import canary, lab_operator
+from tests.support.homes import load, write
 
 MAX_CALLS = len(KINDS) + 5  # for each cluster: one for each kind, and a few for the list of kinds
 

@@ -10,11 +10,10 @@ from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.session.plan_files import load_plan
-from tests.apps.assignment.manifests import ingress, service, website
-from tests.apps.assignment.test_random_clusters import random_cluster
-from tests.commands.inspection.conftest import answer
 from tests.commands.inspection.test_cases import CASES
-from tests.commands.inspection.test_written_plans import write
+from tests.support.homes import answer, write
+from tests.support.manifests import ingress, service, website
+from tests.support.random_clusters import random_cluster
 
 
 def assert_plan_gives_the_proposal(manifests, folder, *, all_at_once=False):

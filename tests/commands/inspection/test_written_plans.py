@@ -21,17 +21,8 @@ from portkey_migrate.core.errors import PlanInvalid
 from portkey_migrate.core.model import Selector
 from portkey_migrate.core.plan.document import UNDECIDED
 from portkey_migrate.systems import helm
-from tests.apps.assignment.manifests import manifest, workload
-from tests.commands.inspection.conftest import answer, load
-
-HomeOf = Callable[[str], Home]
-
-
-def write(home: Home, folder: Path) -> Path:
-    for path, text in files(home).items():
-        (folder / path).parent.mkdir(parents=True, exist_ok=True)
-        (folder / path).write_text(text)
-    return folder
+from tests.support.homes import HomeOf, answer, load, write
+from tests.support.manifests import manifest, workload
 
 
 @pytest.mark.parametrize("world", ["attic", "rack", "portkey-apps", "portkey-start-apps"])

@@ -24,7 +24,7 @@ from portkey_migrate.lab.objects.store import Store, Writer
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.systems.kube.http_client import ApiReply, RequestFailed
 from portkey_migrate.systems.local.real import RealIds
-from tests.journal.conftest import CHANGE, plan_of
+from tests.support.journals import CHANGE, plan_of
 
 SIDES = ("source", "target")
 

@@ -23,7 +23,7 @@ from portkey_migrate.moves.state_machines.app import ONE_BY_ONE
 from portkey_migrate.systems.local.installation import command_for_extras
 from portkey_migrate.systems.local.real import RealClock
 from portkey_migrate.systems.settings import Settings
-from tests.inventories import make_inventory
+from tests.support.inventories import make_inventory
 
 THURSDAY = datetime(2026, 1, 8, 12, tzinfo=UTC)
 

@@ -27,8 +27,8 @@ from portkey_migrate.journal.read import HistoryEntry, Move
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.engine.preview import preview
-from tests.apps.checks.conftest import APP, INVENTORY, Clusters, clusters, make_object
 from tests.commands.report.golden_files import check_golden
+from tests.support.speedtest import APP, INVENTORY, Clusters, clusters, make_object
 
 __all__ = ["clusters"]
 

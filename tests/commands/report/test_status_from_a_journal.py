@@ -23,7 +23,8 @@ from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.methods import METHODS
 from tests.commands.report.golden_files import check_golden
 from tests.commands.report.recorded_items import recorded_item
-from tests.journal.conftest import FixedIds, TickingClock
+from tests.support.fake_clock import ticking_clock
+from tests.support.journals import FixedIds
 
 ROWS = (
     "pause-sync:source/vaultwarden",
@@ -78,7 +79,7 @@ def _to_prepared(journal: Journal) -> None:
 def state(tmp_path: Path) -> Path:
     """The journal of a command that was killed during an outage. K3s is scaled down, and the node has not answered yet."""
     folder = tmp_path / "state"
-    clock = TickingClock(seconds=2)
+    clock = ticking_clock(seconds=2)
     with Journal.open(folder, world="lab:7", clock=clock, ids=FixedIds()) as journal:
         journal.seed(_plan(), lifecycle)
         _to_prepared(journal)
@@ -130,7 +131,7 @@ def test_status_says_how_to_roll_back_after_k3s_has_ended(tmp_path: Path) -> Non
     plan = replace(_plan(), nodes=nodes, tasks={"free": Task("free", "free-k3s-disks")})
 
     def sentences(subject: str, state: str) -> str:
-        with Journal.open(tmp_path / "state", world="lab:7", clock=TickingClock(seconds=2), ids=FixedIds()) as journal:
+        with Journal.open(tmp_path / "state", world="lab:7", clock=ticking_clock(seconds=2), ids=FixedIds()) as journal:
             journal.seed(plan, lifecycle)
             journal.set_state(subject, state)
         return " ".join(status_page.build(load(tmp_path / "state"), state_folder="state/", now=datetime(2026, 11, 25, tzinfo=UTC)).sentences)

@@ -19,7 +19,7 @@ from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.model import Plan
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.read import load
-from tests.commands.report.migration_journals import REPOSITORY, Journals
+from tests.support.migration_journals import REPOSITORY, Journals
 
 DUBAI = ZoneInfo("Asia/Dubai")
 

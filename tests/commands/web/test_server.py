@@ -22,7 +22,7 @@ from portkey_migrate.commands.cli.main import main
 from portkey_migrate.commands.web import qr_code, server
 from portkey_migrate.commands.web.server import Address
 from portkey_migrate.systems.local import installation
-from tests.commands.report.migration_journals import REPOSITORY, Migration
+from tests.support.migration_journals import REPOSITORY, Migration
 
 SECRET = "portkey"  # the name of the plan, which is on every page
 CLIENTS = 50

@@ -7,8 +7,7 @@ import pytest
 from portkey_migrate.apps.platform.product import DEFAULTS
 from portkey_migrate.commands.session import session
 from portkey_migrate.core.errors import PlanInvalid
-
-from .conftest import FILES, Write
+from tests.core.plan.conftest import FILES, Write
 
 
 def test_cluster_without_names_has_the_default_products(write: Write) -> None:

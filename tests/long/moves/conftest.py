@@ -8,10 +8,10 @@ import pytest
 
 from portkey_migrate.commands.rehearsal import sampling
 from tests.commands.inspection import conftest
-from tests.commands.notifications import conftest as notifications
 from tests.lab_operator import REPO
+from tests.support import message_server
 
-home_of, server = conftest.home_of, notifications.server
+home_of, server = conftest.home_of, message_server.server
 
 
 def pytest_collection_modifyitems(items):

@@ -4,10 +4,10 @@ import itertools
 
 import pytest
 
-from tests.moves.engine import test_interrupted_moves
-from tests.moves.engine.test_interrupted_moves import REQUESTS_OF_A_MOVE, VALUES_AFTER_MOVE, Harness, advance, rollback, run_until_done
+from tests.support.toy_moves import REQUESTS_OF_A_MOVE, VALUES_AFTER_MOVE, Harness, advance, harness, rollback, run_until_done
 
-harness = test_interrupted_moves.harness
+__all__ = ["harness"]
+
 FAULTS = ["lost", "late", "kill-before", "kill-after", "kill-late"]
 
 

@@ -8,9 +8,8 @@ import pytest
 import yaml
 
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
-from tests.commands.inspection.conftest import answer
-from tests.commands.inspection.test_written_plans import HomeOf, write
 from tests.lab_operator import lab_operator
+from tests.support.homes import HomeOf, answer, write
 
 pytestmark = pytest.mark.world("fork")
 

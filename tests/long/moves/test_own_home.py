@@ -19,12 +19,11 @@ from portkey_migrate.commands.rehearsal import subjects
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.apps.assignment.manifests import manifest
-from tests.commands.inspection.conftest import answer
-from tests.commands.inspection.conftest import home as lab_home
 from tests.commands.inspection.test_simulation import home_with_a_shop
-from tests.commands.inspection.test_written_plans import write
 from tests.lab_operator import canary, encodings, lab_operator
+from tests.support.homes import answer, write
+from tests.support.homes import home as lab_home
+from tests.support.manifests import manifest
 
 
 @pytest.mark.world("fork", "subprocess", "sleep")

@@ -19,6 +19,9 @@ from portkey_migrate.lab.pve.server import Pve, pve
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.systems.proxmox.api import Proxmox
 from tests.lab_worlds import new_world
+from tests.support.planned_worlds import portkey, shipped
+
+__all__ = ["portkey", "shipped"]
 
 PEM = Path(__file__).parents[2] / "systems" / "loopback.pem"
 #: SHA-256 of the certificate in that file.

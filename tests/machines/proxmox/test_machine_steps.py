@@ -29,26 +29,15 @@ from portkey_migrate.machines.proxmox.steps import (
 )
 from portkey_migrate.systems.proxmox import http_client
 from portkey_migrate.systems.proxmox.api import Proxmox
-
-from .fake_vms import K3S, FakeVms
+from tests.machines.proxmox.fake_vms import K3S, FakeVms
+from tests.support.fake_clock import FakeClock
 
 KEY, ISO = "pm-1a2b-7", "local:iso/talos-v1.12.3-nocloud-amd64.iso"
 SETTINGS = MachineSettings(iso=ISO, installer="x", storage="local-lvm", disk=50, gateway="192.168.0.1", nameserver="192.168.0.1")
 INVENTORY = NodeInventory("metal2", "192.168.0.13", host="gondor", server=True, etcd=True, disk="scsi0", volume="local-lvm:vm-104-disk-0")
 
 
-class Clock:
-    at = 0.0
-
-    def now(self) -> datetime:
-        return datetime(2026, 1, 10, tzinfo=UTC)
-
-    def monotonic(self) -> float:
-        return self.at
-
-    def sleep(self, seconds: float) -> None:
-        self.at += seconds
-
+class NoNetwork:
     def connect(self, host: str, port: int, timeout: float) -> None:
         raise AssertionError("the fake has no network")
 
@@ -57,10 +46,10 @@ class Clock:
 
 
 def context_for(fake: FakeVms, node: Node | None = None, inventory: NodeInventory = INVENTORY) -> Context:
-    clock = Clock()
-    proxmox = Proxmox("https://pve:8006", "migrate@pve!portkey=x", clock, clock, fingerprint="ab" * 32)
+    clock, network = FakeClock(datetime(2026, 1, 10, tzinfo=UTC)), NoNetwork()
+    proxmox = Proxmox("https://pve:8006", "migrate@pve!portkey=x", network, clock, fingerprint="ab" * 32)
     proxmox.http = fake  # type: ignore[assignment]  # it has the methods that the adapter uses
-    context = Context("node/metal2", KEY, clock, {"proxmox": proxmox}, clock.fetch, lambda *_: CommandResult(0, "", ""), migration=NothingBegun())
+    context = Context("node/metal2", KEY, clock, {"proxmox": proxmox}, network.fetch, lambda *_: CommandResult(0, "", ""), migration=NothingBegun())
     context.node, context.machine = node or Node("metal2", 104, "controlplane", machine=SETTINGS), inventory
     return context
 

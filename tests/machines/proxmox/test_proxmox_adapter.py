@@ -13,9 +13,8 @@ from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.lab.pve.vms import Snapshot
 from portkey_migrate.systems.proxmox.api import Proxmox
 from portkey_migrate.systems.proxmox.http_client import TIMEOUT
-from tests.systems.conftest import reset_connection
-
-from .conftest import FINGERPRINT, Host, proxy_error
+from tests.machines.proxmox.conftest import FINGERPRINT, Host, proxy_error
+from tests.systems.api_servers import reset_connection
 
 KEY = "pm-1a2b-7"
 REF = Ref("proxmox", "Snapshot", "106", KEY)

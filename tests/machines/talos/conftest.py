@@ -16,9 +16,8 @@ from portkey_migrate.core.model import Change, Cluster, MachineSettings, Node, N
 from portkey_migrate.core.steps import Step
 from portkey_migrate.machines.talos.steps import ApplyConfig, MakeSecrets
 from portkey_migrate.systems.talos.api import Talos
-from tests.moves.engine.toy_system import ToyClock
-
-from .fake_talosctl import Machine, Talosctl
+from tests.machines.talos.fake_talosctl import Machine, Talosctl
+from tests.support.fake_clock import FakeClock
 
 FACTS = {"vip": "192.168.0.99", "pods": "10.44.0.0/16", "services": "10.43.0.0/16", "talos": "v1.12.3", "kubernetes": "v1.35.0"}
 SETTINGS = MachineSettings(installer="factory.talos.dev/nocloud-installer/abc:v1.12.3", gateway="192.168.0.1", nameserver="192.168.0.1")
@@ -45,7 +44,7 @@ class Home:
 
     folder: Path
     talosctl: Talosctl = field(default_factory=Talosctl)
-    clock: ToyClock = field(default_factory=ToyClock)
+    clock: FakeClock = field(default_factory=FakeClock)
     states: dict[str, str] = field(default_factory=dict)  # of subjects, as in the journal
     backup: Path | None = None
 

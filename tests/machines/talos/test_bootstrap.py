@@ -22,12 +22,12 @@ from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.readiness.blockers import stranded_apps
 from portkey_migrate.systems.kube import api
 from portkey_migrate.systems.settings import KubeContext, load_settings
+from tests.machines.talos.conftest import FACTS, SETTINGS
+from tests.machines.talos.fake_talosctl import Machine, Talosctl
 from tests.moves.engine.test_clusters import K3S, KUBERNETES, TALOS, Api, Operator
-from tests.moves.engine.test_interrupted_moves import Ids
-from tests.moves.engine.toy_system import Killed, ToyClock
-
-from .conftest import FACTS, SETTINGS
-from .fake_talosctl import Machine, Talosctl
+from tests.support.fake_clock import FakeClock
+from tests.support.toy_moves import Ids
+from tests.support.toy_system import Killed
 
 TASK = f"task/{BOOTSTRAP}"
 NODES = {
@@ -57,7 +57,7 @@ class Computer:
     down: set[str] = field(default_factory=set)
     talosctl: Talosctl = field(default_factory=Talosctl)
     operator: Operator = field(default_factory=Operator)
-    clock: ToyClock = field(default_factory=ToyClock)
+    clock: FakeClock = field(default_factory=FakeClock)
     kill_at: int = -1  # the command is killed at the n-th call of `talosctl` that changes something
     kill_after: bool = False
     changes: int = 0

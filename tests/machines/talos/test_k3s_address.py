@@ -9,8 +9,7 @@ from portkey_migrate.core.model import Change
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.machines.k3s.virtual_address import TakeOverK3sAddress
 from portkey_migrate.moves import registry
-
-from .test_talos_checks import Api
+from tests.machines.talos.fake_api import Api
 
 ADDRESS = "192.168.0.100"
 

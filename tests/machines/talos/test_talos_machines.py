@@ -15,9 +15,8 @@ from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.machines.talos.steps import ApplyConfig, Bootstrap, FetchKubeconfig, LeaveEtcd, MakeSecrets, TalosEtcdSnapshot
 from portkey_migrate.systems.talos import talosctl
 from portkey_migrate.systems.talos.configuration import Setup
-
-from .conftest import Home
-from .test_talos_checks import Api
+from tests.machines.talos.conftest import Home
+from tests.machines.talos.fake_api import Api
 
 SECRETS = Ref("talos", "Secrets", "", "portkey")
 

@@ -3,7 +3,10 @@
 import pytest
 
 from portkey_migrate.moves import registry
-from tests.moves.engine import toy_system
+from tests.support import toy_system
+from tests.support.toy_moves import harness
+
+__all__ = ["harness"]
 
 
 @pytest.fixture(autouse=True)

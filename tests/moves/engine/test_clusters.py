@@ -18,8 +18,7 @@ from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.engine.clusters import Clusters
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.systems.local.real import RealIds, RealRun, RealTasks, RealTransport
-
-from .toy_system import ToyClock
+from tests.support.fake_clock import FakeClock
 
 K3S, KUBERNETES = "v1.33.1+k3s1", "v1.35.0"
 TALOS = {"osImage": "Talos (v1.12.0)", "kubeletVersion": KUBERNETES}
@@ -79,7 +78,7 @@ class Workspace:
 
     def clusters(self) -> Clusters:
         plan = Plan("portkey", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, "h", "")
-        ports = Ports(ToyClock(), RealTasks(), RealTransport(), RealRun(), RealIds(), self.operator)
+        ports = Ports(FakeClock(), RealTasks(), RealTransport(), RealRun(), RealIds(), self.operator)
         identity = {side: (api.uid, api.ca) for side, api in self.apis.items()}
         connected: Any = self.apis, identity
         return Clusters(plan, self.journal, ports, lambda: connected, lambda event: self.messages.append(str(event["text"])))
@@ -91,7 +90,7 @@ class Workspace:
 @pytest.fixture
 def workspace(tmp_path: Path) -> Iterator[Workspace]:
     """A K3s cluster, a Talos cluster and a journal without pins."""
-    with Journal.open(tmp_path / "state", world="real", clock=ToyClock(), ids=RealIds()) as journal:
+    with Journal.open(tmp_path / "state", world="real", clock=FakeClock(), ids=RealIds()) as journal:
         apps, tasks = {"a": App("a", "stateless", (), 0.0, 0.0)}, {"agree": Task("agree", "ask"), "live": Task("live", "check")}
         phases = (Phase("1", "", ()),)
         journal.seed(Plan("portkey", "UTC", Cluster("k3s"), Cluster("talos"), {}, apps, tasks, phases, {}, "h", ""), lifecycle)

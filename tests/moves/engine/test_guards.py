@@ -29,10 +29,8 @@ from portkey_migrate.moves.state_machines.lifecycle import ADVANCE
 from portkey_migrate.moves.triggers import back, finish, forward, phase, without_steps
 from portkey_migrate.moves.triggers.forward import rules_ahead
 from portkey_migrate.moves.triggers.model import Model
-from tests.moves.engine import toy_system
-from tests.moves.engine.test_interrupted_moves import APP, PLAN, ConfirmingOperator, advance, harness, rollback
-
-__all__ = ["harness"]
+from tests.support import toy_system
+from tests.support.toy_moves import APP, PLAN, ConfirmingOperator, advance, rollback
 
 LIFECYCLES = {
     "app": app.ONE_BY_ONE,

@@ -10,10 +10,9 @@ from portkey_migrate.core.model import Member
 from portkey_migrate.core.model.inventory import Database
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.moves import methods
-from tests.moves.engine.test_interrupted_moves import FOUND, advance, harness, rollback
-from tests.moves.engine.toy_system import ToySystem
+from tests.support.toy_moves import FOUND, advance, rollback
+from tests.support.toy_system import ToySystem
 
-__all__ = ["harness"]
 MEMBERS = (Member("StatefulSet", "web", 1, "x"), Member("StatefulSet", "queue", 1, "x"))
 INVENTORY = replace(FOUND, members=MEMBERS)
 

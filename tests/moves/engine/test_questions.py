@@ -30,21 +30,13 @@ from portkey_migrate.moves.state_machines.node import CONVERTED
 from portkey_migrate.moves.stored_items import to_data
 from portkey_migrate.moves.triggers.back import Rollback
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import Route
-from tests.inventories import make_image, make_inventory
+from tests.support.fake_clock import FakeClock
+from tests.support.inventories import make_image, make_inventory
 
 NOW = datetime(2026, 11, 24, 14, 6, tzinfo=UTC)
 VOLUME = make_image("vaultwarden", "csi-vol-1")
 FOUND = make_inventory("vaultwarden", VOLUME)
 QUESTION = "Expected: {down}. Automatic rollback: {automatic_rollback}. Later rollback: {requested_rollback}. Continue?"
-
-
-class Clock:
-    """Returns the time `at`."""
-
-    at = NOW
-
-    def now(self) -> datetime:
-        return self.at
 
 
 def _context(**more: Any) -> Context:
@@ -225,11 +217,11 @@ def test_rollback_question_warns_of_an_update(tmp_path: Path, image: str | None,
 def test_events_contain_the_downtime_during_an_outage() -> None:
     """After a crash, the downtime is counted from the beginning of the outage."""
     events: list[dict[str, Any]] = []
-    clock: Any = Clock()
+    clock = FakeClock(NOW)
     telling = OutageEvents(lambda event: events.append(dict(event)), clock, [], 180.0)
     telling({"event": "step", "name": "hold"})
     telling({"event": "down"})
-    clock.at = NOW + timedelta(seconds=9)
+    clock.at = 9
     telling({"event": "step", "name": "scale"})
     telling({"event": "up", "for": 9.0})
     assert [event.get("down") for event in events] == [None, 0.0, 9.0, None]

@@ -15,9 +15,7 @@ from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.engine.phases import Phases
 from portkey_migrate.moves.engine.transitions import Outcome
 from portkey_migrate.moves.kinds import lifecycle
-from tests.moves.engine.test_interrupted_moves import APP, PLAN, Harness, Ids, advance, harness, rollback, run_until_done
-
-__all__ = ["harness"]  # the fixture
+from tests.support.toy_moves import APP, PLAN, Harness, Ids, advance, rollback, run_until_done
 
 
 def _phase(to: str, **more: Any) -> Phase:

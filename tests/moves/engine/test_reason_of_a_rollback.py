@@ -2,9 +2,7 @@
 
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.moves.engine.transitions import Transitions
-from tests.moves.engine.test_interrupted_moves import ConfirmingOperator, harness
-
-__all__ = ["harness"]
+from tests.support.toy_moves import ConfirmingOperator
 
 
 def run_and_show(harness, command):

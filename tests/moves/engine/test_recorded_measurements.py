@@ -13,13 +13,14 @@ from portkey_migrate.journal.read import history
 from portkey_migrate.journal.rows import CheckRecord
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.rollback import written
-from tests.journal.conftest import FixedIds, TickingClock
+from tests.support.fake_clock import ticking_clock
+from tests.support.journals import FixedIds
 
 
 def test_measurement_is_recorded_unless_another_command_runs(tmp_path: Path) -> None:
     """Results of checks are not recorded."""
     state, unused = tmp_path / "state", SimpleNamespace()
-    ports: Any = SimpleNamespace(clock=TickingClock(), ids=FixedIds())
+    ports: Any = SimpleNamespace(clock=ticking_clock(), ids=FixedIds())
     viewer = Viewer(unused, unused, SimpleNamespace(name="real", ports=ports))  # type: ignore[arg-type] # only the ports are used
     records = [CheckRecord("app/a", name, ok("5 B"), datetime(2026, 11, 24, tzinfo=UTC)) for name in (written.NAME, "claim-is-bound")]
     with Journal.open(state, world="real", clock=ports.clock, ids=ports.ids):

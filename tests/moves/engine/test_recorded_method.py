@@ -8,14 +8,11 @@ import pytest
 
 from portkey_migrate.core.errors import NoMethod, UnknownName
 from portkey_migrate.moves import methods
-from tests.moves.engine import test_interrupted_moves
-from tests.moves.engine.test_interrupted_moves import Harness, advance, rollback, run_until_done
-
-harness = test_interrupted_moves.harness
+from tests.support.toy_moves import APP, PLAN, Harness, advance, rollback, run_until_done
 
 
 def set_method_in_plan(harness: Harness, method: str) -> None:
-    harness.plan = replace(test_interrupted_moves.PLAN, apps={"x": replace(test_interrupted_moves.APP, method=method)})
+    harness.plan = replace(PLAN, apps={"x": replace(APP, method=method)})
 
 
 def test_unknown_recorded_method_can_only_be_rolled_back(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,9 +12,7 @@ from portkey_migrate.moves.engine.phases import Phases
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.triggers.forward import Advance
 from portkey_migrate.moves.triggers.rule import rule_of
-from tests.moves.engine.test_interrupted_moves import PLAN, ConfirmingOperator, Harness, advance, harness
-
-__all__ = ["harness"]
+from tests.support.toy_moves import PLAN, ConfirmingOperator, Harness, advance
 
 
 def test_error_after_a_completed_transition_says_how_far_the_app_was_moved(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:

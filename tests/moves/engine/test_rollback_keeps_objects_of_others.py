@@ -6,9 +6,8 @@ import pytest
 
 from portkey_migrate.core.model import Ref
 from portkey_migrate.moves.engine.transitions import Outcome
-from tests.moves.engine.test_interrupted_moves import Harness, advance, harness, rollback, run_until_done
+from tests.support.toy_moves import Harness, advance, rollback, run_until_done
 
-__all__ = ["harness"]  # the fixture
 A = Ref("source", "Thing", "", "a")
 REQUESTS_TO_PREPARED = 3  # create a, create b, patch old
 

@@ -7,12 +7,13 @@ from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.moves.rollback import runbook
 from portkey_migrate.moves.stored_items import to_data
-from tests.moves.engine.toy_system import Put, ToyClock, ToySystem
+from tests.support.fake_clock import FakeClock
+from tests.support.toy_system import Put, ToySystem
 
 
 def _runbook(name: str) -> str:
     row = NewRow(f"put:{name}", to_data(Undo(Put(name, 1))), Change(Ref("source", "Thing", "", name), {"value": 1}, {"value": 2}))
-    return runbook.text("app/a", "planned", "migrate rollback app/a --to planned", [row], {}, {"source": ToySystem(ToyClock())}, "real")
+    return runbook.text("app/a", "planned", "migrate rollback app/a --to planned", [row], {}, {"source": ToySystem(FakeClock())}, "real")
 
 
 def test_name_with_markdown_and_control_characters_is_escaped() -> None:

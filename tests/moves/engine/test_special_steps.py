@@ -14,10 +14,9 @@ from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.engine.waiting import RETRY_INTERVAL
-from tests.moves.engine import toy_system
-from tests.moves.engine.test_interrupted_moves import Harness, advance, harness, rollback, run_until_done
+from tests.support import toy_system
+from tests.support.toy_moves import Harness, advance, rollback, run_until_done
 
-__all__ = ["harness"]
 NODE = Ref("source", "Node", "", "metal1")
 PODS = 3
 

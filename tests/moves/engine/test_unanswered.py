@@ -10,10 +10,8 @@ from portkey_migrate.core.errors import Refused, Usage
 from portkey_migrate.core.items import Confirm, Item, Question, Recipe, Undo
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.moves import methods
-from tests.moves.engine import test_interrupted_moves, toy_system
-from tests.moves.engine.test_interrupted_moves import Harness, advance, run_until_done
-
-harness = test_interrupted_moves.harness
+from tests.support import toy_system
+from tests.support.toy_moves import ConfirmingOperator, Harness, advance, rollback, run_until_done
 
 
 def forward(app: Any, found: Any) -> Recipe:
@@ -28,8 +26,8 @@ def test_interrupted_move_waits_until_its_question_can_be_answered(harness: Harn
     assert harness.run(advance("routed")) is None
     objects_before = dict(harness.toy.objects)
     with monkeypatch.context() as no_terminal:
-        no_terminal.setattr(test_interrupted_moves.ConfirmingOperator, "can_answer", lambda _self, **_: False)
-        no_terminal.setattr(test_interrupted_moves.ConfirmingOperator, "confirm", lambda _self, _question: False)
+        no_terminal.setattr(ConfirmingOperator, "can_answer", lambda _self, **_: False)
+        no_terminal.setattr(ConfirmingOperator, "confirm", lambda _self, _question: False)
         refused = harness.run(advance("routed"))
         assert isinstance(refused, Usage)
         assert refused.why == "Go?"
@@ -39,7 +37,7 @@ def test_interrupted_move_waits_until_its_question_can_be_answered(harness: Harn
 
 def test_answer_no_suggests_the_same_command_and_no_check(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(methods, "METHODS", {"toy": Method("toy", forward, toy_system.back, 0.0, (), {"moves": "", "back": ""})})
-    monkeypatch.setattr(test_interrupted_moves.ConfirmingOperator, "confirm", lambda _self, _question: False)
+    monkeypatch.setattr(ConfirmingOperator, "confirm", lambda _self, _question: False)
     run_until_done(harness, advance("prepared"))
     refused = harness.run(advance("routed"))
     assert isinstance(refused, Refused)
@@ -61,7 +59,7 @@ def test_question_during_an_outage_is_refused_before_the_outage(harness: Harness
     run_until_done(harness, advance("prepared"))
     objects_before = dict(harness.toy.objects)
     with monkeypatch.context() as only_yes:
-        only_yes.setattr(test_interrupted_moves.ConfirmingOperator, "can_answer", lambda _self, **question: not question["severe"])
+        only_yes.setattr(ConfirmingOperator, "can_answer", lambda _self, **question: not question["severe"])
         refused = harness.run(advance("routed"))
         assert isinstance(refused, Usage)
         assert refused.why == "Is the device there?"
@@ -69,8 +67,8 @@ def test_question_during_an_outage_is_refused_before_the_outage(harness: Harness
     assert run_until_done(harness, advance("routed")).state == "routed"
     objects_before = dict(harness.toy.objects)
     with monkeypatch.context() as only_yes:
-        only_yes.setattr(test_interrupted_moves.ConfirmingOperator, "can_answer", lambda _self, **question: not question["severe"])
-        refused = harness.run(test_interrupted_moves.rollback("prepared"))
+        only_yes.setattr(ConfirmingOperator, "can_answer", lambda _self, **question: not question["severe"])
+        refused = harness.run(rollback("prepared"))
         assert isinstance(refused, Usage)
         assert refused.why == "Is the device back?"
         assert harness.toy.objects == objects_before

@@ -12,11 +12,9 @@ from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.engine import execution
 from portkey_migrate.moves.engine.unfinished import Unfinished
-from tests.moves.engine import test_interrupted_moves, toy_system
-from tests.moves.engine.test_interrupted_moves import Harness, advance, run_until_done
 from tests.moves.engine.test_unanswered import forward
-
-harness = test_interrupted_moves.harness
+from tests.support import toy_system
+from tests.support.toy_moves import Harness, advance, run_until_done
 
 
 def test_outage_does_not_begin_if_another_app_has_gone_down(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:

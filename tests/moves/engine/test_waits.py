@@ -13,24 +13,11 @@ from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.moves.engine.hooks import Hooks
 from portkey_migrate.moves.engine.transition_runner import TransitionRunner
 from portkey_migrate.moves.engine.waiting import RETRY_INTERVAL, repeat_until_final
-
-
-class Clock:
-    """Each reading of the clock takes 4 ms."""
-
-    def __init__(self) -> None:
-        self.at = 0.0
-
-    def monotonic(self) -> float:
-        self.at += 0.004
-        return self.at
-
-    def sleep(self, seconds: float) -> None:
-        self.at += seconds
+from tests.support.fake_clock import FakeClock
 
 
 def runner(reported: list[str], flushed: list[float]) -> TransitionRunner:
-    clock = Clock()
+    clock = FakeClock(tick=0.004)
     context: Any = SimpleNamespace(clock=clock, refresh=lambda: None, systems={})
     journal = SimpleNamespace(flush=lambda: flushed.append(clock.at))
     unused: Any = None
@@ -75,7 +62,7 @@ def test_failed_read_is_repeated_during_a_wait(error: Exception) -> None:
     def fails() -> CheckResult:
         raise error
 
-    context: Any = SimpleNamespace(clock=Clock(), refresh=lambda: None, systems={})
+    context: Any = SimpleNamespace(clock=FakeClock(tick=0.004), refresh=lambda: None, systems={})
     assert repeat_until_final(context, after_reads(2, fails), 60.0).verdict == "ok"
     assert repeat_until_final(context, fails, 5.0).verdict == "not-yet"
 
@@ -88,8 +75,8 @@ def test_single_lost_reply_costs_no_downtime(monkeypatch: pytest.MonkeyPatch, lo
         raise Unreachable("no answer")
 
     slept: list[float] = []
-    monkeypatch.setattr(Clock, "sleep", lambda _, seconds: slept.append(seconds))
-    context: Any = SimpleNamespace(clock=Clock(), refresh=lambda: None, systems={})
+    monkeypatch.setattr(FakeClock, "sleep", lambda _, seconds: slept.append(seconds))
+    context: Any = SimpleNamespace(clock=FakeClock(tick=0.004), refresh=lambda: None, systems={})
     assert repeat_until_final(context, after_reads(lost, fails), 60.0).verdict == "ok"
     assert slept == waited
     slept.clear()

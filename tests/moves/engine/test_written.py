@@ -14,7 +14,7 @@ from portkey_migrate.core.model import AppInventory, Change, Database, Member, R
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.data.volumes.ceph import RestorePoint
 from portkey_migrate.moves.rollback.written import size, written
-from tests.inventories import make_image, make_inventory
+from tests.support.inventories import make_image, make_inventory
 
 FOUND = make_inventory("photos", make_image("photos", "csi-vol-1"))
 WITH_DATABASE = replace(FOUND, databases=(Database("photos", "photos", "postgres", "postgres"),))

@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 from playwright.sync_api import sync_playwright
 
-from tests.commands.report.migration_journals import Journals
 from tests.commands.web.test_server import serve
+from tests.support.migration_journals import Journals
 
 __all__ = ["serve"]
 

@@ -15,8 +15,8 @@ from playwright.sync_api import Page
 from portkey_migrate.commands.cli.run_command import SharedOptions
 from portkey_migrate.commands.cli.team_status import TeamStatus
 from portkey_migrate.commands.web import html
-from tests.commands.report.migration_journals import REPOSITORY, SITUATIONS, Journals, Migration
 from tests.commands.web.test_server import Served
+from tests.support.migration_journals import REPOSITORY, SITUATIONS, Journals, Migration
 
 PICTURES = REPOSITORY / ".venv" / "pictures"
 PICTURE_OF_THE_MANUAL = REPOSITORY / "docs" / "status.png"

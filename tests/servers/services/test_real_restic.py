@@ -27,8 +27,8 @@ from portkey_migrate.data.exports.repository import PASSWORD, TRIAL, Exports, Jo
 from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, ExportObjects, TryRestore
 from portkey_migrate.systems.local.real import RealRun
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
-from tests.moves.engine.toy_system import ToyClock
-from tests.systems.test_copies import Cluster
+from tests.support.cluster_with_pods import Cluster
+from tests.support.fake_clock import FakeClock
 
 pytestmark = pytest.mark.world("subprocess", "sleep")
 APP, CLAIM = "notes", "data"
@@ -87,7 +87,7 @@ class Home:
     folder: Path
     objects: str = '{"Secret": []}'
     place: str = ""
-    clock: ToyClock = field(default_factory=ToyClock)
+    clock: FakeClock = field(default_factory=FakeClock)
     results: dict[str, CheckResult] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -95,7 +95,7 @@ class Home:
         self.place = self.place or f"local:{self.folder}/exports"
         self.k3s = Node(self.clock, side="source", folder=self.folder / "node", cache=self.folder / "cache")
         self.k3s.put("PersistentVolumeClaim", CLAIM, spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
-        self.clock.slept = self.k3s.run
+        self.clock.after_sleep = self.k3s.run
         self.exports = self.connect("first password")
         self.files, self.trial = (self.folder / "node" / name for name in (CLAIM, Job(APP, CLAIM, TRIAL, "first").helper))
 
@@ -234,7 +234,7 @@ def test_log_that_cannot_be_read_is_not_taken_for_a_missing_snapshot(home, statu
 def test_apps_that_begin_together_create_one_repository(home, has_password):
     if has_password:
         PrivateFolder(home.folder / "key").create(PASSWORD, "of an earlier repository")
-    home.clock.slept = lambda: time.sleep(0.05)
+    home.clock.after_sleep = lambda: time.sleep(0.05)
     together = threading.Barrier(4)
 
     def begin(tag):

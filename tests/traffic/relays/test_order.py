@@ -19,7 +19,7 @@ from portkey_migrate.moves import methods, stored_items
 from portkey_migrate.moves.rollback.without_talos import needs_talos, waits_for_talos
 from portkey_migrate.traffic.relays.beside_apps import EndBridge
 from portkey_migrate.traffic.relays.steps import ActivateRelay, CloseTo, OpenTo, StandByRelay
-from tests.inventories import make_inventory
+from tests.support.inventories import make_inventory
 
 RELAYS = tuple(Relay("shop", name, {"app": name}, {"app": name}, (RelayPort(8080, "http"),)) for name in ("web", "api", "cache"))
 METHODS = {"stateless": (), "copy": (Volume("shop", "shop", "pvc-1", "1Gi", "local-path", way=COPY),)}

@@ -1,0 +1,64 @@
+"""The steps that give an app on Talos the digests and the field managers that it has on K3s."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+from portkey_migrate.apps.images import PinImages
+from portkey_migrate.apps.objects.copying import GiveToHelm
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun
+from portkey_migrate.core.model import App, Change, Member, Observation
+from portkey_migrate.moves.recipes import stop_and_start
+from tests.support.inventories import make_image, make_inventory
+
+CONTAINERS = [{"name": "job", "image": "busybox:1.35"}]
+GIVE = GiveToHelm("Deployment", "shop", "shop")
+OF_HELM = {"manager": "helm", "operation": "Apply"}
+
+
+def cluster(manifest, pods=(), *, allowed=True):
+    return SimpleNamespace(
+        read=lambda _: Observation(manifest), list=lambda kind, _: (pods if kind == "Pod" else (), ""), ask=lambda *_, **__: {"allowed": allowed}
+    )
+
+
+def context_of(source, target):
+    return Context("app/shop", "pm", None, {"source": source, "target": target}, None, None, migration=NothingBegun())
+
+
+def managed_by(*entries):
+    return {"apiVersion": "apps/v1", "metadata": {"managedFields": list(entries)}}
+
+
+def test_cron_job_that_first_ran_after_the_preparation_gets_its_digest_before_the_question():
+    inventory = make_inventory("shop", make_image("shop", "image"))
+    inventory = replace(inventory, members=(*inventory.members, Member("CronJob", "send", 0, "shop")), objects=("CronJob/shop/send",))
+    items = stop_and_start.forward(App("shop", "handover", (), 60.0, 0.0), inventory)["quiesced"]
+    step, names = PinImages("CronJob", "shop", "send"), [item.name for item in items]
+    assert names.index(step.name) < names.index("confirm") < names.index("images-are-equal")
+
+    cron_job = {"spec": {"jobTemplate": {"spec": {"template": {"spec": {"containers": CONTAINERS}}}}}}
+    pod = {
+        "metadata": {"name": "send-1-a", "ownerReferences": [{"kind": "Job", "name": "send-1"}]},
+        "spec": {"containers": CONTAINERS},
+        "status": {"phase": "Succeeded", "containerStatuses": [{"name": "job", "imageID": "busybox@sha256:1"}]},
+    }
+    wanted = step.desired(Observation(cron_job), context_of(cluster(cron_job, [pod]), cluster(cron_job)))
+    assert list(wanted.values()) == [[{"name": "job", "image": "busybox:1.35@sha256:1"}]]
+
+
+def test_helm_takes_the_place_of_migrate_among_the_managers():
+    target = cluster(managed_by({"manager": "portkey-migrate"}, {"manager": "kube-controller-manager"}))
+    sent = GIVE.sent_only(context_of(cluster(managed_by(OF_HELM, {"manager": "k3s"})), target))
+    assert sent == {"metadata.managedFields": [OF_HELM, {"manager": "kube-controller-manager"}]}
+
+
+def test_list_of_managers_is_never_empty():
+    (entries,) = GIVE.sent_only(context_of(cluster(None), cluster(managed_by({"manager": "portkey-migrate"})))).values()
+    assert [entry["manager"] for entry in entries] == ["helm"]
+
+
+def test_without_the_permission_the_move_names_the_option_of_helm():
+    context = context_of(cluster(None), cluster(managed_by(), allowed=False))
+    assert GIVE.desired(Observation(managed_by()), context) == {}
+    assert "--force-conflicts" in GIVE.verify(Change(GIVE.ref(context), {}, {}), context).message

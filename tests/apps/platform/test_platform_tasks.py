@@ -1,0 +1,154 @@
+"""Tasks that copy Secrets to the target, and the test of its storage."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from portkey_migrate.commands.session import needed_calls
+from portkey_migrate.commands.session.session import load_plan
+from portkey_migrate.core.errors import Refused, RolledBack
+from portkey_migrate.core.model import Task
+from portkey_migrate.moves.engine.transitions import Outcome
+from tests.apps.platform.clusters import Cluster
+from tests.support.console import Console
+
+ISSUER = "cert-manager.io/issuer-name"
+SEALED = {"sealedsecrets.bitnami.com/sealed-secrets-key": "active"}
+
+
+@pytest.fixture
+def source(console: Console) -> Cluster:
+    console.clusters = {"source": Cluster(console.clock, side="source"), "target": Cluster(console.clock)}
+    source: Cluster = console.clusters["source"]
+    source.put("Secret", "global-secrets", "passwords", data={"db": "hmac:1"}, type="Opaque")
+    source.put("Secret", "global-secrets", "release", data={"release": "hmac:2"}, type="helm.sh/release.v1")
+    source.put("Secret", "wiki", "wiki-tls", data={"tls.key": "hmac:3"}, type="kubernetes.io/tls", metadata={"annotations": {ISSUER: "le", "a": "b"}})
+    source.put("Secret", "mail", "own-tls", data={"tls.key": "hmac:4"}, type="kubernetes.io/tls")
+    source.put("Secret", "cert-manager", "account", data={"tls.key": "hmac:5"}, type="Opaque")
+    source.put("Secret", "rook-ceph", "rook-csi-rbd-node", data={"userKey": "hmac:6"}, type="kubernetes.io/rook")
+    source.put("ConfigMap", "rook-ceph", "rook-ceph-mon-endpoints", data={"data": "a=192.168.0.2:6789"})
+    source.put("ConfigMap", "rook-ceph", "kube-root-ca.crt", data={"ca.crt": "…"})
+    source.put("Secret", "flux-system", "sops-age", data={"age.agekey": "hmac:7"}, type="Opaque")
+    source.put("Secret", "kube-system", "sealed-secrets-key", data={"tls.key": "hmac:8"}, type="kubernetes.io/tls", metadata={"labels": SEALED})
+    return source
+
+
+def copied(target: Cluster) -> set[str]:
+    return {ref.name for ref in target.objects if ref.kind in ("Secret", "ConfigMap")}
+
+
+@pytest.mark.parametrize(
+    ("name", "objects"),
+    [
+        ("seed-global-secrets", {"passwords"}),
+        ("seed-tls-secrets", {"wiki-tls", "account"}),
+        ("seed-ceph-access", {"rook-csi-rbd-node", "rook-ceph-mon-endpoints"}),
+        ("seed-gitops-keys", {"sops-age", "sealed-secrets-key"}),
+    ],
+)
+def test_secrets_are_copied_and_stay(console: Console, source: Cluster, name: str, objects: set[str]) -> None:
+    """Also after a rollback, because components use them."""
+    console.task, target = Task(name, name), console.clusters["target"]
+    for command, state in ((console.advance, "done"), (console.rollback, "todo"), (console.advance, "done")):
+        result = command()
+        assert isinstance(result, Outcome)
+        assert (result.state, copied(target)) == (state, objects)
+        assert ("the copies stay on Talos" in result.lines[0]) == (state == "todo")
+
+
+def test_copied_certificate_keeps_its_issuer(console: Console, source: Cluster) -> None:
+    """Else cert-manager requests a new one."""
+    console.task = Task("seed-tls-secrets", "seed-tls-secrets")
+    console.advance()
+    annotations: dict[str, Any] = console.clusters["target"].get("Secret", "wiki", "wiki-tls")["metadata"]["annotations"]
+    assert annotations[ISSUER] == "le"
+    assert "a" not in annotations
+
+
+def test_secret_with_another_value_is_not_overwritten(console: Console, source: Cluster) -> None:
+    console.task = Task("seed-global-secrets", "seed-global-secrets")
+    console.clusters["target"].put("Secret", "global-secrets", "passwords", data={"db": "hmac:other"})
+    refused = console.advance()
+    assert isinstance(refused, Refused)
+    assert "has another value on the target" in refused.what
+    assert console.clusters["target"].get("Secret", "global-secrets", "passwords")["data"] == {"db": "hmac:other"}
+
+
+def test_task_that_finds_no_secret_has_failed(console: Console, source: Cluster) -> None:
+    console.task = Task("seed-global-secrets", "seed-global-secrets")
+    source.objects.clear()
+    assert isinstance(console.advance(), Refused)
+
+
+def test_roles_include_the_permissions_of_tasks(repo: Path) -> None:
+    calls = {(verb, ref.system, ref.kind) for verb, ref in needed_calls.calls_of_tasks(load_plan(repo))}
+    assert {
+        ("list", "source", "Secret"),
+        ("create", "target", "Secret"),
+        ("delete", "target", "Pod"),
+        ("patch", "target", "PersistentVolume"),
+    } <= calls
+
+
+@pytest.fixture
+def target(console: Console, source: Cluster) -> Cluster:
+    console.task = Task("storage-carries-a-write", "storage-carries-a-write")
+    cluster: Cluster = console.clusters["target"]
+    return cluster
+
+
+def test_storage_test_reads_its_text_from_a_restored_snapshot(console: Console, target: Cluster) -> None:
+    """Nothing is left, neither in the cluster nor in Ceph."""
+    result = console.advance()
+    assert isinstance(result, Outcome)
+    assert result.state == "done"
+    assert target.content["restored"].startswith("pm-")
+    assert (target.objects, target.images) == ({}, set())
+
+
+@pytest.mark.parametrize("pod", ["writer", "reader"])
+def test_storage_test_that_fails_leaves_nothing_behind(console: Console, target: Cluster, pod: str) -> None:
+    target.failing = {pod}
+    failed = console.advance()
+    assert isinstance(failed, RolledBack)
+    assert f"{pod}: the Pod has failed" in failed.what
+    assert (target.objects, target.images) == ({}, set())
+
+
+@pytest.mark.parametrize("fault", ["kill-before", "kill-after", "lost"])
+@pytest.mark.parametrize("request_number", [0, 2, 3, 5, 8, 10])
+def test_interrupted_storage_test_is_completed(console: Console, target: Cluster, fault: str, request_number: int) -> None:
+    target.faults = {request_number: fault}
+    result = console.advance() or console.advance()
+    assert isinstance(result, Outcome)
+    assert (result.state, target.objects, target.images) == ("done", {}, set())
+
+
+def with_classes(console, target, **provisioners):
+    console.task = Task("storage-keeps-a-write", "storage-keeps-a-write")
+    for name, provisioner in provisioners.items():
+        target.put("StorageClass", "", name, provisioner=provisioner)
+
+
+def test_one_class_of_each_storage_is_tested_without_a_snapshot(console, target):
+    with_classes(
+        console, target, local="rancher.io/local-path", slow="rancher.io/local-path", nfs="nfs.csi.k8s.io", own="kubernetes.io/no-provisioner"
+    )
+    assert console.advance().state == "done"
+    assert set(target.content) == {"written-local", "written-nfs"}
+    assert ({ref.kind for ref in target.objects}, target.images) == ({"StorageClass"}, set())
+
+
+def test_storage_that_loses_a_write_fails_the_test_and_leaves_nothing(console, target):
+    with_classes(console, target, local="rancher.io/local-path")
+    target.failing = {"reader-local"}
+    assert "reader-local: the Pod has failed" in console.advance().what
+    assert ({ref.kind for ref in target.objects}, target.images) == ({"StorageClass"}, set())
+
+
+def test_cluster_without_storage_fails_the_test(console, target):
+    with_classes(console, target)
+    assert "no StorageClass" in console.advance().what

@@ -1,0 +1,46 @@
+"""An app that serves a webhook or an aggregated API is named before it is stopped, whoever deploys these objects."""
+
+from dataclasses import replace
+
+import pytest
+
+from portkey_migrate.moves.registry import check_by_id
+from tests.support.speedtest import make_object
+
+SERVICE = {"namespace": "speedtest", "name": "speedtest"}
+PODS = {"operations": ["CREATE"], "apiGroups": [""], "resources": ["pods"]}
+
+
+def run(clusters, extension):
+    clusters.inventory = replace(clusters.inventory, owned=("Deployment/speedtest/speedtest",))
+    clusters.source.put(extension)
+    return check_by_id("api-server-works-without-the-app").run(clusters.context())
+
+
+@pytest.mark.parametrize("kind", ["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"])
+@pytest.mark.parametrize(
+    ("settings", "verdict"),
+    [
+        ({}, "block"),
+        ({"namespaceSelector": {}, "rules": [{"operations": ["*"], "apiGroups": ["*"], "resources": ["*"]}]}, "block"),
+        ({"namespaceSelector": {"matchLabels": {"inject": "yes"}}}, "warn"),
+        ({"matchConditions": [{"name": "few", "expression": "false"}]}, "warn"),
+        ({"rules": [{**PODS, "operations": ["DELETE"]}, {**PODS, "resources": ["services"]}]}, "warn"),
+        ({"failurePolicy": "Ignore"}, "ok"),
+        ({"clientConfig": {"url": "https://hook.example"}}, "ok"),
+        ({"clientConfig": {"service": {**SERVICE, "name": "neighbour"}}}, "ok"),
+    ],
+)
+def test_webhook_is_named_if_requests_fail_without_the_app(clusters, kind, settings, verdict):
+    webhook = {"name": "time.example", "clientConfig": {"service": SERVICE}, "failurePolicy": "Fail", "rules": [PODS], **settings}
+    result = run(clusters, make_object(kind, "hook", "", webhooks=[webhook]))
+    assert result.verdict == verdict
+    assert (f"time.example of {kind} hook" in result.message, "failurePolicy" in result.fix) == (verdict != "ok",) * 2
+
+
+def test_aggregated_api_is_named_if_the_app_serves_it(clusters):
+    assert run(clusters, make_object("APIService", "v1.apps", "", spec={})).verdict == "ok"
+    result = run(clusters, make_object("APIService", "v1.speed.example", "", spec={"service": SERVICE}))
+    assert result.verdict == "warn"
+    assert "APIService v1.speed.example" in result.message
+    assert "delete the APIService" in result.fix

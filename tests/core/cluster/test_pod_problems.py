@@ -1,0 +1,135 @@
+"""The message about a Pod that does not become ready contains the reason. A normal start needs no extra API request."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+import pytest
+
+from portkey_migrate.apps.workloads.scaling import Scale
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.migration import NothingBegun
+from portkey_migrate.core.model import Change, Ref
+from tests.support.fake_clock import FakeClock
+
+WORKLOAD = Ref("target", "Deployment", "a", "web")
+STEP = Scale("target", "Deployment", "a", "web", 1)
+UP = Change(WORKLOAD, {"spec.replicas": 0}, {"spec.replicas": 1})
+KUBECTL = "kubectl --context talos -n a"
+
+
+def commands(subject: str) -> str:
+    """The commands that show more."""
+    return f"{KUBECTL} describe {subject}\n{KUBECTL} logs {subject} --all-containers --tail=20"
+
+
+@dataclass
+class Cluster:
+    """A cluster with one Deployment, its Pods and events. It records which kinds are listed."""
+
+    pods: list[dict[str, Any]]
+    events: list[dict[str, Any]] = field(default_factory=list)
+    listed: list[str] = field(default_factory=list)
+    forbidden: bool = False
+
+    def list(self, kind: str, _namespace: str) -> tuple[Sequence[Mapping[str, Any]], str]:
+        self.listed.append(kind)
+        if kind == "Event" and self.forbidden:
+            raise Unreachable("the target cluster refuses to show Events of a")
+        workload = {"metadata": {"name": "web"}, "spec": {"selector": {"matchLabels": {"app": "web"}}}}
+        return {"Deployment": [workload], "Pod": self.pods, "Event": self.events}[kind], "1"
+
+    def ask(self, question: str) -> Mapping[str, Any]:
+        assert question == "kubectl"
+        return {"begins": "kubectl --context talos"}
+
+
+def pod(**status: Any) -> dict[str, Any]:
+    return {
+        "metadata": {"name": "web-1", "ownerReferences": [{"kind": "ReplicaSet", "name": "web-5d8f7"}]},
+        "spec": {"containers": []},
+        "status": status,
+    }
+
+
+def waiting(reason: str, message: str = "") -> dict[str, Any]:
+    return pod(containerStatuses=[{"name": "c", "state": {"waiting": {"reason": reason, "message": message}}}])
+
+
+def event(name: str, reason: str, message: str, when: str, type_: str = "Warning") -> dict[str, Any]:
+    return {"metadata": {}, "involvedObject": {"name": name}, "type": type_, "reason": reason, "message": message, "lastTimestamp": when}
+
+
+def context(cluster: Cluster, clock: FakeClock) -> Context:
+    systems: Any = {"target": cluster}
+    unused: Any = None
+    return Context("app/a", "", clock, systems, unused, unused, migration=NothingBegun())  # type: ignore[arg-type] # only monotonic() is called
+
+
+@pytest.mark.parametrize(
+    ("failing_pod", "reason"),
+    [
+        (waiting("ImagePullBackOff", 'Back-off pulling image "x:9"'), 'ImagePullBackOff: Back-off pulling image "x:9"'),
+        (
+            pod(conditions=[{"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "0/2 nodes are available"}]),
+            "Unschedulable: 0/2 nodes are available",
+        ),
+        (
+            pod(containerStatuses=[{"name": "c", "state": {"terminated": {"exitCode": 3, "message": "starting\nno such table\n"}}}]),
+            "container c ended with status 3: no such table",
+        ),
+    ],
+)
+def test_pod_status_is_reported_at_once_without_an_extra_request(failing_pod: dict[str, Any], reason: str) -> None:
+    """The result contains a command that shows more."""
+    cluster = Cluster([failing_pod])
+    result = STEP.verify(UP, context(cluster, FakeClock()))
+    assert result.verdict == "not-yet"
+    assert result.message == f"0 of 1 Pods ready, 1 created: {reason}"
+    assert result.fix == commands("pod/web-1")
+    assert "Event" not in cluster.listed
+
+
+def test_events_are_listed_only_after_the_time_of_a_normal_start() -> None:
+    """They are listed at most once in 10 seconds."""
+    events = [
+        event("web-1", "FailedMount", "old", "2026-01-10T08:00:00Z"),
+        event("web-1", "FailedAttachVolume", "Multi-Attach error\nfor volume d", "2026-01-10T08:01:00Z"),
+        event("web-1", "Pulled", "normal", "2026-01-10T08:02:00Z", "Normal"),
+        event("other-1", "Failed", "of another app", "2026-01-10T08:03:00Z"),
+    ]
+    cluster, clock = Cluster([waiting("ContainerCreating")], events), FakeClock()
+    view = context(cluster, clock)
+    for second in range(30):
+        clock.at = second
+        result = STEP.verify(UP, view.refresh())
+        assert (result.message, result.fix) == ("0 of 1 Pods ready, 1 created", "")
+    assert "Event" not in cluster.listed
+    for second in range(30, 50):
+        clock.at = second
+        result = STEP.verify(UP, view.refresh())
+        assert result.message == "0 of 1 Pods ready, 1 created: FailedAttachVolume: Multi-Attach error for volume d"
+    assert cluster.listed.count("Event") == 2
+
+
+def test_missing_pod_is_explained_by_an_event_of_its_owner() -> None:
+    """A quota or an admission policy can reject the Pod."""
+    cluster, clock = Cluster([], [event("web-5d4", "FailedCreate", "exceeded quota", "2026-01-10T08:00:00Z")]), FakeClock()
+    view = context(cluster, clock)
+    STEP.verify(UP, view)
+    clock.at = 60
+    result = STEP.verify(UP, view.refresh())
+    assert result.message == "0 of 1 Pods ready, 0 created: FailedCreate: exceeded quota"
+    assert result.fix == commands("deployment/web")
+
+
+def test_events_that_cannot_be_listed_do_not_change_the_result() -> None:
+    cluster, clock = Cluster([waiting("ContainerCreating")], forbidden=True), FakeClock()
+    view = context(cluster, clock)
+    STEP.verify(UP, view)
+    clock.at = 60
+    result = STEP.verify(UP, view.refresh())
+    assert (result.verdict, result.message, result.fix) == ("not-yet", "0 of 1 Pods ready, 1 created", commands("pod/web-1"))

@@ -1,0 +1,457 @@
+"""The Pods that copy a volume: one pair for all passes, Pods that fail, and Pods of other moves and releases."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from portkey_migrate.apps.nodes.node_liveness import app_pods, nodes_responded
+from portkey_migrate.apps.workloads.scaling import KeepOff
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import FENCE, FENCE_ON, MADE_BY, MARK
+from portkey_migrate.core.errors import SendRefused, Unreachable
+from portkey_migrate.core.migration import NothingBegun
+from portkey_migrate.core.model import App, Change, Observation, Ref, Volume, value_at
+from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult
+from portkey_migrate.data.copy.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
+from portkey_migrate.data.copy.copy_pods import REQUEST
+from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
+from portkey_migrate.journal.to_undo import leftovers
+from portkey_migrate.moves import registry
+from tests.support.cluster_with_pods import APP, KEY, Cluster
+from tests.support.fake_clock import FakeClock
+from tests.support.inventories import make_inventory
+
+SIDES = ("source", "target")
+
+
+@dataclass
+class Home:
+    """Two clusters, and a volume that is copied from one to the other."""
+
+    clock: FakeClock = field(default_factory=FakeClock)
+    clusters: dict[str, Cluster] = field(default_factory=dict)
+    changes: dict[str, Change] = field(default_factory=dict)
+    app: App = field(default_factory=lambda: App(APP, "copy", (), 300.0, 0.0))
+    observations: dict[str, Any] = field(default_factory=dict)
+    attempts: int = 0
+
+    def __post_init__(self) -> None:
+        self.clusters = {side: Cluster(self.clock, side=side) for side in SIDES}
+        for one in self.clusters.values():
+            one.put("ResourceQuota", FENCE, spec={"hard": {"pods": FENCE_ON}})
+        self.clock.after_sleep = self.run
+        self.run()
+        self.copies = Copies(self.clusters, self.clock, b"key")
+
+    def run(self) -> None:
+        for one in self.clusters.values():
+            one.run()
+
+    def context(self, key: str = KEY) -> Context:
+        unused: Any = None
+        inventory = replace(make_inventory(APP), volumes=(Volume(APP, APP, "pv", "1Gi", "local-path", way="copy"),))
+        systems = {**self.clusters, "copies": self.copies}
+        return Context(
+            f"app/{APP}",
+            key,
+            self.clock,
+            systems,
+            unused,
+            unused,
+            self.app,
+            None,
+            inventory,
+            self.changes,
+            migration=NothingBegun(),
+            observations=self.observations,
+        )
+
+    def start(self, step: CopyVolume, key: str = KEY) -> Change:
+        context = self.context(key)
+        change = Change(step.ref(context), None, step.desired(Observation(None), context), step.sent_only(context))
+        self.attempts += 1
+        self.copies.send(change, Observation(None), f"3.1#{self.attempts}")
+        self.run()
+        return change
+
+    def request(self, side: str = "source") -> dict[str, Any]:
+        return json.loads(self.pod(side)["metadata"]["annotations"][REQUEST])
+
+    def answer(self, side: str = "source", **line: Any) -> None:
+        """The sender prints a line about the pass that it is asked for."""
+        self.clusters[side].log = [*self.clusters[side].log, json.dumps({"id": self.request(side)["id"], **line})]
+
+    def verify(self, step: CopyVolume, change: Change) -> CheckResult:
+        return step.verify(change, self.context())
+
+    def helpers(self, side: str, kind: str = "Pod") -> list[dict[str, Any]]:
+        return [one for ref, (one, _, _) in self.clusters[side].objects.items() if ref.kind == kind and ref.name.startswith("pm-copy-")]
+
+    def pod(self, side: str) -> dict[str, Any]:
+        (pod,) = (pod for pod in self.helpers(side) if "volumes" in pod["spec"])
+        return pod
+
+    def limit(self, side: str) -> Any:
+        return next(one["spec"]["hard"]["pods"] for ref, (one, _, _) in self.clusters[side].objects.items() if ref.name == FENCE)
+
+
+@pytest.fixture
+def home() -> Home:
+    return Home()
+
+
+FORWARD, BACK = CopyVolume(APP, APP, "source", "last"), CopyVolume(APP, APP, "target", "last")
+FIRST, TIMED = CopyVolume(APP, APP, "source", "first"), CopyVolume(APP, APP, "source", "timed")
+DONE = {"phase": "done", "entries": 3, "bytes": 0, "sha256": "ab", "seconds": 1.5}
+
+
+def ended(**terminated: Any) -> dict[str, Any]:
+    return {"phase": "Failed", "hostIP": "192.168.1.20", "containerStatuses": [{"state": {"terminated": terminated}}]}
+
+
+def test_all_passes_are_made_by_the_same_pods(home: Home) -> None:
+    """The result of an earlier pass is not taken for that of the next one."""
+    first = home.start(FIRST, "pm-1a2b-1")
+    home.answer(**DONE)
+    assert home.verify(FIRST, first).passes
+    for side in SIDES:
+        home.pod(side)["status"]["podIP"] = "from the first pass"
+    last = home.start(FORWARD)
+    assert [home.pod(side)["status"].get("podIP") for side in SIDES] == ["from the first pass"] * 2
+    assert home.request() == {"id": f"{KEY} last 3.1#2", "to": "192.168.1.20:30001", "pass": "last", "seal": True, "mark": KEY}
+    assert home.verify(FORWARD, last).verdict == "not-yet"
+    home.pod("target")["status"]["phase"] = "Succeeded"  # it can end before the sender has printed the result
+    assert home.verify(FORWARD, last).verdict == "not-yet"
+    home.answer(**DONE)
+    assert home.verify(FORWARD, last).passes
+
+
+def test_sender_that_has_not_heard_of_a_pass_is_reminded_with_the_same_request(home: Home) -> None:
+    home.start(FIRST)
+    change, request = home.start(FORWARD), home.request()
+    assert not home.verify(FORWARD, change).values[SEND_AGAIN]
+    home.clock.sleep(1)
+    assert home.verify(FORWARD, change).values[SEND_AGAIN]
+    assert FORWARD.observe(change.ref, home.context(), attempted=True).object is None
+    home.start(FORWARD)
+    assert (home.request(), home.pod("source")["metadata"]["annotations"][MARK]) == (request, "3.1#3")
+    home.answer(phase="scan")
+    home.clock.sleep(10)
+    assert not home.verify(FORWARD, change).values[SEND_AGAIN]
+
+
+def test_pod_of_another_journal_is_refused(home: Home) -> None:
+    home.start(FORWARD)
+    with pytest.raises(SendRefused, match=r"is from another move\..* kubectl --context target -n notes delete pod pm-copy-"):
+        home.start(FORWARD, "pm-ffff-9")
+
+
+def test_pass_of_an_earlier_transition_is_made_again(home: Home) -> None:
+    change = home.start(FORWARD)
+    home.answer(**DONE)
+    assert FORWARD.observe(change.ref, home.context(), attempted=True).object is not None
+    assert FORWARD.observe(change.ref, home.context("pm-1a2b-9"), attempted=False).object is None
+
+
+@pytest.mark.parametrize("side", SIDES)
+@pytest.mark.parametrize(
+    ("status", "reason", "is_repeated"),
+    [
+        ({"phase": "Failed", "reason": "Evicted", "message": "The node was low on disk."}, "was evicted: The node was low on disk.", True),
+        (ended(exitCode=137, reason="Error"), "was killed by signal 9", True),
+        (ended(exitCode=137, reason="OOMKilled"), "ran out of memory (its node has too little). It needs up to 256Mi", False),
+        (ended(exitCode=128, reason="StartError", message="python3 not found"), "cannot start its program: python3 not found. Its image", False),
+        (ended(exitCode=1, reason="Error"), "has crashed with status 1", False),
+    ],
+)
+def test_failed_pod_is_reported_and_replaced_by_the_next_attempt(home: Home, side, status, reason, is_repeated) -> None:
+    change = home.start(FORWARD)
+    assert home.verify(FORWARD, change).verdict == "not-yet"
+    home.pod(side)["status"] = status
+    result = home.verify(FORWARD, change)
+    assert (result.verdict, bool(result.values.get(SEND_AGAIN))) == ("block", is_repeated)
+    assert result.message.startswith(f"its Pod on the {side} {reason}")
+    assert change.compare(FORWARD.observe(change.ref, home.context(), attempted=True)) == "before"
+    home.start(FORWARD)
+    assert home.verify(FORWARD, change).verdict == "not-yet"
+
+
+def test_error_of_a_pass_ends_the_step_and_the_next_attempt_has_another_id(home: Home) -> None:
+    change = home.start(FORWARD)
+    home.answer(error="The volume has 5 bytes free", reason="no-room")
+    result = home.verify(FORWARD, change)
+    assert (result.verdict, result.values.get(SEND_AGAIN)) == ("block", None)
+    assert result.message.startswith("The volume has 5 bytes free. Free some room on Talos")
+    home.start(FORWARD)
+    assert home.verify(FORWARD, change).verdict == "not-yet"
+
+
+def test_last_words_of_a_receiver_are_the_reason(home: Home) -> None:
+    change = home.start(FORWARD)
+    home.clusters["target"].log = ['{"error": "No space left on device: /state"}']
+    home.pod("target")["status"] = ended(exitCode=1)
+    assert home.verify(FORWARD, change).message == "No space left on device: /state"
+
+
+def test_pods_of_an_earlier_release_are_replaced(home: Home) -> None:
+    """They have the name of their pass, and could write beside the new receiver."""
+    name = f"pm-copy-{hashlib.sha256(b'notes.source.last').hexdigest()[:10]}"
+    for cluster in home.clusters.values():
+        cluster.put("Pod", name, metadata={"annotations": {MADE_BY: KEY}}, **running("node"))
+    home.start(FORWARD)
+    assert all(cluster.read(Ref(cluster.side, "Pod", APP, name)).object is None for cluster in home.clusters.values())
+    assert home.request()["pass"] == "last"
+
+
+def test_role_of_an_earlier_release_still_ends_a_copy(home: Home) -> None:
+    """It allows neither to read a log nor to patch a Pod."""
+    source = home.clusters["source"]
+    source.log_status, source.refusal = (
+        403,
+        lambda change: SendRefused(403, "Forbidden", "no") if change.call == "patch" and change.ref.kind == "Pod" else None,
+    )
+    assert home.verify(FIRST, home.start(FIRST)).verdict == "warn"
+    change = home.start(FORWARD)
+    assert (home.request()["pass"], home.verify(FORWARD, change).verdict) == ("last", "not-yet")
+    home.pod("target")["status"]["phase"] = "Succeeded"
+    assert home.verify(FORWARD, change).verdict == "ok"
+
+
+def test_requests_that_a_limit_range_refuses_are_left_out(home: Home) -> None:
+    too_small = SendRefused(403, "Forbidden", 'pods "pm-copy" is forbidden: minimum memory usage per Container is 256Mi, but request is 64Mi')
+    home.clusters["target"].refusal = lambda change: too_small if "64Mi" in str((change.after or {}).get("spec.containers")) else None
+    home.start(FORWARD)
+    assert [home.pod(side)["spec"]["containers"][0]["resources"] for side in SIDES] == [{"requests": {"cpu": "10m", "memory": "64Mi"}}, {}]
+
+
+def test_first_pass_waits_for_the_images_of_the_app(home: Home) -> None:
+    spec = {"containers": [{"name": "web", "image": "notes:1"}], "imagePullSecrets": [{"name": "login"}]}
+    home.clusters["target"].put("Deployment", APP, spec={"replicas": 0, "template": {"spec": spec}})
+    change = home.start(FIRST)
+    home.answer(**DONE)
+    (pull,) = (pod for pod in home.helpers("target") if "volumes" not in pod["spec"])
+    assert (pull["spec"]["nodeName"], pull["spec"]["imagePullSecrets"]) == ("node", [{"name": "login"}])
+    assert home.verify(FIRST, change).verdict == "not-yet"
+    pull["status"]["containerStatuses"] = [{"image": "notes:1", "state": {"waiting": {"reason": "ImagePullBackOff"}}}]
+    assert home.verify(FIRST, change).message.endswith("the target could not pull notes:1")
+    pull["status"] = ended(exitCode=128, reason="StartError")
+    assert home.verify(FIRST, change).verdict == "ok"
+
+
+def test_copy_back_gets_the_claim_that_the_plan_names_later(home: Home) -> None:
+    home.start(BACK)
+    home.app = replace(home.app, keep_replaced_in="spare")
+    with pytest.raises(SendRefused, match="has no claim spare"):
+        home.start(BACK)
+    home.clusters["source"].put("PersistentVolumeClaim", "spare")
+    home.start(BACK)
+    assert {"name": "kept", "persistentVolumeClaim": {"claimName": "spare"}} in home.pod("source")["spec"]["volumes"]
+
+
+def test_no_pass_writes_to_a_volume_that_another_pod_uses(home: Home) -> None:
+    """Also if the Pods of the copy were there first."""
+    home.start(FIRST)
+    home.clusters["target"].put("Pod", "notes-1", **running("node"))
+    with pytest.raises(SendRefused, match="Pod notes-1 on the target uses claim notes"):
+        home.start(FORWARD)
+
+
+@pytest.mark.parametrize(("log_status", "verdict"), [(200, "ok"), (500, "not-yet")])
+def test_node_that_serves_the_log_of_the_sender_has_responded(home: Home, log_status, verdict) -> None:
+    home.start(FIRST)
+    home.clusters["source"].log_status = log_status
+    context = home.context()
+    context.observations["nodes:source"] = ["node"]
+    assert app_pods(context, "source") == []
+    assert nodes_responded(context, "source").verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("ready_at", "seconds", "verdict", "text"),
+    [
+        ("10:00:20", 1.5, "ok", "about 26s: a pass took 1.5s, and the app started in 20s"),
+        ("10:00:00", 1.5, "ok", "about 6s: a pass took 1.5s, and the app started in less than 1s"),
+        ("18:00:00", 1.5, "ok", "about 6s: a pass took 1.5s, and the start of the app is not known"),
+        ("10:00:20", 130.0, "block", "With the limit of 5m, `migrate` would roll back after 2m 30s"),
+    ],
+)
+def test_downtime_is_estimated_from_the_pass_and_the_start(home: Home, monkeypatch, ready_at, seconds, verdict, text) -> None:
+    """A Pod that became ready hours after its start has only had a failed probe."""
+    conditions = [{"type": "Ready", "status": "True", "lastTransitionTime": f"2026-01-10T{ready_at}Z"}]
+    pod = {"status": {"conditions": conditions, "containerStatuses": [{"state": {"running": {"startedAt": "2026-01-10T10:00:00Z"}}}]}}
+    monkeypatch.setattr("portkey_migrate.data.downtime.pods_of", lambda *_: [pod])
+    change = home.start(TIMED)
+    home.answer(**{**DONE, "seconds": seconds})
+    context = replace(home.context(), results={TIMED.name: home.verify(TIMED, change)}, rollback_seconds=180.0)
+    result = registry.check_by_id("downtime-fits-the-limit").run(context)
+    assert (result.verdict, text in result.message) == (verdict, True), result.message
+    home.pod("source")["status"]["phase"] = "Succeeded"
+    assert "would have to read all files again" in registry.check_by_id("downtime-fits-the-limit").run(context).message
+
+
+def test_no_warning_says_that_images_are_missing_which_the_copy_pulls(home: Home) -> None:
+    """A Node lists an image only some time after it was pulled."""
+    assert registry.check_by_id("image-is-on-the-target").run(home.context()).message.startswith("the copy of its volumes pulls")
+
+
+def test_refused_connection_is_shown_only_when_the_receiver_should_listen(home: Home) -> None:
+    change, context = home.start(FORWARD), home.context()
+    home.pod("target")["status"]["phase"] = "Running"
+    home.answer(warning="No connection to 192.168.1.20:30791: Connection refused. Trying again")
+    assert FORWARD.verify(change, context).message == "its Pod on the target is starting"
+    context.clock.sleep(11)
+    assert FORWARD.verify(change, context).message.endswith("Connection refused. Trying again")
+
+
+def test_copy_back_reports_its_figures_and_leaves_the_kept_files_to_the_end(home: Home) -> None:
+    change = home.start(BACK)
+    home.answer("target", **DONE, kept={"folder": ".portkey-migrate-kept/move", "files": 2, "bytes": 0})
+    result = home.verify(BACK, change)
+    (text,) = leftovers([SimpleNamespace(result=result)])
+    assert result.message.startswith("3 files and folders")
+    assert text.endswith(f".portkey-migrate-kept/move of claim {APP}/{APP} on K3s. Delete it when the app works")
+
+
+def test_reason_why_a_pod_does_not_start_is_shown(home: Home) -> None:
+    change = home.start(FORWARD)
+    waiting = {"waiting": {"reason": "ImagePullBackOff", "message": "too many requests"}}
+    home.pod("target")["status"] = {"phase": "Pending", "hostIP": "192.168.1.20", "containerStatuses": [{"name": "copy", "state": waiting}]}
+    for side in SIDES:
+        home.pod(side)["metadata"]["name"] = "pm-copy"
+    assert home.verify(FORWARD, change).message == "the pass is starting; on the target: ImagePullBackOff: too many requests"
+
+
+def test_deleted_pod_ends_the_step(home: Home) -> None:
+    """For example because its node was drained."""
+    change = home.start(FORWARD)
+    del home.clusters["target"].objects[Pass(APP, APP, "source", "last").pod("target")]
+    assert home.verify(FORWARD, change).message == "its Pod on the target was deleted"
+    home.start(FORWARD)
+    assert home.verify(FORWARD, change).verdict == "not-yet"
+
+
+def test_app_can_start_while_the_other_cluster_does_not_answer(home: Home) -> None:
+    """The undo of a pass deletes only what reads the volume of the app."""
+    change = home.start(FORWARD)
+    home.clusters["target"].is_down = True
+    (undo,) = FORWARD.rollback(change, home.context())
+    home.copies.send(undo, home.copies.read(undo.ref), "4.1#1")
+    assert FORWARD.verify(undo, home.context()).passes
+    assert home.helpers("source") == home.helpers("source", "Secret") == []
+
+    home.clusters["target"].is_down = False
+    end = EndCopy(APP, APP, "source", "last")
+    assert end.rolls_back({FORWARD.name: change})
+    assert home.copies.read(end.ref(home.context())).object is not None
+    home.copies.send(Change(end.ref(home.context()), {}, None), Observation({}), "4.2#1")
+    assert home.helpers("target") == []
+
+
+@pytest.mark.parametrize("kind", [SENDER, HELPERS])
+def test_fence_that_was_opened_for_a_pod_is_closed(home: Home, kind: str) -> None:
+    """An earlier release was killed before it could create the Pod. The undo of the fence expects it as it was."""
+    removal = Pass(APP, APP, "source", "last").removal(kind)
+    assert home.copies.read(removal.ref).object is None
+    for side in SIDES:
+        home.clusters[side].put("ResourceQuota", FENCE, spec={"hard": {"pods": "1"}})
+        home.clusters[side].put("Secret", Pass(APP, APP, "source", "last").helper)
+    seen = home.copies.read(removal.ref)
+    assert removal.compare(seen) == "before"
+    home.copies.send(removal, seen, "4.1#1")
+    assert [home.limit(side) for side in SIDES] == [FENCE_ON, FENCE_ON if kind == HELPERS else "1"]
+
+
+def test_pass_without_a_node_for_its_pod_fails_within_a_minute(home: Home) -> None:
+    home.clock.after_sleep = lambda: None
+    for one in home.clusters.values():
+        one.put("ResourceQuota", FENCE, spec={"hard": {"pods": "1M"}})
+    with pytest.raises(Unreachable, match="has no node after 60 s"):
+        home.start(FORWARD)
+    assert FORWARD.send_timeout <= 60
+
+
+def test_volume_without_files_is_copied_back_only_after_a_confirmation(home: Home) -> None:
+    """It could also be a new volume, and the one on K3s the last copy of the data."""
+    change = home.start(BACK)
+    home.answer("target", error="The source is empty. Nothing was deleted", reason="source-is-empty")
+    message = home.verify(BACK, change).message
+    assert message.endswith(f": kubectl --context target -n notes annotate --overwrite pvc notes {MAY_BE_EMPTY}={KEY}")
+    home.clusters["target"].put("PersistentVolumeClaim", APP, metadata={"annotations": {MAY_BE_EMPTY: KEY}})
+    home.start(BACK)
+    assert home.request("target")["allow_empty"]
+
+
+def running(node: str, claim: str = APP) -> dict[str, Any]:
+    return {"spec": {"nodeName": node, "volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": claim}}]}, "status": {"phase": "Running"}}
+
+
+def nodes(pod: Mapping[str, Any]) -> Any:
+    terms = value_at(pod, "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms")
+    return terms and terms[0]["matchFields"][0]["values"]
+
+
+def test_copy_runs_on_the_node_of_the_app(home: Home) -> None:
+    """A hostPath volume does not say on which node its files are."""
+    source = home.clusters["source"]
+    source.put("PersistentVolumeClaim", APP, spec={"volumeName": "pv"})
+    source.objects[Ref("source", "PersistentVolume", "", "pv")] = ({"spec": {"hostPath": {"path": "/data"}}}, "1", "pv")
+    source.put("Pod", "notes-1", **running("metal1"))
+    source.put("Pod", "other-1", **running("metal2", "other"))
+    again = CopyVolume(APP, APP, "source", "again")
+    home.changes[again.name] = home.start(again)
+    assert nodes(home.pod("source")) == ["metal1"]
+    home.copies.send(Pass(APP, APP, "source", "again").removal(HELPERS), Observation({}), "3.2#1")
+
+    source.objects.pop(Ref("source", "Pod", APP, "notes-1"))
+    home.start(FORWARD)
+    assert nodes(home.pod("source")) == ["metal1"]
+
+
+def test_files_are_copied_back_on_the_node_on_which_the_app_still_runs(home: Home) -> None:
+    """Its volume may be attached there."""
+    home.clusters["target"].put("Pod", "notes-1", **running("talos1"))
+    home.start(CopyVolume(APP, APP, "target", "again"))
+    assert nodes(home.pod("target")) == ["talos1"]
+    assert nodes(home.pod("source")) is None
+
+
+def test_new_volumes_of_one_pod_are_created_where_it_can_run(home: Home) -> None:
+    volumes = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in (APP, "more")]
+    template = {"spec": {"nodeSelector": {"gpu": "yes"}, "volumes": volumes, "containers": []}}
+    home.clusters["target"].put("Deployment", APP, spec={"replicas": 0, "template": template})
+    home.start(FORWARD)
+    spec = home.pod("target")["spec"]
+    assert spec["nodeSelector"] == {"gpu": "yes"}
+    assert [value_at(one, "persistentVolumeClaim.claimName") for one in spec["volumes"]] == [APP, None, None, None, "more"]
+    assert "more" not in str(spec["containers"])
+
+
+def test_files_are_copied_back_after_a_stopped_workload_was_handed_over():
+    """Somebody can have started it on Talos, also if the move was interrupted before the switchover."""
+    handed_over = KeepOff("target", "Deployment", APP, APP, on=False, fields={"spec.replicas": 0})
+    change = Change(Ref("target", "Deployment", APP, APP), {}, {})
+    assert not BACK.rolls_back({FORWARD.name: change})
+    assert BACK.rolls_back({FORWARD.name: change, handed_over.name: change})
+
+
+@pytest.mark.parametrize(("app_started", "is_kept"), [("2026-01-10T08:00:00Z", True), ("2026-01-12T08:00:00Z", False)])
+def test_sender_is_replaced_if_the_app_may_have_mounted_another_folder_since(app_started, is_kept):
+    def running_since(time):
+        return {"containerStatuses": [{"state": {"running": {"startedAt": time}}}]}
+
+    home = Home()
+    home.start(CopyVolume(APP, APP, "source", "first"))
+    sender = home.pod("source")
+    sender["status"] |= running_since("2026-01-11T08:00:00Z")
+    home.clusters["source"].put(
+        "Pod", "notes-1", spec={"volumes": [{"persistentVolumeClaim": {"claimName": APP}}]}, status=running_since(app_started)
+    )
+    home.start(CopyVolume(APP, APP, "source", "again"))
+    assert (home.pod("source") is sender) == is_kept

@@ -1,0 +1,81 @@
+"""The rows of an app's databases are compared after the start on the target. Only lost data ends a move."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from portkey_migrate.core.model import CountedLines, Database
+from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.moves.registry import check_by_id
+from tests.support.vaultwarden import NAME, Clusters, pod
+
+BEFORE = {"user": 3, "session": 40, "post": 900, "audit": 0, "setting": 12}
+PLACE = f"{NAME}/db"
+
+
+class Databases:
+    """The database of the target. It records how long each question may take."""
+
+    def __init__(self, rows: Mapping[str, int], lines: int) -> None:
+        self.rows, self.lines, self.timeouts = rows, lines, list[float]()
+
+    def ask(self, question: str, **values: Any) -> Mapping[str, int]:
+        self.timeouts.append(values["timeout"])
+        return self.rows if question == "rows" else {"lines": self.lines}
+
+
+def compare(clusters: Clusters, rows: Mapping[str, int], lines: int = 23) -> CheckResult:
+    clusters.target.put(pod("vaultwarden-t", "metal2"))
+    clusters.inventory = replace(clusters.inventory, databases=(Database(NAME, NAME, "db", "postgres"),))
+    clusters.app = replace(clusters.app, count={"devices": CountedLines(NAME, "/config/database.db", "EndDevice")})
+    context = clusters.context()
+    databases: Any = Databases(rows, lines)
+    context.systems = {**context.systems, "databases": databases}
+    context.results = {"rows-are-counted": ok("", rows={**{f"{PLACE} {table}": number for table, number in BEFORE.items()}, "devices": 23})}
+    result = check_by_id("database-is-complete").run(context)
+    assert set(databases.timeouts) == {300.0}, "a server that has just started reads all tables from its disk"
+    return result
+
+
+@pytest.mark.parametrize(
+    ("difference", "lines", "verdict", "message"),
+    [
+        ({}, 23, "ok", "complete: 955 rows in 5 tables (before: 955) and 23 devices"),
+        ({"post": 905}, 23, "ok", "complete: 960 rows in 5 tables (before: 955)"),
+        ({"session": 2}, 23, "warn", f"these have fewer rows than they had on the source: {PLACE} session: 2 of 40"),
+        ({"session": None}, 23, "block", f"the data on the target is not complete: {PLACE} session: none of 40"),
+        ({"audit": None}, 23, "block", f"the data on the target is not complete: {PLACE} audit: none of 0"),
+        ({"session": 2}, 22, "block", "the data on the target is not complete: devices: 22 of 23"),
+        ({"user": 1, "session": 0, "post": 0}, 23, "block", "the data on the target is not complete: "),
+        ({"post": 0}, 23, "block", f"the data on the target is not complete: {PLACE} post: 0 of 900"),
+        ({"post": 899, "session": 39, "user": 2}, 23, "warn", "these have fewer rows than they had on the source: "),
+    ],
+)  # fmt: skip
+def test_only_lost_data_ends_the_move(clusters: Clusters, difference: dict[str, int | None], lines: int, verdict: str, message: str) -> None:
+    """Applications delete old sessions when they start. A new database has all tables, and rows in few of them."""
+    rows = {table: number for table, number in {**BEFORE, **difference}.items() if number is not None}
+    result = compare(clusters, rows, lines)
+    assert (result.verdict, result.message[: len(message)]) == (verdict, message)
+
+
+def test_count_of_an_earlier_release_has_no_names_of_databases(clusters):
+    rows = {f"{database}/{table}": number * factor for database, factor in (("wiki", 1), ("zoo", 0)) for table, number in BEFORE.items()}
+    assert compare(clusters, rows).verdict == "ok"
+
+
+def test_empty_database_is_found_beside_a_larger_one(clusters: Clusters) -> None:
+    """Each server is judged alone."""
+    context = clusters.context()
+    context.inventory = replace(clusters.inventory, databases=(Database(NAME, NAME, "db", "postgres"), Database(NAME, NAME, "shop", "mariadb")))
+    clusters.target.put(pod("vaultwarden-t", "metal2"))
+    rows = {"db": {str(n): 9 for n in range(20)}, "shop": {str(n): 0 for n in range(3)}}
+    databases: Any = SimpleNamespace(ask=lambda _question, container, **_: rows[container])
+    context.systems = {**context.systems, "databases": databases}
+    before = {f"{NAME}/{server} {table}": 9 for server, tables in rows.items() for table in tables}
+    context.results = {"rows-are-counted": ok("", rows=before)}
+    assert check_by_id("database-is-complete").run(context).verdict == "block"

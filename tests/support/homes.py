@@ -1,0 +1,68 @@
+"""The homes of the lab, as `migrate init` reads them, and the plans that it writes for them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+
+from portkey_migrate.apps.assignment.objects import ClusterObjects
+from portkey_migrate.commands.inspection.contents import Contents
+from portkey_migrate.commands.inspection.files import files
+from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.commands.session.plan_files import names
+from portkey_migrate.core.model import Plan
+from portkey_migrate.core.plan import loader
+from portkey_migrate.lab.objects.kinds import KINDS
+from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.worlds import catalog as worlds
+
+#: Answers to what only the owner of a home knows, by a word of the question.
+ANSWERS = {
+    "API server": "192.168.0.99", "installer": "factory.talos.dev/installer/abc:v1.12.3", "router": "192.168.0.1", "DNS server": "192.168.0.1",
+    "ISO": "local:iso/talos.iso", "new disks": "local-lvm", "mapping": "zigbee", "MAC address": "bc:24:11:ad:b2:f3", "restic repository": "rest:http://192.168.0.5:8000/home",
+}  # fmt: skip
+
+
+def contents_of(world: Simulation, side: str) -> Contents:
+    """The objects of a cluster of the lab, without a connection."""
+    served = (kind for kind in KINDS if world.store.serves(side, kind))
+    return Contents.of(ClusterObjects.from_manifests(found for kind in served for found in world.store.list(side, kind)))
+
+
+def clusters_of(world: Simulation) -> tuple[Contents, Contents | None]:
+    source, target = (contents_of(world, side) for side in ("source", "target"))
+    return source, target if target.all("Node") else None
+
+
+@cache
+def home(world: str) -> Home:
+    source, target = clusters_of(worlds.make(world, 1))
+    return Home(world, "Europe/Berlin", source, target)
+
+
+def answer(folder: Path) -> None:
+    """Replace each `decide:` with the first choice, or with a suitable value, and change nothing else."""
+    for file in (folder / "phases").glob("*.yaml"):
+        text = re.sub(r"\{ decide: \[([^],]+)[^]]*\] \}", r"\1", file.read_text())
+        text = re.sub(r'leave-behind: \{ decide: "(\[[^]]*\])[^"]*" \}', r"leave-behind: \1", text)
+        file.write_text(re.sub(r'\{ decide: "([^"]*)" \}', lambda found: next(ANSWERS[word] for word in ANSWERS if word in found[1]), text))
+
+
+def load(folder: Path) -> Plan:
+    """Load a plan as a version does that has all products."""
+    known = names()
+    products = {role: tuple({*found, "flux", "none", "traefik", "local-path", "longhorn"}) for role, found in known.products.items()}
+    return loader.load(folder, replace(known, products=products))
+
+
+HomeOf = Callable[[str], Home]
+
+
+def write(home: Home, folder: Path) -> Path:
+    for path, text in files(home).items():
+        (folder / path).parent.mkdir(parents=True, exist_ok=True)
+        (folder / path).write_text(text)
+    return folder

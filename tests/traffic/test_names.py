@@ -1,0 +1,92 @@
+"""`migrate` says which DNS record to change, and lets nothing end that a name still leads to."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate.core.model import Cluster, Node, NodeInventory
+from portkey_migrate.core.model.results import FOR_THE_QUESTION
+from tests.support.speedtest import HOST, node
+from tests.traffic.home_on_loopback import ADDRESSES, Home
+
+K3S, TALOS = ADDRESSES["source"], ADDRESSES["target"]
+TUNNEL, NODE_OF_K3S = "192.0.2.7", "192.0.2.10"
+
+
+@pytest.fixture
+def home(clusters):
+    new = Home(clusters)
+    clusters.source.put({**node("attic"), "status": {"addresses": [{"type": "InternalIP", "address": NODE_OF_K3S}]}})
+    yield new
+    new.stop()
+
+
+def check(home, id_, **settings):
+    nodes = {"attic": Node("attic", 0, "controlplane")}
+    plan = SimpleNamespace(
+        apps={"speedtest": None}, nodes=nodes, source=Cluster("k3s"), target=Cluster("talos"), platforms=home.clusters.inventory.platforms
+    )
+    return home.check(id_, **{"plan": plan, "has_begun": True, **settings})
+
+
+@pytest.mark.parametrize(("rolling_back", "here", "there"), [(False, TALOS, K3S), (True, K3S, TALOS)])
+def test_record_to_change_is_named_after_a_move_and_after_a_rollback(home, rolling_back, here, there):
+    home.dns[HOST] = (there,)
+    result = check(home, "names-lead-to-the-app", rolling_back=rolling_back)
+    assert (result.verdict, result.message.endswith(f"change in DNS: {HOST} from {there} to {here}")) == ("warn", True)
+    home.dns[HOST] = (here,)
+    assert check(home, "names-lead-to-the-app", rolling_back=rolling_back).verdict == "ok"
+
+
+@pytest.mark.parametrize(("address", "verdict"), [(TALOS, "block"), (K3S, "ok"), (TUNNEL, "ok")])
+def test_routes_on_talos_stay_while_a_name_leads_there(home, address, verdict):
+    home.dns[HOST] = (address,)
+    assert check(home, "no-name-needs-talos").verdict == verdict
+
+
+@pytest.mark.parametrize("addresses", [(K3S,), (NODE_OF_K3S,), (K3S, TALOS)])
+def test_k3s_does_not_end_while_a_name_leads_to_it(home, addresses):
+    home.dns[HOST] = addresses
+    result = check(home, "no-name-ends-with-k3s")
+    assert result.verdict == "block"
+    assert result.fix.startswith(f"change in DNS {HOST} from {addresses[0]} to {TALOS}\n")
+    assert f"{HOST} from {addresses[0]} to {TALOS}" in check(home, "names-lead-to-talos").message
+
+
+@pytest.mark.parametrize("address", [K3S, NODE_OF_K3S])
+def test_address_of_k3s_is_known_after_its_end(home, address):
+    """The machine has kept its address, but the ingress controller of Talos has another one."""
+    home.dns[HOST], home.clusters.source.has_ended = (address,), True
+    home.clusters.target.put(home.clusters.source.objects["Node", "", "attic"])
+    assert check(home, "no-name-ends-with-k3s").verdict == "block"
+
+
+def test_address_that_has_moved_to_talos_does_not_end(home):
+    home.dns[HOST] = (K3S,)
+    for cluster, published in ((home.clusters.source, []), (home.clusters.target, [{"ip": K3S}])):
+        cluster.objects["Service", "ingress-nginx", "ingress-nginx-controller"]["status"]["loadBalancer"]["ingress"] = published
+    result = check(home, "no-name-ends-with-k3s")
+    assert (result.verdict, FOR_THE_QUESTION in result.values) == ("ok", False)
+
+
+def test_operator_confirms_each_name_that_leads_to_neither_cluster(home):
+    home.serve({}, {"name": "*.apps.example.org"}, {"name": "lan.example.org"}, {"name": "*"})
+    home.dns |= {HOST: (TUNNEL,), "portkey-migrate.apps.example.org": (TALOS,)}
+    result = check(home, "no-name-ends-with-k3s")
+    assert result.verdict == "ok"
+    assert result.values[FOR_THE_QUESTION] == (
+        f"These names lead to neither cluster: {HOST} ({TUNNEL}), lan.example.org (no address). Their tunnel or proxy has to send users to Talos. "
+        "These routes have no host name: speedtest/speedtest. Their clients have to use an address of Talos."
+    )
+
+
+@pytest.mark.parametrize(("address", "verdict"), [(NODE_OF_K3S, "block"), (K3S, "ok")])
+def test_machine_is_not_converted_while_a_name_leads_to_it(home, address, verdict):
+    """K3s goes on running, so its other addresses stay."""
+    home.dns[HOST] = (address,)
+    machine = NodeInventory("attic", NODE_OF_K3S, server=True, other_servers=("192.0.2.11",))
+    assert check(home, "no-name-ends-with-k3s", machine=machine).verdict == verdict
+    assert check(home, "no-name-ends-with-k3s", machine=replace(machine, other_servers=())).verdict == "block"

@@ -1,0 +1,194 @@
+"""Node ports keep their number, addresses from a pool move with their app, and what cannot follow it is said before the move."""
+
+import pytest
+
+from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.workloads.members import read_workloads
+from portkey_migrate.core.model import Change, Ref, value_at
+from portkey_migrate.moves.registry import check_by_id
+from portkey_migrate.traffic.addresses.steps import AdvertiseAddress, KeepNodePorts, ReleaseServiceAddress, ServiceAddressPool, TakeServiceAddress
+from portkey_migrate.traffic.relays.discovery import read_relays
+from portkey_migrate.traffic.relays.steps import MakeRelay
+from tests.support.fake_clock import clock_of_checks
+from tests.support.manifests import manifest, service, workload
+from tests.support.two_clusters import TwoClusters, balanced
+
+ADDRESS = "192.0.2.53"
+PORTS = [{"name": "dns", "port": 53, "protocol": "UDP", "nodePort": 30053}, {"name": "web", "port": 80, "nodePort": 30080}]
+WIKI = workload("Deployment/wiki/wiki")
+
+
+def node(address, pods):
+    return manifest("Node//first", {"podCIDR": pods}, status={"addresses": [{"type": "InternalIP", "address": address}]})
+
+
+def metallb(addresses):
+    advertisement = manifest("L2Advertisement.metallb.io/metallb/lan", {"ipAddressPools": ["lan"], "interfaces": ["eth1"]})
+    return [manifest("IPAddressPool/metallb/lan", {"addresses": [addresses]}), advertisement]
+
+
+def cilium(block):
+    return [manifest("CiliumLoadBalancerIPPool//lan", {"blocks": [block]})]
+
+
+K3S_POOL, TALOS_POOL = metallb("192.0.2.2-192.0.2.99"), metallb("192.0.2.128/25")
+
+
+def clusters_with(*objects, target=TALOS_POOL):
+    return TwoClusters([WIKI, node("192.0.2.10", "10.42.0.0/24"), *K3S_POOL, *objects], [node("192.0.2.20", "10.244.0.0/24"), *target])
+
+
+def own(address=ADDRESS, name="wiki", **spec):
+    return balanced("wiki", name, address, **{"ports": PORTS, "selector": {"app": "wiki"}, **spec})
+
+
+def change_of(step, clusters, **changes):
+    context = clusters.context(clusters.inventory())
+    context.changes = {change.name: recorded for change, recorded in changes.values()}
+    seen = context.get(step.ref(context))
+    after = step.desired(seen, context)
+    return Change(step.ref(context), seen.fields(list(after or ())), after), context
+
+
+@pytest.mark.parametrize(
+    ("objects", "target", "moves"),
+    [
+        ([own()], TALOS_POOL, True),
+        ([own()], cilium({"cidr": "192.0.2.128/25"}), True),
+        ([own(), own(name="second")], TALOS_POOL, True),
+        ([own()], [], False),
+        ([own("192.0.2.10")], TALOS_POOL, False),
+        ([own("192.0.2.100")], TALOS_POOL, False),
+        ([own(), workload("Deployment/mail/mail"), balanced("mail", "mail", ADDRESS)], TALOS_POOL, False),
+    ],
+)
+def test_only_an_address_of_a_pool_that_the_app_has_alone_moves(objects, target, moves):
+    clusters = clusters_with(*objects, target=target)
+    assert {port.moves for port in clusters.inventory().open_ports} == {moves}
+    assert clusters.check("clients-know-the-address").verdict == ("ok" if moves else "warn")
+    assert ("K3s no longer answers UDP" in clusters.check("app-needs-no-udp-relay").message) != moves
+
+
+@pytest.mark.parametrize(
+    ("objects", "target", "message"),
+    [
+        ([own()], K3S_POOL, "the pool lan of Talos contains 192.0.2.53"),
+        ([own()], cilium({"start": ADDRESS}), "the pool lan of Talos contains 192.0.2.53"),
+        ([own()], [*TALOS_POOL, balanced("mail", "mail", ADDRESS)], "mail/mail has 192.0.2.53 on Talos already"),
+        ([own()], TALOS_POOL[:1], "MetalLB on Talos announces no address"),
+        ([own(annotations={"metallb.io/address-pool": "lan"})], TALOS_POOL, "asks for a pool by its name"),
+        ([own(), balanced("mail", "mail", "")], TALOS_POOL, "mail/mail waits for an address on K3s"),
+    ],
+)
+def test_address_that_another_service_could_get_blocks_the_move(objects, target, message):
+    result = clusters_with(*objects, target=target).check("addresses-can-move")
+    assert (result.verdict, message in result.message, bool(result.fix)) == ("block", True, True), result.message
+    assert clusters_with(own()).check("addresses-can-move").verdict == "ok"
+
+
+@pytest.mark.parametrize(
+    ("on_source", "verdict"), [(own(), "not-yet"), (own(""), "not-yet"), (own(type="NodePort"), "not-yet"), (own("", type="NodePort"), "ok")]
+)
+def test_address_is_free_once_the_other_cluster_neither_has_nor_wants_it(on_source, verdict):
+    context = clusters_with(on_source).context(clusters_with(own()).inventory())
+    context.changing = Ref("target", "Service", "wiki", "wiki")
+    context.clock = clock_of_checks()
+    assert check_by_id("address-is-free").run(context).verdict == "not-yet"
+    context.clock.at = 1.0
+    assert check_by_id("address-is-free").run(context).verdict == verdict
+
+
+def test_service_on_talos_gets_what_k3s_had_to_give_up_with_the_address():
+    limited = {"loadBalancerSourceRanges": ["192.0.2.0/24"], "loadBalancerClass": "metallb", "externalTrafficPolicy": "Local"}
+    clusters = clusters_with(own(**limited), target=[*TALOS_POOL, own("", type="NodePort")])
+    release = ReleaseServiceAddress("wiki", "wiki", ADDRESS)
+    released, context = change_of(release, clusters)
+    assert {path: value for path, value in released.after.items() if value} == {"spec.type": "NodePort", "spec.loadBalancerIP": ADDRESS}
+    assert "spec.loadBalancerIP" not in release.rollback(released, context)[0].after
+    clusters.systems["source"].objects["Service", "wiki", "wiki"] = own(externalTrafficPolicy="Local")
+    taken, _ = change_of(TakeServiceAddress("wiki", "wiki", ADDRESS), clusters, release=(release, released))
+    assert taken.after == {f"spec.{key}": value for key, value in {**limited, "type": "LoadBalancer", "loadBalancerIP": ADDRESS}.items()}
+
+
+@pytest.mark.parametrize(
+    ("target", "paths"),
+    [
+        (TALOS_POOL, {r"metadata.annotations.metallb\.io/loadBalancerIPs", r"metadata.annotations.metallb\.universe\.tf/allow-shared-ip"}),
+        (cilium({"cidr": "192.0.2.128/25"}), {"spec.loadBalancerIP", r"metadata.annotations.lbipam\.cilium\.io/sharing-key"}),
+    ],
+)
+def test_service_asks_in_one_way_that_the_product_of_talos_reads(target, paths):
+    clusters = clusters_with(own(annotations={"metallb.io/loadBalancerIPs": ADDRESS}), own(name="second"), target=[*target, own("")])
+    assert change_of(TakeServiceAddress("wiki", "wiki", ADDRESS), clusters)[0].after.keys() == {"spec.type", *paths}
+
+
+def test_pool_of_a_move_gives_its_address_to_no_other_service():
+    clusters = clusters_with(own())
+    pool, advertisement = (change_of(step(ADDRESS), clusters)[0] for step in (ServiceAddressPool, AdvertiseAddress))
+    assert (pool.ref.namespace, pool.after["spec.addresses"], pool.after["spec.autoAssign"]) == ("metallb", ["192.0.2.53/32"], False)
+    assert (advertisement.after["spec.ipAddressPools"], advertisement.after["spec.interfaces"]) == ([pool.ref.name], ["eth1"])
+    pool, _ = change_of(ServiceAddressPool(ADDRESS), clusters_with(own(), target=cilium({"cidr": "192.0.2.128/25"})))
+    assert [term["values"] for term in pool.after["spec.serviceSelector.matchExpressions"]] == [["wiki"], ["wiki"]]
+
+
+def test_address_is_given_up_after_k3s_has_ended_if_talos_has_no_load_balancer():
+    inventory, step = clusters_with(own()).inventory(), TakeServiceAddress("wiki", "wiki", ADDRESS, k3s_has_ended=True)
+    context = clusters_with(own(), target=[own("")]).context(inventory)
+    after = step.desired(context.get(step.ref(context)), context)
+    assert (after, step.verify(Change(step.ref(context), {}, after), context).verdict) == ({}, "warn")
+
+
+@pytest.mark.parametrize(("original", "verdict"), [(own("", type="NodePort"), "block"), (own("192.0.2.10"), "warn")])
+def test_node_port_keeps_its_number_unless_another_service_has_it(original, verdict):
+    copy = own("", ports=[{**port, "nodePort": 31000 + number} for number, port in enumerate(PORTS)])
+    clusters = clusters_with(original, target=[copy, service("mail", "mail", ports=[{"port": 25, "nodePort": 30080}])])
+    result = clusters.check("node-ports-are-free")
+    assert (result.verdict, result.message) == (verdict, "node port 30080 of wiki/wiki belongs to mail/mail on Talos")
+    assert [port["nodePort"] for port in change_of(KeepNodePorts("wiki", "wiki"), clusters)[0].after["spec.ports"]] == [30053, 31001]
+
+
+API_SERVER = service("default", "kubernetes", clusterIP="10.43.0.1")
+
+
+@pytest.mark.parametrize(
+    ("check", "objects", "message"),
+    [
+        ("app-needs-no-udp-relay", [service("wiki", "wiki", ports=PORTS[:1])], "cannot reach the UDP ports of wiki/wiki"),
+        ("app-needs-no-peer-address", [own("192.0.2.10", externalTrafficPolicy="Local")], "wiki/wiki has externalTrafficPolicy Local"),
+        ("app-needs-no-peer-address", [workload("Deployment/wiki/wiki", env=["127.0.0.1,10.42.0.0/16"])], "name 10.42.0.0/16"),
+        ("app-needs-no-peer-address", [workload("Deployment/wiki/wiki", env=["10.42.0.0/16 10.244.0.0/16"])], ""),
+        ("app-needs-no-peer-address", [workload("Deployment/wiki/wiki", env=["10.0.0.0/8", "0.0.0.0/0"])], ""),
+        ("app-needs-no-cluster-ip", [API_SERVER, workload("Deployment/wiki/wiki", env=["https://10.43.0.1:443"])], "10.43.0.1 (Service default/"),
+        ("app-needs-no-cluster-ip", [API_SERVER, workload("Deployment/wiki/wiki", env=["1.10.43.0.1 10.43.0.12"])], ""),
+        ("app-needs-no-cluster-ip", [API_SERVER, service("wiki", "wiki", clusterIP="10.43.0.53")], "10.43.0.53 (Service wiki/wiki)"),
+        ("app-needs-no-cluster-ip", [API_SERVER, service("wiki", "wiki", clusterIP="10.43.7.53")], ""),
+        ("target-enforces-policies", [manifest("NetworkPolicy/wiki/closed", {"podSelector": {}})], "wiki/closed would keep nobody out"),
+        ("clients-know-the-address", [workload("Deployment/wiki/wiki", pods={"hostNetwork": True})], "Deployment wiki uses hostNetwork"),
+    ],
+)
+def test_what_cannot_be_carried_is_said_with_a_remedy(check, objects, message):
+    result = clusters_with(*objects).check(check)
+    assert (result.verdict, message in result.message, bool(result.fix)) == ("warn" if message else "ok", True, bool(message)), result.message
+
+
+def test_policies_need_a_program_that_enforces_them():
+    policy, agent = manifest("NetworkPolicy/wiki/closed", {"podSelector": {}}), workload("DaemonSet/kube-system/agent", image="quay.io/cilium/cilium")
+    assert clusters_with(policy, target=[agent]).check("target-enforces-policies").verdict == "ok"
+
+
+def test_udp_port_of_an_app_that_it_calls_is_named():
+    others = [workload("Deployment/logs/logs"), service("logs", "logs", ports=[{"port": 514, "protocol": "UDP"}])]
+    clusters = clusters_with(*others, workload("Deployment/wiki/wiki", env=["udp://logs.logs:514"]))
+    assert "UDP ports of logs/logs only if both run on one cluster" in clusters.check("app-needs-no-udp-relay").message
+
+
+@pytest.mark.parametrize(("policy", "nodes"), [("Local", ["first"]), ("Cluster", None)])
+def test_relay_of_k3s_prefers_the_nodes_that_clients_must_use(policy, nodes):
+    pod = workload("Pod/wiki/wiki-1", owner=WIKI, pods={"nodeName": "first"})
+    clusters = clusters_with(own("", type="NodePort", externalTrafficPolicy=policy), pod)
+    context = clusters.context()
+    assignment = read_assignment(context)
+    (relay,) = read_relays(read_workloads(clusters.app, assignment), assignment)
+    preferred = "spec.template.spec.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution"
+    on_source, on_target = (value_at(MakeRelay(side, relay).sent_only(context), preferred) for side in ("source", "target"))
+    assert (on_source and on_source[0]["preference"]["matchExpressions"][0]["values"], on_target) == (nodes, None)

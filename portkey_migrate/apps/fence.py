@@ -38,6 +38,7 @@ from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.systems.kube import kube_of
 
 _POD_LIMIT = "spec.hard.pods"
 _FORBIDDEN = 403
@@ -127,7 +128,7 @@ class Fence(Step):
         return value_at(context.get(self.ref(context)).object, _POD_LIMIT) in (None, FENCE_OFF)
 
     def _dry_run(self, context: Context, metadata: Fields, refusal: str, *, closed: bool) -> CheckResult:
-        tried = context.ask(self.side, "dry-run-pod", namespace=self.namespace, metadata=metadata)
+        tried = kube_of(context, self.side).dry_run_pod(namespace=self.namespace, metadata=metadata)
         # A missing permission is also a 403. Only the message tells them apart.
         is_refused, state = tried["status"] == _FORBIDDEN and refusal in tried["message"], "blocked" if closed else "allowed"
         if is_refused == closed:

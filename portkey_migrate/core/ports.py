@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from datetime import datetime
-from typing import IO, Any, Protocol
+from typing import IO, Any, Protocol, TypedDict
 
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.model.answers import Certificate
@@ -165,6 +165,13 @@ class OperatorPrompt(Protocol):
         ...
 
 
+class Authorization(TypedDict):
+    """Whether a system allows a request."""
+
+    allowed: bool
+    reason: str
+
+
 class System(Protocol):
     """A system with an API, for example a cluster, Ceph or Proxmox."""
 
@@ -187,10 +194,6 @@ class System(Protocol):
 
         Raises `Conflict`, `NoReply` (the change may have been made) or `SendRefused` (it was not made).
         """
-        ...
-
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        """Answers a query that is not about one object, for example `can-i` or `version`. It changes nothing."""
         ...
 
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:

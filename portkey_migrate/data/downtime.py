@@ -16,7 +16,7 @@ from portkey_migrate.core.model import EXPORTED, Plan, value_at
 from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult, block, ok, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import as_in_a_plan, duration
-from portkey_migrate.data.copy.copies import SYSTEM, TIMED, Pass
+from portkey_migrate.data.copy.copies import TIMED, Pass, copies_of
 
 # ---- the estimate ----
 
@@ -109,7 +109,7 @@ def downtime_fits_the_limit(context: Context) -> CheckResult:
     """The Pods of the copy are ready, and their latest pass, a checkpoint of CloudNativePG and the start of the app on K3s fit into the limit."""
     inventory, passes = inventory_of(context), []
     for volume in inventory.copied:
-        if why := context.ask(SYSTEM, "lost", of=Pass(volume.namespace, volume.claim, "source", TIMED))["why"]:
+        if why := copies_of(context).why_lost(Pass(volume.namespace, volume.claim, "source", TIMED)):
             again = f"start new Pods: migrate advance {context.subject.replace('/', ' ')}"
             return block(f"the last pass of {volume.label} would have to read all files again, because {why}", again, cluster="both")
         result = context.results.get(f"copy-{TIMED}:source/{volume.label}")

@@ -22,6 +22,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.data.volumes.folder_users import pods_in_folders
+from portkey_migrate.systems.ceph import ceph_of
 
 _RENEWAL = 45.0  # seconds; a node renews its Lease every 10 s, and a Pod has 30 s to end
 
@@ -140,10 +141,7 @@ def source_pods_have_ended(context: Context) -> CheckResult:
 
 
 def _watchers(context: Context) -> dict[str, list[str]]:
-    return {
-        volume.image: list(context.ask("ceph", "watchers", pool=volume.pool, image=volume.image)["addresses"])
-        for volume in inventory_of(context).images
-    }
+    return {volume.image: list(ceph_of(context).watchers(volume.pool, volume.image)) for volume in inventory_of(context).images}
 
 
 @check(scenario="stray-watcher", when="moving", reads=("ceph",), timeout=60.0, sources="facts/ceph#watchers")

@@ -53,6 +53,7 @@ from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 from portkey_migrate.moves.state_machines.node import CONVERTED, NEW, STOPPED
 from portkey_migrate.moves.state_machines.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
 from portkey_migrate.moves.state_machines.task import TASK
+from portkey_migrate.systems.proxmox import proxmox_of
 
 _Inventory = TypeVar("_Inventory", bound=Inventory)
 
@@ -201,7 +202,7 @@ class Nodes(Kind[NodeInventory]):
         if node is None:
             raise Blocked(f"K3s has no node {entry.name}", hint="migrate lint")
         labels = labels_of(node)
-        vm = context.ask("proxmox", "vm", vm=entry.vm) if entry.vm else {}
+        vm = proxmox_of(context).vm(entry.vm) if entry.vm else {}
         return NodeInventory(
             entry.name,
             address_of(node),

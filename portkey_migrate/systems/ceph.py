@@ -11,11 +11,12 @@ import errno
 import json
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, cast
 
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused, UnknownName, Unreachable
 from portkey_migrate.core.model import Change, Observation, Ref
-from portkey_migrate.core.ports import CommandResult, RunCommand
+from portkey_migrate.core.ports import Authorization, CommandResult, RunCommand
 from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain
 
 CONNECT = "5"  # seconds to reach a monitor; the default is 300
@@ -71,28 +72,25 @@ class Ceph:
             raise NoReply(f"{change.ref}: no reply within {_TIMEOUT:.0f} s")
         raise SendRefused(ran.code, "rbd" if change.ref.kind == "Snapshot" else "ceph", _error_line(ran))
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        """The questions, their arguments and their answers.
+    def watchers(self, pool: str, image: str) -> Sequence[str]:
+        """The addresses of the clients that have an image open."""
+        reply = self._json([*self._rbd, "status", _image_spec(pool, image)], f"watchers of {image}")
+        return [_address(watcher["address"]) for watcher in reply.get("watchers", [])]
 
-        `watchers` (pool, image) → {addresses}; `image` (pool, image) → {id, size}; `changed` (pool, image, since) → {bytes};
-        `may-unlist` → {allowed, reason}.
-        """
-        if question == "watchers":
-            reply = self._json([*self._rbd, "status", _image_spec(values["pool"], values["image"])], f"watchers of {values['image']}")
-            return {"addresses": [_address(one["address"]) for one in reply.get("watchers", [])]}
-        if question == "image":
-            reply = self._json([*self._rbd, "info", _image_spec(values["pool"], values["image"])], f"image {values['image']}")
-            return {"id": reply.get("id", ""), "size": reply.get("size", 0)}
-        if question == "changed":
-            argv = [*self._rbd, "diff", "--from-snap", _checked(values["since"]), _image_spec(values["pool"], values["image"])]
-            # Counts all written extents, also if the bytes are equal (facts/ceph#measuring-changes), so the result is an upper limit.
-            return {"bytes": sum(int(one["length"]) for one in self._json(argv, f"what was written to {values['image']}"))}
-        if question == "may-unlist":
-            ran = self._run([*self._ceph, "--connect-timeout", CONNECT, "osd", "blocklist", "rm", _UNUSED], _TIMEOUT)
-            if ran.code not in (0, _FORBIDDEN):
-                raise Unreachable(f"the permissions in Ceph cannot be read: {_error_line(ran)}", hint="migrate preflight")
-            return {"allowed": ran.code == 0, "reason": _error_line(ran) if ran.code else ""}
-        raise UnknownName(f"unknown question for Ceph: {question!r}")
+    def image_id(self, pool: str, image: str) -> str:
+        return str(self._json([*self._rbd, "info", _image_spec(pool, image)], f"image {image}").get("id", ""))
+
+    def changed_bytes(self, pool: str, image: str, *, since: str) -> int:
+        """An upper limit of what was written since a snapshot: an extent also counts if its bytes are equal (facts/ceph#measuring-changes)."""
+        argv = [*self._rbd, "diff", "--from-snap", _checked(since), _image_spec(pool, image)]
+        return sum(int(extent["length"]) for extent in self._json(argv, f"what was written to {image}"))
+
+    def may_unlist(self) -> Authorization:
+        """Whether our client may remove entries from the blocklist."""
+        ran = self._run([*self._ceph, "--connect-timeout", CONNECT, "osd", "blocklist", "rm", _UNUSED], _TIMEOUT)
+        if ran.code not in (0, _FORBIDDEN):
+            raise Unreachable(f"the permissions in Ceph cannot be read: {_error_line(ran)}", hint="migrate preflight")
+        return {"allowed": ran.code == 0, "reason": _error_line(ran) if ran.code else ""}
 
     def manual_commands(self, change: Change) -> builtins.list[builtins.list[str]]:
         if change.ref.kind == "Blocklist":
@@ -122,6 +120,10 @@ class Ceph:
         if ran.code:  # checked first: a command that fails can also print an empty list
             raise Unreachable(f"{what} cannot be read: {_error_line(ran)}", hint="migrate preflight")
         return json.loads(ran.stdout or "[]")
+
+
+def ceph_of(context: Context) -> Ceph:
+    return cast("Ceph", context.system("ceph"))
 
 
 # The settings can run both commands through ssh, which passes its arguments to a shell as one line (docs/decisions/0023). So each name from

@@ -7,9 +7,10 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 from urllib.parse import urlencode
 
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import UnknownName, Unreachable
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.ports import HttpReply, Transport
@@ -49,21 +50,18 @@ def parse(name: str) -> Image | None:
 
 @dataclass
 class Registry:
-    """Implements `ports.System`. It has no objects, and only the question `has` (image) → {exists}."""
+    """Implements `ports.System`. It has no objects."""
 
     transport: Transport
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
+    def has(self, image: Image) -> bool:
         """Raises `Unreachable` unless the answer is definite."""
-        if question != "has":
-            raise UnknownName(f"unknown question for a registry: {question!r}")
-        image: Image = values["image"]
         url, headers = f"https://{image.host}/v2/{image.repository}/manifests/{image.reference}", {"Accept": ", ".join(_MANIFESTS)}
         reply = self._get(url, headers)
         if reply.status == HTTPStatus.UNAUTHORIZED and (token := self._token(image, reply.headers.get("www-authenticate", ""))):
             reply = self._get(url, {**headers, "Authorization": f"Bearer {token}"})
         if reply.succeeded or (reply.status == HTTPStatus.NOT_FOUND and self._is_registry(image.host)):
-            return {"exists": reply.succeeded}
+            return reply.succeeded
         raise Unreachable(f"{image.host} {reply.result}")
 
     def _get(self, url: str, headers: Mapping[str, str]) -> HttpReply:
@@ -103,3 +101,7 @@ class Registry:
 
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         return []
+
+
+def registry_of(context: Context) -> Registry:
+    return cast("Registry", context.system(REGISTRY))

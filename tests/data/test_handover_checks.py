@@ -59,7 +59,7 @@ def _reclaim_policy_delete(side: str) -> Fault:
 
 
 def _watchers(*addresses: str) -> Fault:
-    return lambda c: setattr(c.ceph, "watchers", list(addresses))
+    return lambda c: setattr(c.ceph, "clients", list(addresses))
 
 
 def _volume_with(**names: Any) -> Fault:
@@ -188,7 +188,7 @@ def prepare_clusters(clusters: Clusters, id_: str) -> Clusters:
         clusters.target.put(lease("metal2", LATER))
     if id_ == "single-writer":
         clusters.target.put(pod("vaultwarden-t", "metal2"))
-        clusters.ceph.watchers = ["192.168.0.13:0/1"]
+        clusters.ceph.clients = ["192.168.0.13:0/1"]
     if id_ == "target-backup-is-real":
         source = backup()[0]
         source["status"]["latestMoverStatus"]["logs"] = "created restic repository 1a2b at /repository/vaultwarden-talos\nsnapshot 2d6f570e saved"

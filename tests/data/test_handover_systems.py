@@ -93,14 +93,14 @@ def test_manual_commands_remove_and_list_a_blocklist_entry() -> None:
 def test_permission_to_remove_an_entry_is_tested_with_an_unused_address() -> None:
     """`profile rbd` can add entries, but not remove them (facts/ceph#blocklist)."""
     ceph, shell = _ceph(CommandResult(13, "", "Error EACCES: access denied"))
-    assert ceph.ask("may-unlist") == {"allowed": False, "reason": "Error EACCES: access denied"}
+    assert ceph.may_unlist() == {"allowed": False, "reason": "Error EACCES: access denied"}
     assert shell.commands[0][-1].startswith("192.0.2.")
 
 
 def test_ceph_that_does_not_answer_is_not_a_missing_permission() -> None:
     ceph, _ = _ceph(CommandResult(1, "", "rbd: couldn't connect to the cluster!"))
     with pytest.raises(Unreachable, match="couldn't connect"):
-        ceph.ask("may-unlist")
+        ceph.may_unlist()
 
 
 @pytest.mark.parametrize(("text", "expected"), [("1m40s", 100.0), ("2h3m0.5s", 7380.5), ("850ms", 0.85)])
@@ -143,7 +143,7 @@ def test_volume_that_is_not_an_rbd_image_is_rejected(clusters: Clusters) -> None
 def test_image_name_with_shell_syntax_is_rejected_before_any_command(clusters: Clusters, attribute: str, name: str, shown: str) -> None:
     add_routing(clusters)
     clusters.source.get("PersistentVolume", "pvc-1", "")["spec"]["csi"]["volumeAttributes"][attribute] = name
-    clusters.ceph.ask = lambda *_, **__: pytest.fail("no command is run")  # type: ignore[method-assign] # replaced for this test
+    clusters.ceph.watchers = clusters.ceph.image_id = lambda *_, **__: pytest.fail("no command is run")
     with pytest.raises(Blocked, match=f"PersistentVolume pvc-1 has the (image|pool) name '{shown}'") as error:
         read_inventory(APP, clusters.context(), "same-volume")
     assert error.value.data["check"] == "image-names-are-plain"

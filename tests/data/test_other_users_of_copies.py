@@ -98,7 +98,7 @@ def test_pod_that_the_move_has_started_may_have_the_image_open(clusters, start):
     """The check runs again before each further workload starts."""
     clusters.stop_source()
     clusters.target.put(pod("vaultwarden-2", "metal2"))
-    clusters.ceph.watchers = [f"{clusters.target.get('Node', 'metal2', '')['status']['addresses'][0]['address']}:0/1"]
+    clusters.ceph.clients = [f"{clusters.target.get('Node', 'metal2', '')['status']['addresses'][0]['address']}:0/1"]
     check = registry.check_by_id("volume-has-no-writer")
     assert check.run(clusters.context()).verdict == "not-yet"
     clusters.changes[start] = Change(Ref("target", "Deployment", NAME, NAME), {}, {})

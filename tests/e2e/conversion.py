@@ -65,8 +65,11 @@ class Conversion:
             disk.rename(names.get(disk.name, disk.name))
         self.talos.start_from_iso()
 
-    def ask(self, question):
-        return self.context.systems["talos"].ask(question, address=self.host.machine.address)
+    def stage(self):
+        return self.context.systems["talos"].machine(self.host.machine.address)["stage"]
+
+    def disks(self):
+        return self.context.systems["talos"].disks(self.host.machine.address)
 
     def send(self, step):
         change = Change(step.ref(self.context), None if step is not self.step else {}, {}, loads(dumps(step.sent_only(self.context))))

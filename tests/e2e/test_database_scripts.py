@@ -57,8 +57,11 @@ class Container:
     def place(self, *login):
         return {"side": "source", "namespace": "wiki", "pod": "db-0", "container": "db", "engine": self.engine, "login": login}
 
-    def ask(self, question, environment, *login):
-        return self.databases(environment).ask(question, **self.place(*login))
+    def login(self, environment, *login):
+        return self.databases(environment).login(self.place(*login))
+
+    def rows(self, environment, *login):
+        return self.databases(environment).rows(self.place(*login))
 
     def dump(self, environment, folder):
         change = Change(Ref(SYSTEM, DUMP, "", "db.sql"), None, {"complete": True}, self.place())
@@ -149,8 +152,8 @@ def mariadb(site):
     ],
 )
 def test_every_database_of_postgres_is_counted(postgres, environment, login, user):
-    assert postgres.ask("login", environment, *login) == {"user": user, "scope": "all", "owner": "postgres", "libraries": ""}
-    assert postgres.ask("rows", environment, *login) == POSTGRES_TABLES
+    assert postgres.login(environment, *login) == {"user": user, "scope": "all", "owner": "postgres", "libraries": ""}
+    assert postgres.rows(environment, *login) == POSTGRES_TABLES
 
 
 @pytest.mark.parametrize(
@@ -163,8 +166,8 @@ def test_every_database_of_postgres_is_counted(postgres, environment, login, use
     ],
 )
 def test_every_database_of_mariadb_is_counted(mariadb, environment, user):
-    assert mariadb.ask("login", environment) == {"user": user, "scope": "all"}
-    assert mariadb.ask("rows", environment) == MARIADB_TABLES
+    assert mariadb.login(environment) == {"user": user, "scope": "all"}
+    assert mariadb.rows(environment) == MARIADB_TABLES
 
 
 @pytest.mark.parametrize(
@@ -176,15 +179,15 @@ def test_every_database_of_mariadb_is_counted(mariadb, environment, user):
 )
 def test_without_an_administrator_the_own_database_is_counted_and_dumped(request, tmp_path, engine, environment, tables):
     server = request.getfixturevalue(engine)
-    assert server.ask("login", environment)["scope"] == "own"
-    assert server.ask("rows", environment) == {table: rows for table, rows in tables.items() if table.startswith("wiki")}
+    assert server.login(environment)["scope"] == "own"
+    assert server.rows(environment) == {table: rows for table, rows in tables.items() if table.startswith("wiki")}
     assert server.restore(server.dump(environment, tmp_path)) == "restored"
 
 
 @pytest.mark.parametrize(("engine", "message"), [("postgres", "password authentication failed"), ("mariadb", "Access denied for user 'root'")])
 def test_refused_login_has_the_message_of_the_server(request, engine, message):
     with pytest.raises(Unreachable) as refusal:
-        request.getfixturevalue(engine).ask("rows", {"POSTGRES_PASSWORD": "wrong", "MYSQL_ROOT_PASSWORD": "wrong"})
+        request.getfixturevalue(engine).rows({"POSTGRES_PASSWORD": "wrong", "MYSQL_ROOT_PASSWORD": "wrong"})
     assert message in refusal.value.why
 
 

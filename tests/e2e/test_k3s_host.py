@@ -49,7 +49,7 @@ def test_a_stopped_server_is_told_to_join_through_another_one_than_its_unit_name
     arguments = "server \\\n\t'--server' \\\n\t'https://192.168.1.11:6443'"
     k3s_host.systemd.install("k3s.service", UNIT.format(name="k3s.service", arguments=arguments), active=True)
     database = Ref("hosts", "Database", name_of(k3s_host), KEY)
-    join = {"server": "192.168.1.12", "service": hosts.ask("service", machine=name_of(k3s_host), role="server")}
+    join = {"server": "192.168.1.12", "service": hosts.service(name_of(k3s_host), role="server")._asdict()}
     with pytest.raises(SendRefused, match="K3s is running"):
         create(hosts, database, **join)
     k3s_host.run("systemctl stop k3s.service")
@@ -65,8 +65,8 @@ def test_unit_and_data_folder_are_read_from_files_that_only_root_can_read(hosts,
         "umask 077; mkdir -p /etc/k3s.yaml.d; echo K3S_CONFIG_FILE=/etc/k3s.yaml >/etc/systemd/system/k3s-node.service.env;"
         "echo 'data-dir: /var/old' >/etc/k3s.yaml; echo 'data-dir: /var/k3s' >/etc/k3s.yaml.d/disk.yaml"
     )
-    service = hosts.ask("service", machine=name_of(k3s_host), role="agent")
-    assert (service["unit"], service["data_dir"]) == ("k3s-node.service", "/var/k3s")
+    service = hosts.service(name_of(k3s_host), role="agent")
+    assert (service.unit, service.data_dir) == ("k3s-node.service", "/var/k3s")
 
 
 def test_timer_of_apt_is_found_and_stopped(hosts, k3s_host):
@@ -83,5 +83,5 @@ def test_timer_of_apt_is_found_and_stopped(hosts, k3s_host):
     [(("root",), ""), (("admin", "sudo"), ""), (("admin",), "the user has the id 1000"), (("guest", "sudo"), "sudo: a password is required")],
 )
 def test_a_machine_is_reachable_only_with_the_rights_of_root(k3s_host, tmp_path, login, reason):
-    reply = connect(k3s_host, tmp_path, *login).ask("reachable", machine=name_of(k3s_host), timeout=60)
+    reply = connect(k3s_host, tmp_path, *login).access(name_of(k3s_host), timeout=60)
     assert (reply["reachable"], reply["reason"]) == (not reason, reason)

@@ -2,7 +2,7 @@
 
 import json
 import subprocess
-from dataclasses import asdict, replace
+from dataclasses import replace
 
 import pytest
 import yaml
@@ -46,7 +46,7 @@ def validated(operator):
 def generated(operator, **changes):
     """The documents of the configuration of metal2, by kind."""
     setup = Setup.of(operator.plan.nodes["metal2"], operator.plan, address="192.168.0.12/24", mac="bc:24:11:00:00:02", disk="/dev/sda")
-    text = operator.systems["talos"]._talosctl.configuration(replace(setup, **changes))
+    text = operator.systems["talos"].configuration(replace(setup, **changes))
     return {document.get("kind", "machine"): document for document in yaml.safe_load_all(text)}
 
 
@@ -102,7 +102,7 @@ def test_versions_that_talos_would_refuse_after_the_drain_are_refused_before(ope
 def test_card_with_dhcp_keeps_it(operator):
     cards = [{"mac": f"bc:24:11:00:00:0{number}", "mtu": 0, "dhcp": number == 3, "addresses": [], "routes": []} for number in (2, 3)]
     setup = Setup.of(operator.plan.nodes["metal2"], operator.plan, address="192.168.0.12/24", mac="bc:24:11:00:00:02", disk="/dev/sda")
-    assert operator.systems["talos"].ask("validate", setup={**asdict(setup), "cards": cards}) == {"valid": True, "reason": ""}
+    assert operator.systems["talos"].validate(replace(setup, cards=tuple(cards))) == {"valid": True, "reason": ""}
     assert generated(operator, cards=cards)["DHCPv4Config"]["name"] == "net1"
 
 

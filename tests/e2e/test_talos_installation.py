@@ -171,7 +171,7 @@ def test_running_machine_gets_a_second_virtual_address(conversion, talos, machin
     step, system = TakeOverK3sAddress(machine.address, "192.168.1.100"), move.context.systems["talos"]
     assert move.check("talos-accepts-k3s-address").passes
     assert not move.context.exists(step.ref(move.context))
-    assert "IP" in system.ask("try-virtual-address", address=machine.address, virtual="no-address")["refusal"]
+    assert "IP" in system.try_virtual_address(machine.address, "no-address")
 
     system.send(Change(step.ref(move.context), None, {}), Observation(None), "1.1#1")
     assert move.context.exists(step.ref(move.context))
@@ -180,7 +180,7 @@ def test_running_machine_gets_a_second_virtual_address(conversion, talos, machin
     assert (first["name"], second["name"], second["link"]) == (FACTS["vip"], "192.168.1.100", first["link"])
     (main,) = talos.documents()
     assert all("192.168.1.100" in names for names in (main["machine"]["certSANs"], main["cluster"]["apiServer"]["certSANs"]))
-    running = yaml.safe_dump_all(system._talosctl.running_configuration(machine.address))
+    running = yaml.safe_dump_all(system.running_configuration(machine.address))
     run(programs.find("talosctl"), "validate", "--config", "/dev/stdin", "--mode", "metal", input=running)
 
 
@@ -198,7 +198,7 @@ def test_a_control_plane_waits_for_its_bootstrap_and_takes_only_one(conversion, 
     move.start_iso()
     move.install()
     system, etcd = move.context.systems["talos"], Ref("talos", "Etcd", machine.address, machine.name)
-    assert (move.ask("machine")["stage"], system.read(etcd).object) == ("booting", None)
+    assert (move.stage(), system.read(etcd).object) == ("booting", None)
 
     def bootstrap():
         try:
@@ -216,7 +216,7 @@ def test_a_kubernetes_that_talos_does_not_support_is_refused_and_nothing_is_eras
     move.start_iso()
     with pytest.raises(SendRefused, match="runtime configuration validation failed"):
         move.send(move.step)
-    assert (move.ask("machine")["stage"], talos.system_disk) == ("maintenance", None)
+    assert (move.stage(), talos.system_disk) == ("maintenance", None)
 
 
 def test_talos_cannot_change_the_computer_that_runs_the_tests(talos):

@@ -80,7 +80,7 @@ def test_talos_is_installed_on_the_chosen_disk_and_the_other_is_unchanged(vm, k3
     assert results["talos-gets-the-time"].verdict == "ok"
     assert results["install-disk-is-known"].values["value"] == f"/dev/disk/by-id/ata-Test_SSD_{chosen.serial}"
     # Neither is the serial that lsblk prints, so only the links have that.
-    assert [disk["serial"] for disk in move.ask("disks")["disks"]] == ["", "Test_SSD_S100"]
+    assert [disk.serial for disk in move.disks()] == ["", "Test_SSD_S100"]
 
     move.send(move.step)
     vm.wait_for("the end of the installation", lambda: "task reboot (1/1): starting" in vm.console())

@@ -46,7 +46,7 @@ def _shared_address(c: Clusters) -> None:
 
 
 def _swapped_versions(c: Clusters) -> None:
-    c.source.version, c.target.version = c.target.version, c.source.version
+    c.source.release, c.target.release = c.target.release, c.source.release
 
 
 def _unreachable_cluster(c: Clusters) -> None:

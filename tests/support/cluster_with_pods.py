@@ -10,7 +10,7 @@ from typing import Any
 
 from portkey_migrate.core.errors import SendRefused, Unreachable
 from portkey_migrate.core.model import Change, Observation, Ref, unflatten
-from portkey_migrate.systems.kube import questions
+from portkey_migrate.systems.kube.container_log import ContainerLogs
 from portkey_migrate.systems.kube.http_client import ApiReply
 from tests.support.toy_system import ToySystem
 
@@ -18,7 +18,7 @@ APP, KEY = "notes", "pm-1a2b-3"
 
 
 @dataclass
-class Cluster(ToySystem):
+class Cluster(ToySystem, ContainerLogs):
     """A cluster that starts Pods and enforces quotas as soon as `migrate` waits."""
 
     side: str = ""
@@ -53,10 +53,8 @@ class Cluster(ToySystem):
             if ref.kind == kind
         ], ""
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        if question == "kubectl":
-            return {"begins": f"kubectl --context {self.side}"}
-        return questions.ask(self, question, **values)
+    def kubectl(self) -> str:
+        return f"kubectl --context {self.side}"
 
     def get_once(self, path, what, query, timeout):
         """Answers the requests for a log, and for the Secrets whose values are masked in it."""

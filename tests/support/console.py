@@ -74,9 +74,8 @@ class Machine:
             raise Killed
         return CommandResult(124 if event.startswith("time-out") else int(event.startswith(("failed", "disconnected"))), "", "")
 
-    def ask(self, question: str) -> Mapping[str, Any]:
+    def version(self) -> Mapping[str, Any]:
         """As the API server of the cluster."""
-        assert question == "version"
         if self.refuses:
             raise Unreachable("the target does not answer")
         return {}

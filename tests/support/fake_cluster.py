@@ -52,8 +52,7 @@ class FakeCluster(ReadOnlySystem):
             if its_kind == kind and namespace in ("", its_namespace)
         ], "1"
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        assert question == "all-objects", f"no check here asks {question} {values}"
+    def all_objects(self) -> Mapping[str, Any]:
         served = [manifest for manifest in self.objects.values() if manifest["kind"] not in self.unserved]
         return all_objects(served, dict.fromkeys(self.hidden, "forbidden"))
 

@@ -46,10 +46,8 @@ class LabSystem(ReadOnlySystem):
             for snapshot in snapshots
         ], ""
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        if question == "snapshots":
-            return {"possible": pve(self.world)._feature(pve(self.world).vms[values["vm"]], None, {"feature": "snapshot"}, None)["hasFeature"]}
-        raise AssertionError(f"no check here asks {question} {values}")
+    def can_snapshot(self, vm: int) -> bool:
+        return pve(self.world)._feature(pve(self.world).vms[vm], None, {"feature": "snapshot"}, None)["hasFeature"]
 
 
 def _mask_secret(obj: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -82,39 +82,37 @@ class Cluster(FakeCluster):
 
     def __init__(self, version: str) -> None:
         super().__init__()
-        self.version = version
+        self.release = version
         self.denied: set[tuple[str, str]] = set()
         self.proxied = 200
         self.has_ended = False  # as `Unanswered` in session/connections.py
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        if question == "all-objects":
-            return super().ask(question)
-        return {"rules": []} if question == "rules" else self._answer(question, values)
+    def version(self):
+        return {"gitVersion": self.release}
 
-    def _answer(self, question: str, values: Mapping[str, Any]) -> Mapping[str, Any]:
-        match question:
-            case "version":
-                return {"gitVersion": self.version}
-            case "can-i":
-                resource = "/".join(filter(None, (values["kind"], values["subresource"])))
-                return {"allowed": (values["verb"], resource) not in self.denied, "reason": ""}
-            case "proxy":
-                assert values["port"] == 8080
-                return {"status": self.proxied, "body": ""}
-            case "kinds":
-                return {"kinds": {resource: {"kind": kind} for resource, kind in SERVED_KINDS.items()}}
-            case "contents":
-                if self.unserved:
-                    raise Unreachable("certificates.cert-manager.io of the target cannot be listed: 503")
-                visible = {kind: resource for resource, kind in SERVED_KINDS.items() if resource not in self.hidden}
-                matching = [obj for (kind, ns, _), obj in sorted(self.objects.items()) if kind in visible and ns == values["namespace"]]
-                objects = [{"kind": obj["kind"], "resource": visible[obj["kind"]], "metadata": obj["metadata"]} for obj in matching]
-                return {"kinds": list(SERVED_KINDS), "objects": objects, "forbidden": sorted(self.hidden)}
-            case "kubectl":
-                return {"begins": "kubectl --context talos"}
-            case other:
-                raise AssertionError(f"no check asks {other}")
+    def rules(self):
+        return []
+
+    def can_i(self, *, verb, kind, subresource="", **_):
+        return {"allowed": (verb, f"{kind}/{subresource}" if subresource else kind) not in self.denied, "reason": ""}
+
+    def kinds(self):
+        return SERVED_KINDS
+
+    def proxy(self, *, port, **_):
+        assert port == 8080
+        return {"status": self.proxied, "body": ""}
+
+    def contents(self, namespace):
+        if self.unserved:
+            raise Unreachable("certificates.cert-manager.io of the target cannot be listed: 503")
+        visible = {kind: resource for resource, kind in SERVED_KINDS.items() if resource not in self.hidden}
+        matching = [obj for (kind, ns, _), obj in sorted(self.objects.items()) if kind in visible and ns == namespace]
+        objects = [{"kind": obj["kind"], "resource": visible[obj["kind"]], "metadata": obj["metadata"]} for obj in matching]
+        return {"kinds": list(SERVED_KINDS), "objects": objects, "forbidden": sorted(self.hidden)}
+
+    def kubectl(self) -> str:
+        return "kubectl --context talos"
 
 
 def closed_quota(**used: str) -> dict[str, Any]:

@@ -81,7 +81,7 @@ class ToySystem:
             self._apply(change, seen, token)
         self.delayed.clear()
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
+    def version(self) -> Mapping[str, Any]:
         return {}
 
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
@@ -66,18 +65,21 @@ class Cluster(FakeCluster):
 
 @dataclass
 class FakeCeph(Cluster):
-    """Ceph: the watchers of the image, and the blocklist."""
+    """Ceph: the clients of the image, and the blocklist."""
 
-    watchers: list[str] = field(default_factory=lambda: [WRITER])
+    clients: list[str] = field(default_factory=lambda: [WRITER])
     blocklist: set[str] = field(default_factory=set)
 
     def read(self, ref: Ref) -> Observation:
         return Observation({"address": ref.name}, "listed") if ref.name in self.blocklist else Observation(None)
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        assert values.get("image", VOLUME.image) == VOLUME.image
-        results: dict[str, Mapping[str, Any]] = {"watchers": {"addresses": list(self.watchers)}, "image": {"id": "5e1", "size": 1 << 30}}
-        return results[question]
+    def watchers(self, pool, image):
+        assert image == VOLUME.image
+        return list(self.clients)
+
+    def image_id(self, pool, image):
+        assert image == VOLUME.image
+        return "5e1"
 
 
 @dataclass
@@ -108,7 +110,7 @@ class Clusters:
         self.source.get("Deployment")["spec"]["replicas"] = 0
         self.source.remove("Pod", "vaultwarden-1")
         self.source.remove("VolumeAttachment", "csi-metal0", "")
-        self.ceph.watchers = []
+        self.ceph.clients = []
         self.changes["scale-to-0:source/vaultwarden"] = Change(Ref("source", "Deployment", NAME, NAME), {}, {})
 
 

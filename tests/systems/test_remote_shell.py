@@ -86,10 +86,10 @@ USES: dict[str, Callable[[Ceph, str], Any]] = {
     "create snapshot: image": lambda ceph, name: ceph.send(snapshot(image=name), Observation(None), "1"),
     "create snapshot: snapshot": lambda ceph, name: ceph.send(snapshot(name=name), Observation(None), "1"),
     "delete snapshot: snapshot": lambda ceph, name: ceph.send(snapshot(name=name).inverse, Observation({}), "1"),
-    "list watchers: image": lambda ceph, name: ceph.ask("watchers", pool=POOL, image=name),
-    "show image: pool": lambda ceph, name: ceph.ask("image", pool=name, image=IMAGE),
-    "list changes: image": lambda ceph, name: ceph.ask("changed", pool=POOL, image=name, since=SNAPSHOT),
-    "list changes: snapshot": lambda ceph, name: ceph.ask("changed", pool=POOL, image=IMAGE, since=name),
+    "list watchers: image": lambda ceph, name: ceph.watchers(POOL, name),
+    "show image: pool": lambda ceph, name: ceph.image_id(name, IMAGE),
+    "list changes: image": lambda ceph, name: ceph.changed_bytes(POOL, name, since=SNAPSHOT),
+    "list changes: snapshot": lambda ceph, name: ceph.changed_bytes(POOL, IMAGE, since=name),
     "manual command: image": lambda ceph, name: ceph.manual_commands(snapshot(image=name)),
     "read blocklist: address": lambda ceph, name: ceph.read(blocklist_entry(name).ref),
     "add to blocklist: address": lambda ceph, name: ceph.send(blocklist_entry(name), Observation(None), "1"),
@@ -118,10 +118,10 @@ def test_arguments_arrive_unchanged_through_each_wrapper(wrapper: str, received_
     ceph = ceph_with(WRAPPERS[wrapper])
     ceph.read(snapshot().ref)
     ceph.send(snapshot(), Observation(None), "1")
-    ceph.ask("watchers", pool=POOL, image=IMAGE)
-    ceph.ask("changed", pool=POOL, image=IMAGE, since=SNAPSHOT)
+    ceph.watchers(POOL, IMAGE)
+    ceph.changed_bytes(POOL, IMAGE, since=SNAPSHOT)
     ceph.send(blocklist_entry(), Observation(None), "1")
-    ceph.ask("may-unlist")
+    ceph.may_unlist()
     mount, json_format = ["--client-mount-timeout", "5"], ["--format", "json"]
     assert received_arguments() == [
         [*mount, "snap", "ls", f"{POOL}/{IMAGE}", *json_format],
@@ -159,4 +159,4 @@ def test_invalid_address_in_the_output_of_ceph_is_rejected() -> None:
 
     output = json.dumps({"watchers": [{"address": "192.168.0.11:0/1;touch OWNED"}]})
     with pytest.raises(Blocked, match="touch OWNED"):
-        Ceph(lambda *_: CommandResult(0, output, ""), ("rbd",), ("ceph",)).ask("watchers", pool=POOL, image=IMAGE)
+        Ceph(lambda *_: CommandResult(0, output, ""), ("rbd",), ("ceph",)).watchers(POOL, IMAGE)

@@ -35,8 +35,7 @@ def home(clusters):
 
 def pod_fails(cluster, error):
     """As the API server replies if the request does not reach the Pod."""
-    ask = cluster.ask
-    cluster.ask = lambda question, **values: {"status": 503, "error": error} if question == "proxy" else ask(question, **values)
+    cluster.proxy = lambda **_: {"status": 503, "error": error}
 
 
 @pytest.mark.parametrize("reply", [OK, LOGIN, FORBIDDEN, redirect("/login"), redirect("https://sso.example.org/?rd=x")])

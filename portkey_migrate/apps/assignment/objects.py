@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.cluster.selectors import selects_labels
@@ -19,7 +19,7 @@ from portkey_migrate.systems.kube.listings import INCOMPLETE
 
 if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.core.ports import System
+    from portkey_migrate.systems.kube.api import Kube
 
 # ---- reading ----
 
@@ -70,12 +70,12 @@ class ClusterObjects:
 
 def read_cluster(context: Context, side: str) -> ClusterObjects:
     """All objects of a cluster. They are read once for all contexts that share their reads, and again after `refresh`."""
-    return context.remembered(OBJECTS_OF.format(side), lambda: read_objects(context.systems[side]))
+    return context.remembered(OBJECTS_OF.format(side), lambda: read_objects(cast("Kube", context.systems[side])))
 
 
-def read_objects(cluster: System) -> ClusterObjects:
+def read_objects(cluster: Kube) -> ClusterObjects:
     """All objects of a cluster as they are now, with one paged LIST for each kind."""
-    answer = cluster.ask("all-objects")
+    answer = cluster.all_objects()
     return ClusterObjects(answer["objects"], answer["kinds"], answer["unread"])
 
 

@@ -8,6 +8,8 @@ from typing import Any
 from portkey_migrate.core.cluster.conditions import condition_holds, condition_of
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.systems.k3s.hosts import hosts_of
+from portkey_migrate.systems.k3s.k3s_service import K3sService
 
 #: Annotations: the name of its etcd member, and the request to remove that (facts/k3s#removing-a-server).
 _MEMBER, REMOVE = "etcd.k3s.cattle.io/node-name", "etcd.k3s.cattle.io/remove"
@@ -39,13 +41,14 @@ def machine_of(context: Context, node: str) -> str:
     return f"{node}@{address_of(context.get(Ref('source', 'Node', '', node)).object)}"
 
 
-def service_of(context: Context, node: str) -> Mapping[str, Any]:
+def service_of(context: Context, node: str) -> K3sService:
     """How the machine of a node runs K3s, as it is read now: the fields of `K3sService`."""
     if context.machine is not None and context.machine.name == node:
         is_server = context.machine.server or context.machine.etcd
     else:
         is_server = bool({CONTROL_PLANE, ETCD} & set(labels_of(context.get(Ref("source", "Node", "", node)).object or {})))
-    return context.ask("hosts", "service", machine=machine_of(context, node), role="server" if is_server else "agent")
+    machine = machine_of(context, node)
+    return hosts_of(context).service(machine, role="server" if is_server else "agent")
 
 
 def address_of(node: Mapping[str, Any] | None) -> str:

@@ -15,6 +15,7 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finish
 from portkey_migrate.core.cluster.names import is_copy_pod
 from portkey_migrate.core.model import AppInventory, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, unknown
+from portkey_migrate.systems.kube import kube_of
 
 LEASE_NAMESPACE = "kube-node-lease"
 SILENCE_LIMIT = 20.0  # seconds, twice the interval of both reports: then a silent node is put on the blocklist, if the plan says so
@@ -118,7 +119,7 @@ def _serves_a_log(context: Context, side: str, node: str) -> bool:
     if pod is None:
         return False
     place = {"namespace": pod["metadata"]["namespace"], "pod": pod["metadata"]["name"], "container": pod["spec"]["containers"][0]["name"]}
-    return not context.ask(side, "log-records", lines=1, **place)["problem"]
+    return not kube_of(context, side).log_records(lines=1, **place)["problem"]
 
 
 def _is_converted(context: Context, side: str, node: str) -> bool:

@@ -21,6 +21,7 @@ from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.systems.kube import kube_of
 
 _ANNOTATIONS = "metadata.annotations."
 
@@ -74,10 +75,10 @@ class CopyObject(Step):
         annotations = [split_path(path)[-1] for path in content if path.startswith(_ANNOTATIONS)]
         place = {"kind": self.object_kind, "namespace": self.namespace, "name": self.object}
         return {
-            "apiVersion": context.ask("source", "api-versions", kind=self.object_kind)["versions"][0],
+            "apiVersion": kube_of(context, "source").api_versions(self.object_kind)[0],
             **{path: value for path, value in content.items() if path.startswith("metadata.labels.")},
             "copy-of": f"source/{self.namespace}/{self.object}",
-            "copy-content": dict(context.ask("source", "digest", annotations=annotations, **place)),
+            "copy-content": {"digest": kube_of(context, "source").digest(annotations=annotations, **place), "annotations": annotations},
         }
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
@@ -198,12 +199,12 @@ def _created_objects(context: Context) -> Iterator[str]:
 
 def _problem(kind: str, context: Context) -> str:
     try:
-        served = context.ask("target", "api-versions", kind=kind)["versions"]
+        served = kube_of(context, "target").api_versions(kind)
     except NotServed as error:
         return error.what
     # Argo CD applies the version that Git names.
     is_copied = any(name.startswith(f"{kind}/") for name in inventory_of(context).objects)
-    wanted = context.ask("source", "api-versions", kind=kind)["versions"][0] if is_copied else served[0]
+    wanted = kube_of(context, "source").api_versions(kind)[0] if is_copied else served[0]
     return "" if wanted in served else f"the target serves {kind} only as {', '.join(served)}, and K3s has it as {wanted}"
 
 
@@ -239,7 +240,7 @@ class GiveToHelm(Step):
         """The server rewrites the list of managers, so an annotation shows that it was sent."""
         if observed.object is None:
             return None
-        is_allowed = context.ask("target", "can-i", verb="patch", kind=self.object_kind, namespace=self.namespace)["allowed"]
+        is_allowed = kube_of(context, "target").can_i(verb="patch", kind=self.object_kind, namespace=self.namespace)["allowed"]
         return {_GIVEN: context.key} if is_allowed else {}
 
     def sent_only(self, context: Context) -> Fields:

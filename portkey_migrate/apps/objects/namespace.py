@@ -23,6 +23,7 @@ from portkey_migrate.core.model import AppInventory, Change, Fields, Observation
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.text import shell_word
+from portkey_migrate.systems.kube import kube_of
 
 # ---- steps ----
 
@@ -116,7 +117,7 @@ class CloseNamespace(Step):
 
     def _limits(self, context: Context) -> Fields:
         try:
-            kinds = context.ask("target", "kinds")["kinds"]
+            kinds = kube_of(context, "target").kinds()
         except Unreachable:  # an unavailable API service does not stop the rollback; the namespace is then not deleted
             return {}
         return {f"spec.hard.{escape_key(quota_key(resource))}": "0" for resource in kinds if len(resource) <= _LONGEST}
@@ -256,10 +257,10 @@ def namespace_is_empty(context: Context) -> CheckResult:
 
 
 def _is_empty(context: Context, namespace: str) -> CheckResult:
-    delete = f"{context.ask('target', 'kubectl')['begins']} delete namespace {shell_word(namespace)}"
+    delete = f"{kube_of(context, 'target').kubectl()} delete namespace {shell_word(namespace)}"
     watch = Ref("target", "ResourceQuota", namespace, "")
     try:
-        contents = context.ask("target", "contents", namespace=namespace)
+        contents = kube_of(context, "target").contents(namespace)
     except Unreachable as error:
         return not_yet(error.what, watch, "its API to answer", cluster="target", **{RETRY_AFTER: _REPEAT_AFTER}).changed(fix=delete)
     quota = context.get(Ref("target", "ResourceQuota", namespace, FENCE)).object

@@ -12,6 +12,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.systems.kube import kube_of
 
 _K3S = "+k3s"
 _TALOS = re.compile(r"Talos \((.+)\)")
@@ -26,7 +27,7 @@ class Distribution:
 
 def detect_distribution(context: Context, side: str) -> Distribution:
     """K3s adds `+k3s1` to the version of its server and its kubelets. Talos nodes report Talos as their operating system."""
-    release = _printable(context.ask(side, "version").get("gitVersion"))
+    release = _printable(kube_of(context, side).version().get("gitVersion"))
     if _K3S in release:
         return _k3s(release)
     plain = f"Kubernetes {release or 'of unknown version'}"

@@ -5,8 +5,8 @@ Each chart is downloaded and rendered while K3s still runs: a repository that is
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any, ClassVar
+from collections.abc import Sequence
+from typing import ClassVar, Protocol, TypedDict, cast
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.errors import Blocked, NotServed, OutcomeUnknown, Unreachable
@@ -19,6 +19,7 @@ from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems import helm
+from portkey_migrate.systems.kube import kube_of
 
 # ---- the operator's own commands ----
 
@@ -26,6 +27,22 @@ SYSTEM, UNDO = "commands", "Undo"
 _NOT_STARTED = (NOT_EXECUTABLE, NOT_FOUND)
 _NO_RELEASE = "release: not found"
 _PAUSE = 5.0  # seconds between two evaluations of `done`
+
+
+class Outcome(TypedDict):
+    code: int
+    last_line: str
+    status: str  # of the release, if the command is a `helm history`; "": there is none
+
+
+class Commands(Protocol):
+    """What steps ask `commands.session.commands.Commands`."""
+
+    def outcome(self, task: str, words: Words, *, is_history: bool = False) -> Outcome: ...
+
+
+def commands_of(context: Context) -> Commands:
+    return cast("Commands", context.system(SYSTEM))
 
 
 class RunCommands(Step):
@@ -85,7 +102,7 @@ class RunCommands(Step):
         words = self.done if isinstance(self.done, tuple) else ()
         for side in ("source", "target"):
             if any(f"{{{side}}}" in word for word in words):
-                context.ask(side, "version")
+                kube_of(context, side).version()
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if not self.run and not (observed.object or {}).get("done"):
@@ -108,8 +125,8 @@ class RunCommands(Step):
             return ok("was already done, nothing was run" if change.is_noop else answer.message)
         return not_yet(f"the commands have ended, but the task is not done: {answer.message}").changed(values={RETRY_AFTER: _PAUSE})
 
-    def _exit(self, context: Context) -> Mapping[str, Any]:
-        return context.ask(SYSTEM, "exit", task=self.task, words=self.done)
+    def _exit(self, context: Context) -> Outcome:
+        return commands_of(context).outcome(self.task, tuple(self.done))
 
     def _evaluate_with_releases(self, context: Context, *, attempted: bool) -> CheckResult:
         """The Pods of a release also start if Helm has failed at a later object (facts/platform-components#helm).
@@ -118,8 +135,8 @@ class RunCommands(Step):
         """
         answer = self._evaluate(context)
         for command in dict.fromkeys(installation.history() for installation in helm.installations(self.run)) if answer.passes else ():
-            found = context.ask(SYSTEM, "release", task=self.task, words=command)
-            if found["status"] == helm.DEPLOYED or (not attempted and _NO_RELEASE in found["last-line"]):
+            found = commands_of(context).outcome(self.task, command, is_history=True)
+            if found["status"] == helm.DEPLOYED or (not attempted and _NO_RELEASE in found["last_line"]):
                 continue
             if found["status"]:
                 return not_yet(f"its Helm release is {found['status']}")
@@ -139,9 +156,9 @@ class RunCommands(Step):
         return _unsuccessful(self.done, ended) if ended["code"] else ok(f"{shell_line(self.done[:1])} confirms it")
 
 
-def _unsuccessful(command: Words, ended: Mapping[str, Any]) -> CheckResult:
-    code = int(ended["code"])
-    message = f"{shell_line(command[:1])}: {ended['last-line'] or f'exit status {code}'}"
+def _unsuccessful(command: Words, ended: Outcome) -> CheckResult:
+    code = ended["code"]
+    message = f"{shell_line(command[:1])}: {ended['last_line'] or f'exit status {code}'}"
     return unknown(message, exit=code) if code in (*_NOT_STARTED, TIMED_OUT) or code < 0 else not_yet(message, exit=code)
 
 
@@ -156,8 +173,8 @@ class SnapshotFiles(RunCommands):
     def sent_only(self, context: Context) -> Fields:
         return {"run": tuple(_named(words, context) for words in self.run), "timeout": self.limit}
 
-    def _exit(self, context: Context) -> Mapping[str, Any]:
-        return context.ask(SYSTEM, "exit", task=self.task, words=_named(tuple(self.done), context))
+    def _exit(self, context: Context) -> Outcome:
+        return commands_of(context).outcome(self.task, _named(tuple(self.done), context))
 
 
 def _named(words: Words, context: Context) -> Words:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from itertools import count
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.nodes.node_liveness import claims_of, nodes_of
@@ -15,6 +15,10 @@ from portkey_migrate.core.cluster.workloads import STOPPED_LABEL, claims_of_pods
 from portkey_migrate.core.errors import Conflict, SendRefused, Unreachable
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.ports import Clock, System
+
+if TYPE_CHECKING:
+    from portkey_migrate.systems.kube.api import Kube
+    from portkey_migrate.systems.kube.container_log import LogRecords
 
 COPY_PORT = 8474  # on which the receiver of a copy listens
 EXPORT_LABEL = "portkey-migrate.io/export"  # of the Pods of restic
@@ -41,13 +45,16 @@ class HelperPods:
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
         self.clock.sleep(min(timeout, PAUSE))
 
-    def output(self, pod: Ref, container: str, *, lines: int = _LAST_LINES) -> Mapping[str, Any]:
-        """{records, problem, forbidden}: the last JSON objects that a Pod has printed, whole and not masked, or why they cannot be read."""
-        return self.systems[pod.system].ask("log-records", namespace=pod.namespace, pod=pod.name, container=container, lines=lines)
+    def kube(self, side: str) -> Kube:
+        return cast("Kube", self.systems[side])
+
+    def output(self, pod: Ref, container: str, *, lines: int = _LAST_LINES) -> LogRecords:
+        """The last JSON objects that a Pod has printed, whole and not masked, or why they cannot be read."""
+        return self.kube(pod.system).log_records(namespace=pod.namespace, pod=pod.name, container=container, lines=lines)
 
     def for_display(self, pod: Ref, text: str) -> str:
         """A text from the output of a Pod, in one line and without secrets. Nothing may be decided by the result."""
-        answer = self.systems[pod.system].ask("for-display", namespace=pod.namespace, lines=text.splitlines())
+        answer = self.kube(pod.system).for_display(namespace=pod.namespace, lines=text.splitlines())
         return " ".join(answer["lines"]) or f"its message is not shown: {answer['problem']}"
 
     def wait_for(self, look: Callable[[], T], problem: str) -> T:

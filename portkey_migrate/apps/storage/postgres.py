@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Protocol, TypedDict, cast
 
+from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.cluster.conditions import condition_holds
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
-from portkey_migrate.core.cluster.pod_problems import explain
 from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, is_owned, is_primary_pod
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Fields, Ref, escape_key, matches, value_at
@@ -25,6 +25,32 @@ Object = Mapping[str, Any]
 
 CONTAINER, PORT = "postgres", 5432
 OF_CLUSTER = "cnpg.io/cluster"  # the label of its Pods, claims, Jobs and Services
+
+
+class Position(TypedDict):
+    database: str  # the system identifier
+    position: int
+    in_recovery: bool
+    streams: bool
+
+
+class Checkpoint(TypedDict):
+    database: str
+    position: int
+    shut_down: bool
+
+
+class Servers(Protocol):
+    """What this module asks `data.cloudnative_pg.system.PostgresClusters`."""
+
+    def admits_clients(self, pod: Ref) -> bool: ...
+    def checkpoint_seconds(self, pod: Ref) -> float: ...
+    def position(self, pod: Ref) -> Position: ...
+    def last_checkpoint(self, pod: Ref) -> Checkpoint: ...
+
+
+def _servers(context: Context) -> Servers:
+    return cast("Servers", context.system(SYSTEM))
 
 
 def _annotation(key: str) -> str:
@@ -128,7 +154,8 @@ def follows(context: Context, replica: Ref) -> CheckResult:
         name = failed[0]["metadata"]["name"]
         return block(f"the first copy of {replica.name} has failed", shell_line(["kubectl", "logs", "-n", replica.namespace, f"job/{name}"]))
     try:
-        received, sent = _ask(context, "position", replica), _ask(context, "position", _sender_of(replica))
+        received = _servers(context).position(_primary_pod(context, replica))
+        sent = _servers(context).position(_primary_pod(context, _sender_of(replica)))
     except Unreachable as error:
         why = explain(context, replica, pods)[0] or value_at(context.get(replica).object, "status.phase") or error.what
         return _later(f"{replica.name}: {why}", "the first copy of the database")
@@ -145,7 +172,8 @@ def is_complete(context: Context, replica: Ref) -> CheckResult:
     if not is_replica(context.get(replica).object):
         return block(f"{replica} is no replica")
     try:
-        sent, received = _ask(context, "last-checkpoint", _sender_of(replica)), _ask(context, "position", replica)
+        sent = _servers(context).last_checkpoint(_primary_pod(context, _sender_of(replica)))
+        received = _servers(context).position(_primary_pod(context, replica))
     except Unreachable as error:
         return _later(error.what, "PostgreSQL to answer")
     if not sent["shut_down"]:
@@ -161,7 +189,7 @@ def is_complete(context: Context, replica: Ref) -> CheckResult:
 
 def takes_writes(context: Context, cluster: Ref) -> CheckResult:
     try:
-        in_recovery = _ask(context, "position", cluster)["in_recovery"]
+        in_recovery = _servers(context).position(_primary_pod(context, cluster))["in_recovery"]
     except Unreachable as error:
         return _later(error.what, "PostgreSQL to answer")
     return _later(f"{cluster.name} is not promoted yet", "the promotion") if in_recovery else ok(f"{cluster.name} takes writes")
@@ -169,7 +197,7 @@ def takes_writes(context: Context, cluster: Ref) -> CheckResult:
 
 def admits_clients(context: Context, cluster: Ref) -> CheckResult:
     try:
-        is_open = _ask(context, "access", cluster)["admits_clients"]
+        is_open = _servers(context).admits_clients(_primary_pod(context, cluster))
     except Unreachable as error:
         return _later(error.what, "PostgreSQL to answer")
     if is_open:
@@ -179,16 +207,16 @@ def admits_clients(context: Context, cluster: Ref) -> CheckResult:
 
 def seconds_to_shut_down(context: Context, replica: Ref) -> float:
     """How long a checkpoint takes on the other side, and then on the replica. Both shut down in the downtime, and have less to write after this."""
-    return sum(float(_ask(context, "checkpoint", cluster)["seconds"]) for cluster in (_sender_of(replica), replica))
+    return sum(_servers(context).checkpoint_seconds(_primary_pod(context, cluster)) for cluster in (_sender_of(replica), replica))
 
 
-def _ask(context: Context, question: str, cluster: Ref) -> Mapping[str, Any]:
+def _primary_pod(context: Context, cluster: Ref) -> Ref:
     pods = [pod for pod in context.list(cluster.system, "Pod", cluster.namespace) if is_owned(pod, "Cluster", cluster.name)]
     named = value_at(context.get(cluster).object, "status.currentPrimary")
     primary = next((pod for pod in pods if (pod["metadata"]["name"] == named if named else is_primary_pod(pod))), None)
     if primary is None:
         raise Unreachable(f"{cluster.name} has no primary Pod on the {cluster.system}", answered=True)
-    return context.ask(SYSTEM, question, side=cluster.system, namespace=cluster.namespace, pod=primary["metadata"]["name"])
+    return Ref(cluster.system, "Pod", cluster.namespace, primary["metadata"]["name"])
 
 
 def _is_part(pod: Object, cluster: Ref) -> bool:

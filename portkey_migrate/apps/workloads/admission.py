@@ -19,6 +19,7 @@ from portkey_migrate.core.model import Member, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed, shell_word
+from portkey_migrate.systems.kube import kube_of
 
 Spec = Mapping[str, Any]
 
@@ -71,8 +72,8 @@ def helper_pods_fit(context: Context) -> CheckResult:
     limited = {name.split("/")[1] for name in (*inventory.owned, *inventory.shared) if name.startswith(("ResourceQuota/", "LimitRange/"))}
     namespaces = sorted(limited & {volume.namespace for volume in inventory.copied})
     for namespace in namespaces:
-        helper = {"metadata": {"annotations": {MADE_BY: "dry-run"}}, "spec": {"activeDeadlineSeconds": DEADLINE}, "amounts": OF_A_HELPER}
-        refusal = _reason(context.ask("source", "dry-run-pod", namespace=namespace, **helper))
+        metadata, spec = {"annotations": {MADE_BY: "dry-run"}}, {"activeDeadlineSeconds": DEADLINE}
+        refusal = _reason(kube_of(context, "source").dry_run_pod(namespace=namespace, metadata=metadata, spec=spec, amounts=OF_A_HELPER))
         if "quota: " in refusal or " usage per " in refusal:
             fix = f"raise it until the app has moved: kubectl -n {shell_word(namespace)} edit resourcequotas,limitranges"
             return block(f"namespace {namespace} has no room for the Pod that copies a volume: {refusal}", fix, cluster="source")
@@ -103,7 +104,7 @@ def _admission(context: Context, member: Member) -> CheckResult:
     template = value_at(workload, f"{workload_kind(member.kind).template}.metadata") or {}
     # The annotation lets it pass the policy of the fence.
     metadata = {"labels": template.get("labels") or {}, "annotations": {**(template.get("annotations") or {}), MADE_BY: "dry-run"}}
-    tried = context.ask("target", "dry-run-pod", namespace=member.namespace, metadata=metadata, spec=_running_spec(member, workload))
+    tried = kube_of(context, "target").dry_run_pod(namespace=member.namespace, metadata=metadata, spec=_running_spec(member, workload))
     if refusal := _reason(tried):
         return _refused(name, refusal)
     running = [pod for pod in context.pods(member.ref("source"), ended=True) if is_ready(pod) or member.kind == "CronJob"]

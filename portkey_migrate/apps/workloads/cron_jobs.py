@@ -11,6 +11,7 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import Step
+from portkey_migrate.systems.kube import kube_of
 
 
 class CarryLastRun(Step):
@@ -67,4 +68,4 @@ class CarryLastRun(Step):
         """The role for a move of an earlier release can lack the permission. For any other, `permissions-suffice` has checked it."""
         if context.inventory is not None and context.inventory.versions:
             return True
-        return bool(context.ask(self.side, "can-i", verb="patch", kind="CronJob", namespace=self.namespace, subresource="status")["allowed"])
+        return bool(kube_of(context, self.side).can_i(verb="patch", kind="CronJob", namespace=self.namespace, subresource="status")["allowed"])

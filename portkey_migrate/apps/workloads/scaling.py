@@ -8,8 +8,8 @@ from typing import Any
 
 from portkey_migrate.apps.nodes.node_liveness import allow_silent_node, nodes_of, on_lost_nodes, record_nodes
 from portkey_migrate.apps.storage.postgres import takes_writes
+from portkey_migrate.apps.workloads.pod_problems import explain, log_excerpts
 from portkey_migrate.core.cluster.context import Context, is_node_ready, is_ready
-from portkey_migrate.core.cluster.pod_problems import LogExcerpt, explain, log_excerpts
 from portkey_migrate.core.cluster.workloads import (
     POSTGRES_CLUSTER,
     REPLICAS,
@@ -22,7 +22,7 @@ from portkey_migrate.core.cluster.workloads import (
 )
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import LogExcerpt, Step
 from portkey_migrate.core.text import count
 
 _MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"

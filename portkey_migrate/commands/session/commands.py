@@ -17,10 +17,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple, TextIO
 
-from portkey_migrate.apps.platform.installation import CHART
+from portkey_migrate.apps.platform.installation import CHART, Outcome
 from portkey_migrate.core.errors import Blocked, Interrupted, NoReply, NoTarget, SendRefused, UnknownName, Usage
 from portkey_migrate.core.model import Change, Observation, Ref
-from portkey_migrate.core.model.tasks import PLACEHOLDER
+from portkey_migrate.core.model.tasks import PLACEHOLDER, Words
 from portkey_migrate.core.plan import secrets
 from portkey_migrate.core.ports import TIMED_OUT, Attended, Ports
 from portkey_migrate.core.text import shell_line, shell_word, visible
@@ -94,19 +94,14 @@ class Commands:
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         return [self._filled(words) for words in change.sent_only.get("run", ())]
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        """Runs a command that changes nothing (task, words).
-
-        `exit` returns its exit status and its last line. `release`, for a `helm history`, also the status of the release; "": there is none.
-        """
-        if question not in ("exit", "release"):
-            raise UnknownName(f"unknown question for commands: {question!r}")
+    def outcome(self, task: str, words: Words, *, is_history: bool = False) -> Outcome:
+        """Runs a command that changes nothing. `is_history`: it is a `helm history`."""
         lines: deque[str] = deque(maxlen=_LAST_LINES)
         attended = self._attended(lambda line: lines.append(line) if line.strip() else None)
-        ran = self.ports.run(self._filled(values["words"]), _DONE_TIMEOUT, "", attended)
-        self._raise_if_stopped(ran.code, values["task"])
-        ended = {"code": ran.code, "last-line": self._masked(lines[-1] if lines else ran.stderr.strip())}
-        return ended if question == "exit" else {**ended, "status": helm.status_in_history(lines)}
+        ran = self.ports.run(self._filled(words), _DONE_TIMEOUT, "", attended)
+        self._raise_if_stopped(ran.code, task)
+        last_line = self._masked(lines[-1] if lines else ran.stderr.strip())
+        return {"code": ran.code, "last_line": last_line, "status": helm.status_in_history(lines) if is_history else ""}
 
     def send(self, change: Change, seen: Observation, token: str) -> str:
         """Runs the commands in order. `timeout` is for all of them together.

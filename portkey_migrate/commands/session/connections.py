@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from portkey_migrate.commands.session import end_of_k3s
 from portkey_migrate.commands.session.prompts import Options, Prompter
@@ -22,7 +22,9 @@ from portkey_migrate.moves.kinds import last_server
 from portkey_migrate.systems.local.log import logged
 
 if TYPE_CHECKING:
+    from portkey_migrate.data.exports.repository import Exports
     from portkey_migrate.systems.kube.api import Kube
+    from portkey_migrate.systems.proxmox.api import Proxmox
     from portkey_migrate.systems.settings import KubeContext, Settings
 
 LAB = "PORTKEY_MIGRATE_LAB"  # the lab's socket, set by the operator or by a rehearsal
@@ -53,9 +55,9 @@ class Unanswered:
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         return self._kube.manual_commands(change)
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
+    def kubectl(self) -> str:
         """How `kubectl` reaches the cluster is known without it."""
-        return (self._kube if question == "kubectl" else self._connect()).ask(question, **values)
+        return self._kube.kubectl()
 
     def __getattr__(self, name: str) -> Callable[..., Any]:
         def call(*args: Any, **kwargs: Any) -> Any:
@@ -157,8 +159,8 @@ class Connections:
         """The identity of the cluster that `migrate` has created, as its API server reports it."""
         kube = self._kube("target", self._created_context())
         uid, ca = kube.identity()
-        version = f"Talos {self.plan.target.facts.get('talos', '')}, Kubernetes {kube.ask('version').get('gitVersion', '')}"
-        return {"uid": uid, "ca": ca, "version": version, **kube.ask("connection")}
+        version = f"Talos {self.plan.target.facts.get('talos', '')}, Kubernetes {kube.version().get('gitVersion', '')}"
+        return {"uid": uid, "ca": ca, "version": version, **kube.connection()}
 
     # ---- inside ----
 
@@ -198,7 +200,7 @@ class Connections:
 
         context = replace(self.context(side), unverified=side in self.unverified)
         kube = ExportedKube(side, context, self.ports.transport, self.ports.clock, hmac_key=self.hmac_key, peers=self._kubes)
-        return kube.use(self._systems["exports"].ask("objects")["text"])
+        return kube.use(cast("Exports", self._systems["exports"]).objects())
 
     def _is_without_k3s(self) -> bool:
         """Whether K3s has ended for good, and its kubeconfig is deleted or it has not answered."""
@@ -368,7 +370,7 @@ def _hosts(connections: Connections, systems: Systems) -> System:
     run = (
         over_ssh(ports.run, words)
         if words is not None
-        else over_guest_agent(systems["proxmox"].ask, {node.name: node.vm for node in connections.plan.nodes.values()})
+        else over_guest_agent(cast("Proxmox", systems["proxmox"]).run, {node.name: node.vm for node in connections.plan.nodes.values()})
     )
     return Hosts(run, ports.clock.sleep, SnapshotCopies(settings.folder(folder) if folder else None), words)
 

@@ -13,7 +13,7 @@ from datetime import datetime
 from email.utils import parsedate_to_datetime
 from http import HTTPStatus
 from pathlib import Path
-from typing import IO, Any, NamedTuple
+from typing import IO, TYPE_CHECKING, Any, NamedTuple, cast
 
 from portkey_migrate.apps.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of
 from portkey_migrate.commands.session import notifications
@@ -37,6 +37,12 @@ from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.machines.proxmox.checks import missing_privileges
 from portkey_migrate.moves import registry
 from portkey_migrate.systems.local.installation import command_for_extras
+
+if TYPE_CHECKING:
+    from portkey_migrate.data.exports.repository import Exports
+    from portkey_migrate.systems.k3s.hosts import Hosts
+    from portkey_migrate.systems.proxmox.api import Proxmox
+    from portkey_migrate.systems.talos.api import Talos
 
 LIMIT = 5.0  # seconds for one command or request
 _CLOCK_LIMIT = 10.0  # seconds; certificates of the new cluster are valid from the time of this machine
@@ -139,7 +145,7 @@ class Examination:
         command = shell_line([*context.kubectl, "get", "nodes"])
         try:
             kube = self.connections.kube(side)
-            seen = kube.ask("glance", timeout=LIMIT)
+            seen = kube.glance(timeout=LIMIT)
         except MigrateError as error:
             return [*found, Finding(f"{name} API", block(": ".join(filter(None, (error.what, error.why))), error.hint or command))]
         if seen["status"] == HTTPStatus.FORBIDDEN:
@@ -163,7 +169,7 @@ class Examination:
         if not needed:
             return [Finding("Proxmox", skip("the plan changes no VM"))]
         try:
-            granted = self.connections.system("proxmox").ask("privileges")
+            granted = cast("Proxmox", self.connections.system("proxmox")).privileges()
         except Unreachable as error:  # its address, token and fingerprint are in the settings
             error.hint = error.hint or self._edit
             raise
@@ -176,11 +182,11 @@ class Examination:
         """The checks that a conversion runs as well."""
         if not self.plan.nodes:
             return [Finding("talosctl", skip("the plan installs no machine"))]
-        ports, talos = self.connections.ports, self.connections.system("talos")
+        ports, talos = self.connections.ports, cast("Talos", self.connections.system("talos"))
         context = Context("doctor", "", ports.clock, {"talos": talos}, ports.transport.fetch, ports.run, migration=NothingBegun(), plan=self.plan)
         secrets = (
             registry.check_by_id("talos-secrets-are-backed-up").run(context)
-            if talos.ask("secrets")["exists"]
+            if talos.secrets()["exists"]
             else skip("the new cluster has no secrets yet")
         )
         return [
@@ -203,12 +209,12 @@ class Examination:
 
     def _machine(self, name: str, address: str, role: str) -> CheckResult:
         how = "the QEMU guest agent" if self.connections.settings.hosts() is None else "ssh"
-        hosts, machine = self.connections.system("hosts"), f"{name}@{address}"
-        reply = hosts.ask("reachable", machine=machine, timeout=LIMIT)
+        hosts, machine = cast("Hosts", self.connections.system("hosts")), f"{name}@{address}"
+        reply = hosts.access(machine, timeout=LIMIT)
         if not reply["reachable"]:
             return block(f"{address}: {reply['reason']}", reply["fix"])
-        service = hosts.ask("service", machine=machine, role=role)
-        return ok(f"root on {address} through {how}; {service['unit']} runs K3s")
+        service = hosts.service(machine, role=role)
+        return ok(f"root on {address} through {how}; {service.unit} runs K3s")
 
     def _notifications(self) -> CheckResult:
         """Only a warning, because a message that is not sent stops no command."""
@@ -243,7 +249,7 @@ class Examination:
         return [Finding("helm", helm_fits(ran.stdout.strip(), (3, 17) if self._uses("--take-ownership") else (3, 0)))]
 
     def _restic(self) -> list[Finding]:
-        version = self.connections.system(EXPORTS).ask("version")["version"]
+        version = cast("Exports", self.connections.system(EXPORTS)).version()
         if is_supported(version):
             return [Finding("restic", ok(f"{version} (needed: {least_version()} or newer)"))]
         fix = "https://github.com/restic/restic/releases"

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 from zoneinfo import ZoneInfo
 
 from portkey_migrate.apps.assignment.assignment import assign
@@ -32,6 +32,9 @@ from portkey_migrate.core.plan.entries import NAME
 from portkey_migrate.core.plan.home import shared_file
 from portkey_migrate.core.plan.loader import draft_app, texts_at
 from portkey_migrate.journal import state_files
+
+if TYPE_CHECKING:
+    from portkey_migrate.systems.proxmox.api import Proxmox
 
 #: What `migrate init` has read, without secrets.
 SEEN = "seen.json"
@@ -138,14 +141,14 @@ def _read(name: str, connections: Connections) -> Home:
     target = Contents.of(read_objects(connections.kube("target"))) if connections.settings.names_target else None
     names = {str(one["metadata"]["name"]) for one in source.all("Node")}
     vms = _vms(connections, names) if connections.settings.values.get("proxmox") else {}
-    api = connections.kube("source").ask("addresses")
+    api = connections.kube("source").addresses()
     return Home(name, _timezone(), source, target, vms, _charts(connections.settings.repo), api_addresses=(api["host"], *api["addresses"]))
 
 
 def _vms(connections: Connections, names: set[str]) -> dict[str, Any]:
     """The VMs of the machines by name: {id, host, config}, with the devices in `config`."""
-    proxmox, out = connections.system("proxmox"), dict[str, Any]()
-    for id_, vm in proxmox.ask("vms").items():
+    proxmox, out = cast("Proxmox", connections.system("proxmox")), dict[str, Any]()
+    for id_, vm in proxmox.vms().items():
         if vm["name"] in names:
             config = value_at(proxmox.read(Ref("proxmox", "VMConfig", "", id_)).object or {}, "config") or {}
             out[vm["name"]] = {"id": int(id_), "host": vm["node"], "config": {key: one for key, one in config.items() if _DEVICES.fullmatch(key)}}

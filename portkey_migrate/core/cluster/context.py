@@ -133,8 +133,9 @@ class Context:
         """An Application of Argo CD; without a name, all of them."""
         return Ref(side, "Application", self.names(side).argocd_namespace, name)
 
-    def ask(self, system: str, question: str, **values: Any) -> Mapping[str, Any]:
-        return self.systems[system].ask(question, **values)
+    def system(self, name: str) -> object:
+        """A system, for questions that change nothing. Accessors such as `kube_of` and `ceph_of` return it with its type."""
+        return self.systems[name]
 
     def fetch(self, address: str, host: str, path: str, timeout: float = 5.0, port: int = 443) -> HttpReply:
         return self.fetcher(address, host, path, timeout, port)

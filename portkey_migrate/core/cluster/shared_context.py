@@ -15,6 +15,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import OWNERS, by_owner
 from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model import Observation, Ref
+from portkey_migrate.core.ports import System
 
 _CLUSTERS = ("source", "target")
 #: The name under which a context remembers all objects of a side (`apps/assignment/objects.py`).
@@ -27,7 +28,7 @@ _TOO_LARGE_TO_LIST = ("CustomResourceDefinition",)  # the schemas of an operator
 class SharedContext(Context):
     #: One list of each kind for all subjects. For a single subject, only its namespaces are read: Secrets of others are not needed.
     all_namespaces: bool = False
-    _answers: dict[tuple[str, str, str], Mapping[str, Any]] = field(default_factory=dict)
+    _answers: dict[tuple[str, str, str], Any] = field(default_factory=dict)
     _refused: set[tuple[str, str]] = field(default_factory=set)  # lists of all namespaces that our role does not allow
 
     def refresh(self) -> Context:
@@ -93,13 +94,30 @@ class SharedContext(Context):
         owned = self.remembered(f"{workload.system} Pods in {workload.namespace} by owner", lambda: by_owner(pods))
         return [*owned.get((workload.kind, workload.name), ()), *owned.get(("", ""), ())]
 
-    def ask(self, system: str, question: str, **values: Any) -> Mapping[str, Any]:
-        if question == "can-i":
-            values["rules"] = self.ask(system, "rules")["rules"]
-        at = (system, question, repr(sorted(values.items())))
-        if at not in self._answers:
-            self._answers[at] = super().ask(system, question, **values)
-        return self._answers[at]
+    def system(self, name: str) -> object:
+        return _RememberingSystem(name, self.systems, self._answers)
+
+
+@dataclass
+class _RememberingSystem:
+    """Stands for a system, and calls each of its methods only once with the same arguments."""
+
+    _name: str
+    _systems: Mapping[str, System]
+    _answers: dict[tuple[str, str, str], Any]
+
+    def __getattr__(self, method: str) -> Callable[..., Any]:
+        return partial(self._answer, method)
+
+    def can_i(self, **request: Any) -> Any:
+        """The rules of our role save a request for each permission that they contain."""
+        return self._answer("can_i", **{**request, "rules": self.rules()})
+
+    def _answer(self, method: str, /, *arguments: Any, **keywords: Any) -> Any:
+        call = (self._name, method, repr((arguments, sorted(keywords.items()))))
+        if call not in self._answers:
+            self._answers[call] = getattr(self._systems[self._name], method)(*arguments, **keywords)
+        return self._answers[call]
 
 
 def _by_namespace(objects: Sequence[Mapping[str, Any]]) -> Mapping[str, Sequence[Mapping[str, Any]]]:

@@ -19,7 +19,6 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from itertools import count
-from typing import Any
 
 from portkey_migrate.apps.storage import postgres
 from portkey_migrate.apps.storage.helper_pods import HelperPods, part
@@ -100,7 +99,7 @@ class PostgresClusters(HelperPods):
     def _try_room(self, cluster: Ref, key: str, token: str) -> None:
         sender = replace(cluster, system=OTHER_SIDE[cluster.system])
         status = value_at(self.systems[sender.system].read(sender).object, "status") or {}
-        size = self._query({"side": sender.system, "namespace": sender.namespace, "pod": status.get("currentPrimary", "")}, _SIZE)
+        size = self._query(Ref(sender.system, "Pod", sender.namespace, status.get("currentPrimary", "")), _SIZE)
         RoomTrial(self, cluster, key, token).refuse_without_room(int(size), status.get("image", ""))
 
     def _has_trial_pod(self, cluster: Ref) -> bool:
@@ -175,37 +174,39 @@ class PostgresClusters(HelperPods):
 
         return self.wait_for(attempt, f"{ref} is not changed") or {}
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        """`position`: how far a running server has written or replayed. `last-checkpoint`: the same from its files, and whether it is `shut_down`.
+    def admits_clients(self, pod: Ref) -> bool:
+        return self._query(pod, _ADMITS_CLIENTS) == "t"
 
-        `access`: whether it `admits_clients`. `checkpoint`: the `seconds` in which it writes its buffers to the disk, as at a shutdown.
-        """
-        if question == "access":
-            return {"admits_clients": self._query(values, _ADMITS_CLIENTS) == "t"}
-        if question == "checkpoint":
-            began = self.clock.monotonic()
-            self._query(values, "CHECKPOINT", _CHECKPOINT_TIMEOUT)
-            return {"seconds": self.clock.monotonic() - began}
-        if question == "position":
-            in_recovery, position, receiver, identifier = self._query(values, _POSITION).split("|")
-            return {"in_recovery": in_recovery == "t", "position": _number(position), "streams": receiver == "streaming", "database": identifier}
-        control = dict(re.findall(r"^([^:\n]+): +(.*)$", self._exec(values, "env", "LC_ALL=C", "pg_controldata"), re.MULTILINE))
+    def checkpoint_seconds(self, pod: Ref) -> float:
+        """How long a server takes to write its buffers to the disk, as at a shutdown."""
+        began = self.clock.monotonic()
+        self._query(pod, "CHECKPOINT", _CHECKPOINT_TIMEOUT)
+        return self.clock.monotonic() - began
+
+    def position(self, pod: Ref) -> postgres.Position:
+        """How far a running server has written or replayed."""
+        in_recovery, position, receiver, identifier = self._query(pod, _POSITION).split("|")
+        return {"in_recovery": in_recovery == "t", "position": _number(position), "streams": receiver == "streaming", "database": identifier}
+
+    def last_checkpoint(self, pod: Ref) -> postgres.Checkpoint:
+        """How far a server has written, as its files say."""
+        control = dict(re.findall(r"^([^:\n]+): +(.*)$", self._exec(pod, "env", "LC_ALL=C", "pg_controldata"), re.MULTILINE))
         return {
             "shut_down": control["Database cluster state"] == "shut down",
             "position": _number(control["Latest checkpoint location"]),
             "database": control["Database system identifier"],
         }
 
-    def _query(self, where: Mapping[str, Any], query: str, timeout: float = _TIMEOUT) -> str:
+    def _query(self, pod: Ref, query: str, timeout: float = _TIMEOUT) -> str:
         options = "--no-psqlrc", "--no-align", "--tuples-only", "--username=postgres"
-        return self._exec(where, "psql", *options, f"--command={query}", timeout=timeout).strip()
+        return self._exec(pod, "psql", *options, f"--command={query}", timeout=timeout).strip()
 
-    def _exec(self, where: Mapping[str, Any], *words: str, timeout: float = _TIMEOUT) -> str:
-        place = ["--namespace", where["namespace"], where["pod"], "--container", CONTAINER]
-        result = self._run([*self._kubectl(where["side"]), "exec", *place, "--", *words], timeout)
+    def _exec(self, pod: Ref, *words: str, timeout: float = _TIMEOUT) -> str:
+        place = ["--namespace", pod.namespace, pod.name, "--container", CONTAINER]
+        result = self._run([*self._kubectl(pod.system), "exec", *place, "--", *words], timeout)
         if result.code:
             why = visible(next(iter(result.stderr.splitlines()), "no message"))[:200]
-            raise Unreachable(f"PostgreSQL in {where['pod']} on the {where['side']} does not answer", why=why, answered=True)
+            raise Unreachable(f"PostgreSQL in {pod.name} on the {pod.system} does not answer", why=why, answered=True)
         return result.stdout
 
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:

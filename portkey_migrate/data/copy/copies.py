@@ -16,12 +16,12 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from http import HTTPStatus
-from typing import Any
+from typing import Any, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.apps.storage.helper_pods import COPY_PORT, HelperPods, part, why_it_failed
-from portkey_migrate.core.cluster.context import is_finished
+from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY, MADE_BY_FIELD, MARK_FIELD, lineage_of
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, DEFAULT_IMAGES
 from portkey_migrate.core.errors import SendRefused
@@ -119,20 +119,18 @@ class Copies(HelperPods):
             return Observation(None)
         return Observation({"metadata": {"annotations": {MADE_BY: move}}, "status": self._status(copy, pod, request.get("id"))}, pod.version, pod.uid)
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        """`pods`: the sides `on` which a Pod of a pass exists. `lost`: `why` its Pods cannot make another pass, or ""."""
-        copy: Pass = values["of"]
-        if question == "pods":
-            pods = (ref for ref in copy.helpers(values.get("kind", HELPERS)) if ref.kind == "Pod")
-            return {"on": [*dict.fromkeys(ref.system for ref in pods if not self._is_gone(ref))]}
-        if question != "lost":
-            raise KeyError(question)
+    def sides_with_pods(self, copy: Pass, kind: str = HELPERS) -> Sequence[str]:
+        """The sides on which a Pod of a pass exists."""
+        return [*dict.fromkeys(ref.system for ref in copy.helpers(kind) if ref.kind == "Pod" and not self._is_gone(ref))]
+
+    def why_lost(self, copy: Pass) -> str:
+        """Why the Pods of a pass cannot make another one; "" if they can."""
         losses = (_loss(side, self.systems[side].read(copy.pod(side))) for side in copy.sides())
-        return {"why": next(filter(None, losses), "")}
+        return next(filter(None, losses), "")
 
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         copy = Pass.of(change.ref)
-        kubectl = {side: [*shlex.split(self.systems[side].ask("kubectl")["begins"]), "--namespace", copy.namespace] for side in OTHER_SIDE}
+        kubectl = {side: [*shlex.split(self.kube(side).kubectl()), "--namespace", copy.namespace] for side in OTHER_SIDE}
         if change.after is None:
             names: dict[tuple[str, str], list[str]] = {}
             for ref in copy.helpers(change.ref.kind):
@@ -229,7 +227,7 @@ class Copies(HelperPods):
         """A helper, if it exists. One of another journal could be in use."""
         seen = self.systems[ref.system].read(ref)
         if seen.object is not None and lineage_of(str(value_at(seen.object, MADE_BY_FIELD))) != lineage_of(move):
-            delete = f"{self.systems[ref.system].ask('kubectl')['begins']} -n {ref.namespace} delete {ref.kind.lower()} {ref.name}"
+            delete = f"{self.kube(ref.system).kubectl()} -n {ref.namespace} delete {ref.kind.lower()} {ref.name}"
             raise SendRefused(0, "AlreadyExists", f"{ref} is from another move. If no other copy is running, delete it: {delete}")
         return seen
 
@@ -291,6 +289,10 @@ class Copies(HelperPods):
         host = value_at(pod, "status.hostIP")
         ports = value_at(system.read(replace(ref, kind="Service")).object, "spec.ports") if host else None
         return (value_at(pod, "spec.nodeName"), f"{host}:{ports[0]['nodePort']}") if ports else ()
+
+
+def copies_of(context: Context) -> Copies:
+    return cast("Copies", context.system(SYSTEM))
 
 
 def _helper_name(text: str) -> str:

@@ -7,10 +7,10 @@ from typing import Any, ClassVar
 
 from portkey_migrate.apps.images import images_of_app
 from portkey_migrate.apps.storage.helper_pods import CANNOT_START, HAS_CRASHED, OUT_OF_MEMORY, PATIENCE, may_be_anywhere, node_of_app, place_of_app
+from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
-from portkey_migrate.core.cluster.pod_problems import explain
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, flatten, value_at
 from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
@@ -32,8 +32,10 @@ from portkey_migrate.data.copy.copies import (
     SENDER,
     TIMED,
     Pass,
+    copies_of,
 )
 from portkey_migrate.data.volumes.claims import MakeClaim
+from portkey_migrate.systems.kube import kube_of
 
 #: The `reason` of the program if a copy back could only go on without saving what it replaces.
 NO_ROOM_TO_KEEP = "no-room-to-keep"
@@ -291,7 +293,7 @@ class CopyVolume(Step):
         # The volume can be a new one, and the files on the other side the last copy.
         if self.sender == "source":
             return ". If this is correct, roll back to `planned`, which deletes the copy on Talos, and begin again"
-        kubectl, key = context.ask(self.sender, "kubectl")["begins"], (change.after or {})[MADE_BY_FIELD]
+        kubectl, key = kube_of(context, self.sender).kubectl(), (change.after or {})[MADE_BY_FIELD]
         command = f"{kubectl} -n {self.namespace} annotate --overwrite pvc {self.claim} {_CONFIRMATIONS[reason]}={key}"
         return f". If the volume on Talos is as it should be, confirm it: {command}"
 
@@ -333,7 +335,7 @@ class EndCopy(Step):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """A Pod that receives files can still write until it is gone."""
-        if on := context.ask("copies", "pods", of=Pass.of(change.ref), kind=change.ref.kind)["on"]:
+        if on := copies_of(context).sides_with_pods(Pass.of(change.ref), change.ref.kind):
             return not_yet(f"its Pod on the {' and the '.join(on)} has not ended", Ref(on[0], "Pod", self.namespace, ""), "Pods to end")
         return ok("its Pods have ended")
 

@@ -15,7 +15,7 @@ from portkey_migrate.core.model import Database
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
-from portkey_migrate.data.databases.servers import SYSTEM, place_of, pod_of
+from portkey_migrate.data.databases.servers import databases_of, place_of, pod_of
 
 COUNTED = "rows-are-counted"
 _COLD_TIMEOUT = 300.0  # seconds; a server that has just started reads all tables from its disk
@@ -28,10 +28,10 @@ def count_rows(context: Context, side: str, **limits: float) -> dict[str, int]:
     rows = {
         f"{database.member}/{database.container} {table}": rows
         for database in inventory_of(context).databases
-        for table, rows in context.ask(SYSTEM, "rows", **place_of(context, side, database.member, database.container), **limits).items()
+        for table, rows in databases_of(context).rows(place_of(context, side, database.member, database.container), **limits).items()
     }
     for what, one in context.app.count.items() if context.app is not None else ():
-        rows[what] = context.ask(SYSTEM, "lines", **pod_of(context, side, one.member), file=one.file, text=one.text, **limits)["lines"]
+        rows[what] = databases_of(context).lines(pod_of(context, side, one.member), file=one.file, text=one.text, **limits)
     return rows
 
 
@@ -54,7 +54,7 @@ def _try_login(context: Context, database: Database) -> CheckResult:
     entry = f"phases/apps.yaml: databases: {{{place}:"
     login = f"name a login in {entry} {{user: NAME, password-variable: NAME}}}}"
     try:
-        answer = context.ask(SYSTEM, "login", **place_of(context, "source", database.member, database.container))
+        answer = databases_of(context).login(place_of(context, "source", database.member, database.container))
     except Blocked as error:
         return unknown(error.what, cluster="source")
     except Unreachable as error:

@@ -10,7 +10,7 @@ import os
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, cast
 
 from portkey_migrate.apps.assignment.reading import refuse
 from portkey_migrate.apps.storage.helper_pods import HelperPods, part, why_it_failed
@@ -33,7 +33,7 @@ _ERROR = re.compile(r"ERROR|FATAL|error")
 
 
 def place_of(context: Context, side: str, member: str, container: str) -> dict[str, Any]:
-    """Where a database runs and how the plan logs in there, as the values for `ask`."""
+    """Where a database runs and how the plan logs in there."""
     databases = context.inventory.databases if context.inventory else ()
     database = next((found for found in databases if (found.member, found.container) == (member, container)), None)
     if database is None:
@@ -102,7 +102,7 @@ class Databases:
 
     def _restore(self, dump: Path, where: Mapping[str, Any], token: str) -> None:
         """Restores a dump in a Pod of its own, so that the app's server cannot run out of memory or room."""
-        server, pod = self.ask("login", **where), Ref(where["side"], "Pod", where["namespace"], where["trial_pod"])
+        server, pod = self.login(where), Ref(where["side"], "Pod", where["namespace"], where["trial_pod"])
         system = self._pods.systems[pod.system]
         self._remove(pod, part(token, "earlier"))
         self._pods.start(pod, where["trial_content"], part(token, "start"))
@@ -125,25 +125,26 @@ class Databases:
         self._pods.delete(pod, token)
         self._pods.wait_for(lambda: self._pods.systems[pod.system].read(pod).object is None, f"Pod {pod.namespace}/{pod.name} has not ended")
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        """`rows`: the number of rows of each table. `lines`: how many lines of a file contain a text. `timeout`: how many seconds that may take.
+    def rows(self, where: Mapping[str, Any], timeout: float = _QUERY_TIMEOUT) -> dict[str, int]:
+        """The number of rows of each table. `where`: see `place_of`."""
+        return {table: int(rows) for table, rows in (line.rsplit("|", 1) for line in self._query(where, "count", timeout))}
 
-        `login`: the `user` that the server accepts, and whether it reads `all` databases or only its `own` (`scope`).
-        """
-        timeout = values.get("timeout", _QUERY_TIMEOUT)
-        if question == "lines":
-            result = self._run(self._words(values, "grep", "-cF", "-e", values["text"], values["file"]), timeout)
-            if not result.stdout.strip().isdigit():  # the exit status is also 1 if no line contains it
-                raise Unreachable(f"{values['file']} in {values['pod']} cannot be read", why=_problem(result.stderr), answered=True)
-            return {"lines": int(result.stdout)}
-        actions: Mapping[str, Action] = {"rows": "count", "login": "describe"}
-        result = self._run(self._script(values, actions[question]), timeout)
+    def login(self, where: Mapping[str, Any]) -> dict[str, str]:
+        """The `user` that the server accepts, and whether it reads `all` databases or only its `own` (`scope`)."""
+        return dict(line.partition("|")[::2] for line in self._query(where, "describe", _QUERY_TIMEOUT))
+
+    def lines(self, where: Mapping[str, str], file: str, text: str, timeout: float = _QUERY_TIMEOUT) -> int:
+        """How many lines of a file contain a text. `where`: see `pod_of`."""
+        result = self._run(self._words(where, "grep", "-cF", "-e", text, file), timeout)
+        if not result.stdout.strip().isdigit():  # the exit status is also 1 if no line contains it
+            raise Unreachable(f"{file} in {where['pod']} cannot be read", why=_problem(result.stderr), answered=True)
+        return int(result.stdout)
+
+    def _query(self, where: Mapping[str, Any], action: Action, timeout: float) -> Sequence[str]:
+        result = self._run(self._script(where, action), timeout)
         if result.code:
-            raise Unreachable(f"the database in {values['pod']} does not answer", why=_problem(result.stderr), answered=True)
-        lines = [line.replace("\t", "|") for line in result.stdout.split("\n") if line.strip()]
-        if question == "login":
-            return dict(line.partition("|")[::2] for line in lines)
-        return {table: int(rows) for table, rows in (line.rsplit("|", 1) for line in lines)}
+            raise Unreachable(f"the database in {where['pod']} does not answer", why=_problem(result.stderr), answered=True)
+        return [line.replace("\t", "|") for line in result.stdout.split("\n") if line.strip()]
 
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         is_dump = change.sent_only and change.ref.kind == DUMP
@@ -161,6 +162,10 @@ class Databases:
             why = "add to phases/migration.yaml: database-dumps: ~/database-dumps"
             raise Blocked("the plan has no folder for dumps of databases", why=why, hint="migrate lint")
         return self._folder
+
+
+def databases_of(context: Context) -> Databases:
+    return cast("Databases", context.system(SYSTEM))
 
 
 def _last_lines(file: IO[bytes]) -> list[str]:

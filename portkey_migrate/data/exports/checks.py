@@ -14,7 +14,7 @@ from portkey_migrate.core.model import EXPORTED, AppInventory, Ref, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn
 from portkey_migrate.core.text import MINUTE, as_in_a_plan, count, duration, listed, shell_line
 from portkey_migrate.data.downtime import estimate
-from portkey_migrate.data.exports.repository import EXPORTS, OBJECTS
+from portkey_migrate.data.exports.repository import EXPORTS, OBJECTS, exports_of
 
 _SHOWN = 8
 
@@ -22,7 +22,7 @@ _SHOWN = 8
 @check(scenario="export-on-k3s", reads=("source",), sources="facts/restic#repositories")
 def exports_are_elsewhere(context: Context) -> CheckResult:
     """The repository for exports is on no machine that becomes a Talos machine, and is not served by K3s."""
-    place, own_name = (str(context.ask(EXPORTS, "place")[key]) for key in ("repository", "machine"))
+    place, own_name = exports_of(context).repository(), exports_of(context).own_machine()
     host = (urlsplit(place.removeprefix("rest:")).hostname or "").removeprefix("::ffff:")
     machines = {machine_address(node): str(node["metadata"]["name"]) for node in context.list("source", "Node")}
     machines |= {name: name for name in machines.values()}
@@ -45,7 +45,7 @@ def exports_are_elsewhere(context: Context) -> CheckResult:
 
 
 def _warning_about_key(context: Context) -> CheckResult | None:
-    key = context.ask(EXPORTS, "key")
+    key = exports_of(context).key()
     if key["copied"] or not key["exists"]:
         return None
     fix = shell_line(["install", "-D", "-m", "600", key["file"], key["copy"] or "FOLDER/restic-password"])
@@ -58,7 +58,7 @@ def k3s_objects_are_exported(context: Context) -> CheckResult:
     try:
         found = context.get(Ref(EXPORTS, OBJECTS, "", "k3s")).object
     except Unreachable as error:
-        options = ["--repo", context.ask(EXPORTS, "place")["repository"], "--password-file", context.ask(EXPORTS, "key")["file"]]
+        options = ["--repo", exports_of(context).repository(), "--password-file", exports_of(context).key()["file"]]
         return block(f"{error.what}: {error.why}", shell_line(["restic", "snapshots", *options]), cluster="source")
     if found is None:
         return block("the repository does not contain the objects of K3s", "migrate advance task export-k3s", cluster="source")
@@ -87,7 +87,7 @@ def downtime_is_within_limit(context: Context) -> CheckResult:
         return unknown("the plan is not known here", cluster="source")
     inventories = [context.migration.recorded(f"app/{name}") for name in plan.apps]
     has_backups = any(isinstance(one, AppInventory) and one.backups for one in inventories)
-    parts, limit = estimate(plan, context.ask(EXPORTS, "sizes")["backups"], has_backups=has_backups), plan.all_at_once.outage
+    parts, limit = estimate(plan, exports_of(context).sizes(), has_backups=has_backups), plan.all_at_once.outage
     total = sum(part.seconds for part in parts)
     longest = ", ".join(f"{part.what} {_about(part.seconds)}" for part in parts[:3])
     values = {"value": round(total), "threshold": round(limit), "cluster": "source"}

@@ -18,16 +18,17 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
-from typing import Any, Final
+from typing import Any, Final, TypedDict, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, PATIENCE, PAUSE, HelperPods, part, why_it_failed
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import DEFAULT_IMAGES, EXPORT_IMAGE
-from portkey_migrate.core.errors import NoReply, SendRefused, UnknownName, Unreachable
+from portkey_migrate.core.errors import NoReply, SendRefused, Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
 from portkey_migrate.core.ports import Clock, RunCommand, System
-from portkey_migrate.systems.talos.private_folder import PrivateFolder
+from portkey_migrate.systems.talos.private_folder import KeptFile, PrivateFolder
 
 EXPORTS: Final = "exports"
 BACKUP, TRIAL, RESTORE, HELPERS, OBJECTS = "backup", "trial", "restore", "helpers", "Objects"
@@ -107,6 +108,12 @@ def left_by(removal: Ref) -> list[Ref]:
     return [ref for job in jobs for ref in reversed(job.helpers()) if of.copy == ALL or ref != job.trial_claim]
 
 
+class BackupSize(TypedDict):
+    of: str
+    bytes: int
+    seconds: float
+
+
 class Exports(HelperPods):
     def __init__(
         self,
@@ -144,36 +151,32 @@ class Exports(HelperPods):
         fields = {"metadata": {"annotations": value_at(pod.object, "metadata.annotations") or {}}, "status": {"phase": phase, "problem": problem}}
         return Observation(fields, pod.version, pod.uid, pod.deleting)
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        """The questions, their arguments and their answers.
+    def objects(self) -> str:
+        """The export of all objects of K3s."""
+        return self._command(["dump", "latest", "--host", _HOST, f"/{_FILE}"])
 
-        `output` (of): as `HelperPods.output`. `objects` → {text} of all objects of K3s. `sizes` → {backups: [{of, bytes, seconds}]}.
-        `key` → {file, exists, copied, copy} of the repository's password. `place` → {repository, machine}: its address, and the name of this machine.
-        `version` → {version} of restic on this machine, "" if there is none.
-        """
-        match question:
-            case "output":
-                return self.output(values["of"].pod, "restic")
-            case "objects":
-                return {"text": self._command(["dump", "latest", "--host", _HOST, f"/{_FILE}"])}
-            case "key":
-                digest, backup = self._files.digest(PASSWORD), self._backup
-                copied = bool(digest) and backup is not None and backup.digest(PASSWORD) == digest
-                return {
-                    "file": str(self._files.file(PASSWORD)),
-                    "exists": bool(digest),
-                    "copied": copied,
-                    "copy": str(backup.file(PASSWORD)) if backup is not None else "",
-                }
-            case "sizes":
-                newest = {one["hostname"]: one for one in self._snapshots("") if FIRST in (one.get("tags") or ())}
-                return {"backups": [_size(one) for one in newest.values()]}
-            case "place":
-                return {"repository": self._repository, "machine": platform.node()}
-            case "version":
-                found = re.match(r"restic (\S+)", self._run([*self._restic, "version"], _SECONDS).stdout)
-                return {"version": found[1] if found else ""}
-        raise UnknownName(f"unknown question for the exports: {question!r}")
+    def key(self) -> KeptFile:
+        """The file with the password of the repository."""
+        digest, backup = self._files.digest(PASSWORD), self._backup
+        copied = bool(digest) and backup is not None and backup.digest(PASSWORD) == digest
+        copy = str(backup.file(PASSWORD)) if backup is not None else ""
+        return {"file": str(self._files.file(PASSWORD)), "exists": bool(digest), "copied": copied, "copy": copy}
+
+    def sizes(self) -> Sequence[BackupSize]:
+        newest = {snapshot["hostname"]: snapshot for snapshot in self._snapshots("") if FIRST in (snapshot.get("tags") or ())}
+        return [_size(snapshot) for snapshot in newest.values()]
+
+    def repository(self) -> str:
+        return self._repository
+
+    def own_machine(self) -> str:
+        """The name of the machine on which `migrate` runs."""
+        return platform.node()
+
+    def version(self) -> str:
+        """The version of restic on this machine; "" if there is none."""
+        found = re.match(r"restic (\S+)", self._run([*self._restic, "version"], _SECONDS).stdout)
+        return found[1] if found else ""
 
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         """No rollback needs an export."""
@@ -282,7 +285,7 @@ class Exports(HelperPods):
                 ran = self._call(["cat", "config"])
                 if ran.code == _NO_REPOSITORY:
                     ran = self._call(["init"])
-        if ran.code and not is_supported(version := self.ask("version")["version"]):
+        if ran.code and not is_supported(version := self.version()):
             raise SendRefused(
                 ran.code, "restic", f"restic on this machine is {version or 'not installed'}, and migrate needs {least_version()} or newer"
             )
@@ -333,6 +336,10 @@ class Exports(HelperPods):
         raise SendRefused(ran.code, "restic", restic_message(ran.stderr))
 
 
+def exports_of(context: Context) -> Exports:
+    return cast("Exports", context.system(EXPORTS))
+
+
 _COPY = f"metadata.labels.{escape_key(EXPORT_LABEL)}"
 
 
@@ -350,7 +357,7 @@ def _is_same_run(pod: Observation, job: Job, made_by: Any) -> bool:
     return same and not pod.deleting and value_at(pod.object, "status.phase") != "Failed"
 
 
-def _size(snapshot: Mapping[str, Any]) -> Mapping[str, Any]:
+def _size(snapshot: Mapping[str, Any]) -> BackupSize:
     """What a backup has read, and how long that took."""
     summary = snapshot["summary"]
     began, ended = (datetime.fromisoformat(summary[key]) for key in ("backup_start", "backup_end"))

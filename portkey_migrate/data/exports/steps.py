@@ -7,16 +7,16 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.storage.helper_pods import may_be_anywhere, node_of_app, place_of_app
+from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import EXPORT_IMAGE, helper_image
-from portkey_migrate.core.cluster.pod_problems import explain
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import PROGRESS, CheckResult, block, not_yet, ok
 from portkey_migrate.core.sizes import MIB, mebibytes
 from portkey_migrate.core.steps import Step
-from portkey_migrate.data.exports.repository import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, PATIENCE, RESTORE, TRIAL, Job
+from portkey_migrate.data.exports.repository import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, PATIENCE, RESTORE, TRIAL, Job, exports_of
 
 _PAUSE, _LONGEST_PAUSE = 2.0, 10.0  # seconds between two looks at the progress
 
@@ -60,7 +60,7 @@ class _Job(Step):
         status = seen.object["status"]
         if status["problem"]:
             return block(str(status["problem"]))
-        output = context.ask(EXPORTS, "output", of=self._job)
+        output = exports_of(context).output(self._job.pod, "restic")
         line: Mapping[str, Any] = next((record for record in reversed(output["records"]) if record.get("message_type") in ("status", "summary")), {})
         if status["phase"] != "Succeeded":
             pod = self._job.pod

@@ -20,6 +20,7 @@ from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain, shell_word
 from portkey_migrate.data.volumes.folder_users import cron_jobs_in_folders, pods_in_folders
+from portkey_migrate.systems.ceph import ceph_of
 
 _POLICY = "spec.persistentVolumeReclaimPolicy"
 
@@ -200,11 +201,11 @@ def same_ceph(context: Context) -> CheckResult:
             images.append(volume.volume)
             continue
         try:
-            image = context.ask("ceph", "image", pool=volume.pool, image=volume.image)
+            image_id = ceph_of(context).image_id(volume.pool, volume.image)
         except Unreachable as error:
             problems.append(error.what)
             continue
-        images.append(f"{volume.pool}/{volume.image} (id {image['id']})")
+        images.append(f"{volume.pool}/{volume.image} (id {image_id})")
     monitors = [_monitors(context, side) for side in ("source", "target")]
     if all(monitors) and not monitors[0] & monitors[1]:
         problems.append(f"the monitors differ: {', '.join(sorted(monitors[0]))} on the source, {', '.join(sorted(monitors[1]))} on the target")

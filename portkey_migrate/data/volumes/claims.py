@@ -21,6 +21,7 @@ from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Re
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems.kube import kube_of
 
 _POLICY = "spec.persistentVolumeReclaimPolicy"
 #: Annotations that make a volume a dynamically provisioned one.
@@ -214,4 +215,4 @@ def _has_its_volume(context: Context, volume: Volume) -> CheckResult:
 
 
 def _kubectl(context: Context, side: str, namespace: str, words: list[str]) -> str:
-    return f"{context.ask(side, 'kubectl')['begins']} {shell_line([*(['-n', namespace] if namespace else []), *words])}"
+    return f"{kube_of(context, side).kubectl()} {shell_line([*(['-n', namespace] if namespace else []), *words])}"

@@ -10,10 +10,10 @@ from typing import Any
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.storage.helper_pods import why_it_failed
+from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
 from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image, with_requests
-from portkey_migrate.core.cluster.pod_problems import explain
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Item, Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task, flatten, value_at

@@ -19,6 +19,9 @@ from portkey_migrate.core.model import STOPPED_NODE, Change, Fields, Node, Obser
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import shell_line, shell_word
+from portkey_migrate.systems.k3s.hosts import hosts_of
+from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.proxmox import proxmox_of
 
 SYSTEM = "hosts"
 
@@ -42,7 +45,7 @@ class _Service(HostStep):
     def ref(self, context: Context) -> Ref:
         """The first step on a machine finds the unit. The others use its record, because the machine can be off or still booting."""
         disabled = context.changes.get(f"{DisableK3s.kind}:{self.node}")
-        unit = disabled.ref.name if disabled is not None else service_of(context, self.node)["unit"]
+        unit = disabled.ref.name if disabled is not None else service_of(context, self.node).unit
         return Ref(SYSTEM, "Unit", machine_of(context, self.node), unit)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
@@ -126,7 +129,7 @@ class JoinThrough(HostStep):
         others = ready_servers(context, without=self.node)
         if not others:
             raise Blocked(f"no other K3s server is Ready, through which {self.node} could join", hint="kubectl get nodes")
-        return {"server": next(iter(others.values())), "service": dict(service_of(context, self.node))}
+        return {"server": next(iter(others.values())), "service": service_of(context, self.node)._asdict()}
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return any(name in recorded_changes for name in (f"remove-etcd-member:{self.node}", f"delete-node:source/{self.node}"))
@@ -208,17 +211,18 @@ def k3s_service_can_be_controlled(context: Context) -> CheckResult:
 
 
 def _service(context: Context, node: Node) -> CheckResult:
-    access = context.ask("hosts", "reachable", machine=machine_of(context, node.name), timeout=_TIMEOUT)
+    host = machine_of(context, node.name)
+    access = hosts_of(context).access(host, timeout=_TIMEOUT)
     if not access["reachable"]:
         return block(f"{node.name} does not run commands as root: {access['reason']}", access["fix"], cluster="source")
     service, machine = service_of(context, node.name), context.machine
-    if service["fixed_server"] and machine is not None and machine.etcd and machine.other_servers and node.method != STOPPED_NODE:
+    if service.fixed_server and machine is not None and machine.etcd and machine.other_servers and node.method != STOPPED_NODE:
         return block(
-            f"after a rollback, {node.name} could join only the server that {service['fixed_server']} names",
-            f"set `server:` in {service['config_file']} instead; K3s needs no restart",
+            f"after a rollback, {node.name} could join only the server that {service.fixed_server} names",
+            f"set `server:` in {service.config_file} instead; K3s needs no restart",
             cluster="source",
         )
-    return ok(f"{service['unit']} runs K3s, with its data in {service['data_dir']}", cluster="source", unit=service["unit"])
+    return ok(f"{service.unit} runs K3s, with its data in {service.data_dir}", cluster="source", unit=service.unit)
 
 
 @check(scenario="kubeconfig-names-the-machine", reads=("source",), sources="facts/k3s#the-address-of-the-api-server")
@@ -229,7 +233,7 @@ def k3s_api_is_elsewhere(context: Context) -> CheckResult:
         return unknown("the machine is not known here", cluster="source")
     if not machine.server or machine.is_last_server or node.method == STOPPED_NODE:
         return ok("no API server is switched off that is still needed", cluster="source")
-    api = context.ask("source", "addresses")
+    api = kube_of(context, "source").addresses()
     own = value_at(context.get(Ref("source", "Node", "", node.name)).object, "status.addresses") or ()
     others = ready_servers(context, without=node.name)
     # With the server that is converted last, the kubeconfig has to be changed only once.
@@ -255,7 +259,7 @@ def vm_can_be_changed(context: Context) -> CheckResult:
 
 
 def _vm(context: Context, node: Node) -> CheckResult:
-    vm = context.ask("proxmox", "vm", vm=node.vm) if node.vm else {}
+    vm = proxmox_of(context).vm(node.vm) if node.vm else {}
     if not vm:  # `vm-is-the-machine` reports one that is missing
         return ok("the machine is not a VM of Proxmox", cluster="proxmox")
     # A rollback changes disks only if the K3s disk was detached, and everything else is about the system with K3s.
@@ -281,14 +285,14 @@ def machine_firmware_fits(context: Context) -> CheckResult:
 def _firmware(context: Context, node: Node) -> CheckResult:
     if (machine := machine_of(context, node.name)).endswith("@"):
         return block(f"K3s has no node {node.name}", "correct `nodes` in phases/migration.yaml", cluster="source")
-    printed = context.ask("hosts", "output", machine=machine, line=f"{_FIRMWARE}; {_BOARD}")["stdout"]
+    printed = hosts_of(context).output(machine, f"{_FIRMWARE}; {_BOARD}")
     started, processor, sse4, board, *_ = f"{printed}\n\n\n\n".splitlines()
     firmware, *secure_boot = started.split() or [""]
     if firmware not in ("bios", "uefi") or not processor:
         return unknown(f"the firmware of {node.name} cannot be read", "migrate doctor", cluster="source")
     if refusal := _refusal_of_board(node, processor, board, firmware, has_sse4=bool(sse4)):
         return refusal
-    vm = context.ask("proxmox", "vm", vm=node.vm) if node.vm else {}
+    vm = proxmox_of(context).vm(node.vm) if node.vm else {}
     if vm and vm["firmware"] != firmware:
         why = f"{node.name} was started with {firmware.upper()}, and its next start would be with {vm['firmware'].upper()}, which cannot start K3s"
         return block(why, f"qm set {shell_word(node.vm)} --bios {shell_word('ovmf' if firmware == 'uefi' else 'seabios')}", cluster="proxmox")

@@ -10,6 +10,8 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.machines.talos.discovery import control_plane_addresses, running_control_planes
 from portkey_migrate.machines.talos.steps import TalosStep
+from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.talos.api import talos_of
 from portkey_migrate.systems.talos.network import VIRTUAL_ADDRESS
 
 
@@ -44,10 +46,10 @@ class TakeOverK3sAddress(TalosStep):
         pod = next((pod for pod in pods if self.machine in (addresses[pod["metadata"]["name"]], value_at(pod, "status.hostIP"))), None)
         if pod is None or not is_ready(pod):
             return "it has no ready Pod in kube-system"
-        wanted = context.ask("talos", "secrets-version", address=self.machine)["version"]
+        wanted = talos_of(context).secrets_version(self.machine)
         if pod["metadata"].get("annotations", {}).get("talos.dev/secrets-version") != wanted:
             return "it has not restarted yet"
-        return str(context.ask("target", "identity-at", address=self.machine)["problem"])
+        return kube_of(context, "target").problem_at(self.machine)
 
 
 # ---- checks ----
@@ -81,9 +83,9 @@ def talos_accepts_k3s_address(context: Context) -> CheckResult:
     if not (machines := running_control_planes(context)):
         return block("Talos reports no control plane", _OR_NOT.removeprefix("or "), cluster="target")
     for machine in machines:
-        if reason := context.ask("talos", "try-virtual-address", address=machine, virtual=address)["refusal"]:
+        if reason := talos_of(context).try_virtual_address(machine, address):
             return block(f"{machine} refuses the address {address}: {reason}", f"correct its configuration, {_OR_NOT}", cluster="talos")
-    if len(machines) > 1 and (alone := [machine for machine in machines if len(context.ask("talos", "discovered", address=machine)["names"]) <= 1]):
+    if len(machines) > 1 and (alone := [machine for machine in machines if len(talos_of(context).discovered(machine)) <= 1]):
         why = f"discovery has found no other machine on {', '.join(alone)}, so apps can be down for a minute while an API server restarts"
         return warn(why, f"let the machines reach Talos' discovery service, {_OR_NOT}", cluster="talos")
     return ok(f"{address} is valid for {', '.join(machines)}", cluster="talos")
@@ -94,7 +96,6 @@ def talos_answers_at_k3s_address(context: Context) -> CheckResult:
     """The API server of Talos answers at the virtual address that K3s had, with a certificate for it."""
     if not (address := taken_over_address(context.plan)):
         return skip(_NOT_ASKED)
-    answer = context.ask("target", "identity-at", address=address)
-    if not answer["is_this_cluster"]:
-        return not_yet(f"{address}: {answer['problem']}", None, "the API server to answer", cluster="target", **{RETRY_AFTER: 1.0})
+    if problem := kube_of(context, "target").problem_at(address):
+        return not_yet(f"{address}: {problem}", None, "the API server to answer", cluster="target", **{RETRY_AFTER: 1.0})
     return ok(f"Talos answers at {address}", cluster="target")

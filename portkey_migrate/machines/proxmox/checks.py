@@ -13,6 +13,8 @@ from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems.k3s.hosts import hosts_of
+from portkey_migrate.systems.proxmox import proxmox_of
 
 
 @check(
@@ -26,7 +28,7 @@ def vm_is_the_machine(context: Context) -> CheckResult:
         return unknown("the node is not known here", cluster="proxmox")
     if node.new is not None or not node.vm:
         return ok("the node has no VM yet", cluster="proxmox")
-    vm = context.ask("proxmox", "vm", vm=node.vm)
+    vm = proxmox_of(context).vm(node.vm)
     found = context.get(Ref("source", "Node", "", node.name)).object
     uuid = str(value_at(found, "status.nodeInfo.systemUUID") or "").lower()
     values = {"value": uuid or "unknown", "threshold": vm.get("uuid", "unknown"), "cluster": "proxmox"}
@@ -50,7 +52,7 @@ def vm_id_is_free(context: Context) -> CheckResult:
         return unknown("the node is not known here", cluster="proxmox")
     if node.new is None or not node.vm:
         return ok("no VM is created", cluster="proxmox")
-    other = context.ask("proxmox", "vms").get(str(node.vm))
+    other = proxmox_of(context).vms().get(str(node.vm))
     values = {"value": other["name"] if other else "none", "threshold": "none", "cluster": "proxmox"}
     if other:
         return block(f"VM {node.vm} exists already: {other['name']} on {other['node']}", "choose another `vm:` in phases/migration.yaml", **values)
@@ -74,7 +76,7 @@ def proxmox_has_room(context: Context) -> CheckResult:
     if not host:
         return ok("the machine is not a VM of Proxmox", cluster="proxmox")
     storage, needed = node.machine.storage, node.machine.disk * GIB
-    space = context.ask("proxmox", "storage", host=host, storage=storage)
+    space = proxmox_of(context).storage(host, storage)
     values: dict[str, Any] = {"value": f"{space.get('free', 0) // GIB} GiB", "threshold": f"{node.machine.disk} GiB", "cluster": "proxmox"}
     if not space:
         return block(f"{host} has no storage {storage}", "set target: {machines: {storage: …}} in phases/migration.yaml", **values)
@@ -83,7 +85,7 @@ def proxmox_has_room(context: Context) -> CheckResult:
             f"{storage} on {host} has {values['value']} free, and the new disk needs {values['threshold']}", f"pvesm status # on {host}", **values
         )
     if node.new is not None:
-        free = context.ask("proxmox", "memory", host=host)["free"]
+        free = proxmox_of(context).memory(host)["free"]
         if free < node.new["memory"] * MIB:
             return block(f"{host} has {free // MIB} MiB of memory free, and the VM needs {node.new['memory']} MiB", "free -m", **values)
     return ok(f"{storage} on {host} has {values['value']} free", **values)
@@ -104,7 +106,7 @@ def talos_iso_exists(context: Context) -> CheckResult:
     values = {"value": iso or "none", "threshold": "an ISO", "cluster": "proxmox"}
     if not iso:
         return block("the plan names no Talos ISO", "set target: {machines: {iso: …}} in phases/migration.yaml", **values)
-    if not context.ask("proxmox", "iso", host=host, volume=iso)["exists"]:
+    if not proxmox_of(context).has_iso(host, iso):
         return block(f"{host} does not have {iso}", "download the nocloud ISO from factory.talos.dev to this storage", **values)
     return ok(f"{host} has {iso}", **values)
 
@@ -129,7 +131,7 @@ def reboots_are_paused(context: Context) -> CheckResult:
             if timer["active"]:
                 name = timer["metadata"]["name"]
                 active.append(f"{name} on {node}")
-                fixes.append(shell_line(context.ask("hosts", "command", machine=machine, line=f"systemctl disable --now {name}")["words"]))
+                fixes.append(shell_line(hosts_of(context).command(machine, f"systemctl disable --now {name}")))
     values = {"value": len(active), "threshold": 0, "cluster": "source"}
     if active:
         return block(f"these can reboot a machine during the conversion: {', '.join(active)}", fixes, **values)

@@ -9,7 +9,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_a
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.machines.proxmox.steps import SYSTEM, PowerOff, PowerOn, VmStep
-from portkey_migrate.systems.proxmox import is_success
+from portkey_migrate.systems.proxmox import is_success, proxmox_of
 
 _LOOK_AGAIN = 3.0  # seconds
 _ELECTION = 300.0  # seconds in which a VM boots and K3s answers, if enough servers run
@@ -43,7 +43,7 @@ class RestoreVm(VmStep):
         return {"restored": True}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        task = context.ask(SYSTEM, "task", vm=self.vm, name=f"{self.snapshot}/rollback")
+        task = proxmox_of(context).task(self.vm, name=f"{self.snapshot}/rollback")
         if task.get("status") != "stopped":
             return not_yet(f"VM {self.vm} is being restored", watch=Ref(SYSTEM, "VM", "", ""), waits_for="Proxmox to finish its task")
         if not is_success(str(task["exitstatus"])):

@@ -19,7 +19,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import shell_line, shell_word
-from portkey_migrate.systems.proxmox import is_success
+from portkey_migrate.systems.proxmox import is_success, proxmox_of
 
 SYSTEM, KIND = "proxmox", "Snapshot"
 #: Errors of a Proxmox task if an earlier request of `migrate`, sent before a crash, is still running or was completed first.
@@ -42,7 +42,7 @@ class VmSnapshot(Step):
         vms = {vm["metadata"]["name"] for vm in context.list(SYSTEM, "VM")}
         if not vms:
             raise Blocked("Proxmox lists no VMs", why="the token may lack VM.Audit on /vms", check="vm-snapshot-exists")
-        return {"name": context.key} if str(self.vm) in vms and context.ask(SYSTEM, "snapshots", vm=self.vm)["possible"] else None
+        return {"name": context.key} if str(self.vm) in vms and proxmox_of(context).can_snapshot(self.vm) else None
 
     def sent_only(self, context: Context) -> Fields:
         return {"description": "portkey-migrate: before anything moves", "vmstate": 0}
@@ -85,7 +85,7 @@ def _task_result(change: Change, context: Context) -> CheckResult:
     """Checks the Proxmox task, which contains the reason of a failure, and then the snapshot."""
     vm, name = change.ref.namespace, change.ref.name
     watch, ends = Ref(SYSTEM, KIND, vm, ""), "Proxmox to finish its task"
-    task = context.ask(SYSTEM, "task", vm=vm, name=name)
+    task = proxmox_of(context).task(vm, name=name)
     if task and task["status"] != "stopped":
         return not_yet(f"the Proxmox task is running ({task['upid'].split(':')[5]})", watch=watch, waits_for=ends, vm=vm)
     exit_status = str(task.get("exitstatus", "")) if task else ""
@@ -153,7 +153,7 @@ def vm_snapshot_exists(context: Context) -> CheckResult:
     values: dict[str, Any] = {"value": len(newest) - len(missing), "threshold": len(newest), "cluster": "proxmox"}
     oldest = min((made for made in newest.values() if made is not None), default=None)
     values["oldest"] = oldest.isoformat() if oldest else None  # as text for `-o json`; screens compute the current age from it
-    if possible := [name for name in missing if context.ask("proxmox", "snapshots", vm=_vm(context, name))["possible"]]:
+    if possible := [name for name in missing if proxmox_of(context).can_snapshot(_vm(context, name))]:
         return block(f"no snapshot by `migrate` of {', '.join(_named(context, name) for name in possible)}", _AGAIN, **values)
     if missing:
         why = f"the storage of {', '.join(_named(context, name) for name in missing)} cannot take snapshots; make a backup instead"

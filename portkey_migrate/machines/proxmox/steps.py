@@ -17,7 +17,7 @@ from portkey_migrate.core.model.results import LEFTOVER, CheckResult, block, not
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.machines.talos.discovery import prefixed_address
-from portkey_migrate.systems.proxmox import is_success
+from portkey_migrate.systems.proxmox import is_success, proxmox_of
 from portkey_migrate.systems.proxmox.vm_configuration import KEPT_BECAUSE, REMOVED_VOLUME, boot_order, card_number, drives, free_key, system_disk
 from portkey_migrate.systems.talos.network import main_card
 
@@ -40,7 +40,7 @@ class VmStep(Step):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         watch, ends = Ref(SYSTEM, change.ref.kind, "", ""), "Proxmox to finish its task"
-        task = context.ask(SYSTEM, "task", vm=self.vm)
+        task = proxmox_of(context).task(self.vm)
         if task and task["status"] != "stopped":
             return not_yet(f"VM {self.vm}: the Proxmox task is running", watch=watch, waits_for=ends, vm=self.vm)
         observed = self.observe(change.ref, context, attempted=True)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict
 from typing import Any
 
 from portkey_migrate.core.checks import check
@@ -30,7 +29,9 @@ from portkey_migrate.machines.talos.discovery import (
     talosctl_line,
     waits_for_bootstrap,
 )
-from portkey_migrate.systems.talos.api import state_of
+from portkey_migrate.machines.talos.steps import pins_of
+from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.talos.api import state_of, talos_of
 from portkey_migrate.systems.talos.configuration import Setup
 
 _BOOT, _INSTALL = 900.0, 1800.0  # seconds to start from the ISO; to download the image, install it and restart
@@ -62,7 +63,7 @@ def talosctl_has_the_machines_version(context: Context) -> CheckResult:
     if not wanted:
         return unknown("the plan does not say which version of Talos the machines get", "target: {talos: v1.12.11}", cluster="talos")
     try:
-        found = context.ask("talos", "version")["version"]
+        found = talos_of(context).version()
     except Usage as error:  # it is not installed, which is reported like a failed check
         return block(error.what, error.why, value="", threshold=wanted, cluster="talos")
     values = {"value": found, "threshold": wanted, "cluster": "talos"}
@@ -75,7 +76,7 @@ def talosctl_has_the_machines_version(context: Context) -> CheckResult:
 @check(blocks=False, scenario="talos-secrets-not-copied", reads=("talos",), sources="facts/talos#secrets")
 def talos_secrets_are_backed_up(context: Context) -> CheckResult:
     """The folder `backup` in your settings has a copy of the secrets of the new cluster. Without them, no machine can be added or repaired."""
-    secrets = context.ask("talos", "secrets")
+    secrets = talos_of(context).secrets()
     values = {"value": 1 + secrets["copied"], "threshold": 2, "cluster": "talos"}
     if not secrets["exists"]:
         return warn("the new cluster has no secrets yet", "they are made before the first machine is installed", **{**values, "value": 0})
@@ -97,7 +98,7 @@ def talos_configuration_is_valid(context: Context) -> CheckResult:
     nodes = [context.node] if context.node is not None else [*context.plan.nodes.values()]
     if problems := [*dict.fromkeys(problem for node in nodes for problem in plan_problems(context.plan, node))]:
         return block("; ".join(problems), "correct it in phases/migration.yaml", value=len(problems), threshold=0, cluster="talos")
-    results = {node.name: context.ask("talos", "validate", setup=asdict(_setup(context, node))) for node in nodes}
+    results = {node.name: talos_of(context).validate(_setup(context, node)) for node in nodes}
     invalid = {name: result["reason"] for name, result in results.items() if not result["valid"]}
     values = {"value": len(invalid), "threshold": 0, "cluster": "talos"}
     if invalid:
@@ -124,13 +125,13 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
         return unknown("only a node has a machine", cluster="talos")
     name, address = _machine(context)
     wanted = mac_of(context, context.node)
-    machine = context.ask("talos", "machine", address=address)
+    machine = talos_of(context).machine(address)
     values = {"value": machine["stage"], "threshold": "maintenance", "address": address, "cluster": "talos"}
     if machine["configured"]:
         return block(f"{name} ({address}) has a configuration already", talosctl_line(context, address, "get", "machinestatus"), **values)
     if machine["stage"] != "maintenance":
         return not_yet(f"{name} ({address}) {state_of(machine)}", watch=_MACHINES, waits_for="the machine to start from the ISO", **values)
-    macs = context.ask("talos", "macs", address=address)["macs"]
+    macs = talos_of(context).macs(address)
     values |= {"value": ", ".join(macs), "threshold": wanted}
     if not wanted:
         return unknown(f"the MAC address of {name} is not known", "add it to the node in phases/migration.yaml: mac: ADDRESS", **values)
@@ -170,11 +171,11 @@ def talos_runs_from_its_disk(context: Context) -> CheckResult:
     name, address = _machine(context)
     if context.node is not None and waits_for_bootstrap(context, context.node):
         return skip(f"{name} is a worker, which may not answer before the bootstrap; it is checked when it joins", cluster="talos")
-    machine = context.ask("talos", "machine", address=address)
+    machine = talos_of(context).machine(address)
     values = {"value": machine["stage"], "threshold": " or ".join(_STARTED), "address": address, "cluster": "talos"}
     if not machine["configured"] or machine["stage"] not in _STARTED:
         return not_yet(f"{name} {state_of(machine)}", watch=_MACHINES, waits_for="Talos to be installed", **values)
-    disk = context.ask("talos", "system-disk", address=address)["disk"]
+    disk = talos_of(context).system_disk(address)
     if not disk:
         return not_yet(f"{name} still runs from the ISO", watch=_MACHINES, waits_for="Talos to start from its disk", **values)
     return ok(f"{name} runs Talos from {disk}", disk=disk, **values)
@@ -185,7 +186,7 @@ def node_has_joined(context: Context) -> CheckResult:
     """The node is Ready in the new cluster under its planned name, and Talos has started. A control plane is ready, and votes in etcd."""
     name, address = _machine(context)
     is_control_plane = context.node is None or context.node.becomes == CONTROL_PLANE
-    if is_control_plane and (etcd := context.ask("talos", "etcd-service", address=address))["state"] == "Failed":
+    if is_control_plane and (etcd := talos_of(context).etcd_service(address))["state"] == "Failed":
         why = f"etcd on {name} has failed, and tries again only after a restart of the machine: {etcd['event']}"
         return block(why, [talosctl_line(context, address, "reboot"), "migrate advance"], cluster="talos")
     node = next((one for one in context.list("target", "Node") if one["metadata"]["name"] == name), None)
@@ -196,11 +197,11 @@ def node_has_joined(context: Context) -> CheckResult:
         return not_yet(f"{name} is {'not in the cluster' if node is None else 'not Ready'}", watch=watch, waits_for="the node to be Ready", **values)
     has_role = CONTROL_PLANE_LABEL in node["metadata"].get("labels", {})
     if is_control_plane or has_role:
-        members = {one["name"]: one["learner"] for one in context.ask("talos", "members", address=address)["members"]}
+        members = {one["name"]: one["learner"] for one in talos_of(context).members(address)}
         if members.get(name, True):
             state = "is still a learner of etcd" if name in members else "is no member of etcd"
             return not_yet(f"{name} {state}", watch=_MACHINES, waits_for="etcd to make it a full member", **values)
-    machine = context.ask("talos", "machine", address=address)
+    machine = talos_of(context).machine(address)
     # The Node of a control plane can be Ready before its API server runs, and before it has its role (facts/talos#joining).
     if machine["stage"] != "running" or (is_control_plane and not (machine["ready"] and has_role)):
         state = state_of(machine) if machine["stage"] != "running" else "is not ready in Talos" if has_role else f"lacks {CONTROL_PLANE_LABEL}"
@@ -231,7 +232,7 @@ def talos_is_bootstrapped(context: Context) -> CheckResult:
     if context.node is not None and not context.has_target:
         return block("the new cluster does not exist yet", "migrate advance task bootstrap-etcd", cluster="talos")
     first = first_control_plane(context)
-    members = context.ask("talos", "members", address=first.namespace)["members"]
+    members = talos_of(context).members(first.namespace)
     full = [one["name"] for one in members if not one["learner"]]
     values = {"value": len(full), "threshold": 1, "cluster": "talos"}
     if not full:
@@ -242,7 +243,7 @@ def talos_is_bootstrapped(context: Context) -> CheckResult:
 @check(scenario="target-api-down", reads=("target",), timeout=900.0, sources="facts/talos#an-address-of-its-own")
 def target_api_answers(context: Context) -> CheckResult:
     """The API server of the new cluster answers at its virtual address."""
-    created = context.ask("pins", "created")
+    created = pins_of(context).created()
     return ok(f"{created['server']} answers ({created['version']})", value=created["uid"], cluster="target")
 
 
@@ -280,7 +281,7 @@ def talos_nodes_are_ready(context: Context) -> CheckResult:
     down = sorted(one["metadata"]["name"] for one in nodes if not is_node_ready(one))
     values = {"value": len(nodes) - len(down), "threshold": len(nodes) or 1, "cluster": "target"}
     if down or not nodes:
-        fix = f"{context.ask('target', 'kubectl')['begins']} get nodes"
+        fix = f"{kube_of(context, 'target').kubectl()} get nodes"
         return block(f"not Ready: {', '.join(down)}" if nodes else "the new cluster has no node", fix, **values)
     return ok(f"{len(nodes)} of {len(nodes)} nodes are Ready", **values)
 
@@ -309,7 +310,7 @@ def _etcd(context: Context) -> tuple[dict[str, bool], list[str]]:
     answering = []
     for name, address in control_plane_addresses(context).items():
         try:
-            found = context.ask("talos", "members", address=address)["members"]
+            found = talos_of(context).members(address)
         except Unreachable:
             continue
         members |= {one["name"]: one["learner"] for one in found}

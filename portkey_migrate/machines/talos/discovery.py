@@ -19,7 +19,9 @@ from portkey_migrate.core.model import Node, NodeInventory, Ref
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.k3s import hardware
+from portkey_migrate.systems.proxmox import proxmox_of
 from portkey_migrate.systems.talos import install_disk, network
+from portkey_migrate.systems.talos.api import talos_of
 
 # ---- the etcd member of a machine that does not answer (facts/talos#removing-a-member) ----
 
@@ -34,7 +36,7 @@ def member_at(context: Context, name: str, address: str, control_planes: Sequenc
     failed: Unreachable | None = None
     for other in (other for other in control_planes if other != address):
         try:
-            members: Sequence[Mapping[str, Any]] = context.ask("talos", "members", address=other)["members"]
+            members = talos_of(context).members(other)
         except Unreachable as error:
             failed = error
             continue
@@ -102,7 +104,7 @@ def prefixed_address(context: Context, node: Node) -> str:
 def mac_of(context: Context, node: Node) -> str:
     """The MAC address by which a machine is recognized: that of the card with its address. "": it is not known."""
     card = network.main_card(hardware_of(context, node), address_of(context, node))
-    vm = context.ask("proxmox", "vm", vm=node.vm) if node.vm else {}
+    vm = proxmox_of(context).vm(node.vm) if node.vm else {}
     if card is not None and card.mac in vm.get("macs", [card.mac]):  # a VM whose card was replaced since has its address on its first one
         return card.mac
     return str(vm.get("mac") or node.mac).lower()
@@ -113,7 +115,7 @@ def disks_to_erase(context: Context, node: Node) -> tuple[list[Disk], str]:
 
     Raises `Blocked` unless each one is empty, or is a disk that the operator was asked about.
     """
-    now = [Disk(**disk) for disk in context.ask("talos", "disks", address=address_of(context, node))["disks"]]
+    now = talos_of(context).disks(address_of(context, node))
     own = install_disk.own_install(node, context.plan.home if context.plan is not None else "")
     agreed = _agreed_disks(context, node, now)
     disks = agreed if own is None and agreed else install_disk.named(now, node, own)
@@ -137,7 +139,7 @@ def _agreed_disks(context: Context, node: Node, now: Sequence[Disk]) -> list[Dis
 
 def talosctl_line(context: Context, address: str, *words: str) -> str:
     """A command for the operator, with the credentials of the new cluster and a configured machine to talk to."""
-    return shell_line(context.ask("talos", "command", address=address, words=words)["argv"])
+    return shell_line(talos_of(context).command(address, words))
 
 
 def control_planes(context: Context) -> list[Ref]:

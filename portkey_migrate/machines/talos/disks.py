@@ -19,9 +19,10 @@ from portkey_migrate.core.model import AppInventory, Plan, Ref, Volume, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed
-from portkey_migrate.data.exports.repository import EXPORTS
+from portkey_migrate.data.exports.repository import exports_of
 from portkey_migrate.machines.talos.discovery import data_on, hardware_of
 from portkey_migrate.machines.talos.installation import k3s_machines
+from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.talos.documents import documents_of
 
 # ---- room for volumes and images (facts/talos#room-on-the-disk) ----
@@ -58,7 +59,7 @@ def talos_disks_have_room(context: Context) -> CheckResult:
         return unknown("the plan is not known here")
     if context.node is not None and context.node.new is not None:
         return skip("a new machine takes nothing from K3s")
-    exported = {backup["of"]: backup["bytes"] for backup in context.ask(EXPORTS, "sizes")["backups"]} if context.subject.startswith("task/") else {}
+    exported = {backup["of"]: backup["bytes"] for backup in exports_of(context).sizes()} if context.subject.startswith("task/") else {}
     sizes = {volume: exported.get(f"{volume.namespace}.{volume.claim}") or _used_bytes(context, volume) for volume in _volumes(context, plan)}
     measured = [size for size in sizes.values() if size is not None]
     data = sum(quantity(volume.size) if size is None else size for volume, size in sizes.items())
@@ -96,7 +97,7 @@ def _used_bytes(context: Context, volume: Volume) -> int | None:
     node, folder = volume.node or only_node(found), volume.folder or value_at(found, "spec.local.path") or value_at(found, "spec.hostPath.path")
     if not node or not folder or (machine := machine_of(context, node)).endswith("@"):
         return None
-    words = context.ask("hosts", "output", machine=machine, line=f"timeout 20 du -skH -- {shlex.quote(folder)} || true")["stdout"].split()
+    words = hosts_of(context).output(machine, f"timeout 20 du -skH -- {shlex.quote(folder)} || true").split()
     return int(words[0]) * 1024 if words and words[0].isdecimal() else None
 
 

@@ -25,9 +25,11 @@ from portkey_migrate.core.model.talos_settings import address_problems
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, survey
 from portkey_migrate.systems.k3s.hardware import TUNNELS
+from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.k3s.k3s_service import read_mappings
-from portkey_migrate.systems.registry import REGISTRY, parse
+from portkey_migrate.systems.registry import REGISTRY, parse, registry_of
 from portkey_migrate.systems.talos import install_disk, network
+from portkey_migrate.systems.talos.api import talos_of
 from portkey_migrate.systems.talos.configuration import Installer, installer_of
 from portkey_migrate.systems.talos.documents import documents_in, documents_of, sets_time
 
@@ -181,7 +183,7 @@ def talos_secrets_fit(context: Context) -> CheckResult:
     """The secrets that `migrate` has are those of your own machine configurations, and of a Talos cluster that exists already."""
     if context.plan is None:
         return unknown("the plan's nodes are not known here", cluster="talos")
-    secrets = context.ask("talos", "secrets")
+    secrets = talos_of(context).secrets()
     own = {node.config: Path(context.plan.home) / node.config for node in context.plan.nodes.values() if node.config}
     authorities = {
         name: value_at(document, "machine.ca.crt") for name, file in own.items() for document in documents_in(file) if "machine" in document
@@ -200,7 +202,7 @@ def talos_secrets_fit(context: Context) -> CheckResult:
     if other := [name for name, authority in authorities.items() if authority != secrets["authority"]]:
         return block(f"{', '.join(other)} was made from other secrets than {secrets['file']}", fix, cluster="talos")
     for name, address in control_plane_addresses(context).items() if context.has_target else ():
-        if context.ask("talos", "machine", address=address).get("foreign"):
+        if talos_of(context).machine(address).get("foreign"):
             return block(f"{name} of the Talos cluster has other secrets than {secrets['file']}", fix, cluster="talos")
     return ok(f"nothing contradicts {secrets['file']}", cluster="talos")
 
@@ -211,7 +213,7 @@ def talos_gets_the_time(context: Context) -> CheckResult:
     node, plan = context.node, context.plan
     if node is None or plan is None:
         return unknown("only a node has a machine", cluster="talos")
-    time, old = context.ask("talos", "time", address=address_of(context, node)), hardware_of(context, node)
+    time, old = talos_of(context).time(address_of(context, node)), hardware_of(context, node)
     if time["synced"]:
         return ok(f"{node.name} has the time", cluster="talos")
     silent = f"{node.name} gets no time from {', '.join(time['servers'])}"
@@ -238,7 +240,7 @@ def installer_fits_the_machine(context: Context) -> CheckResult:
     wanted = _PLATFORM.search(installer)
     if wanted is None:
         return skip("the name of the installer contains no platform", value=installer, cluster="talos")
-    found = context.ask("talos", "platform", address=address)["platform"]
+    found = talos_of(context).platform(address)
     values = {"value": found, "threshold": wanted[1], "cluster": "talos"}
     if found and found != wanted[1]:
         fix = f"machines: {{installer: {installer.replace(f'{wanted[1]}-installer', f'{found}-installer')}}} # in phases/migration.yaml"
@@ -263,7 +265,7 @@ def _look_for(installer: Installer, context: Context) -> CheckResult:
     if image is None:
         return block(f"{installer.image} is no name of an image", fix, **values)
     try:
-        exists = context.ask(REGISTRY, "has", image=image)["exists"]
+        exists = registry_of(context).has(image)
     except Unreachable as error:
         return warn(f"it is not known whether the installer {installer.image} exists: {error.what}", **values)
     if exists:
@@ -289,8 +291,8 @@ def talos_gets_the_registries(context: Context) -> CheckResult:
     """Your patches give Talos each mirror, login and certificate of K3s' registries.yaml that an image in use needs."""
 
     def judge(plan: Plan, node: Node, address: str, _hardware: Hardware) -> Iterator[CheckResult]:
-        file, machine = service_of(context, node.name)["registries_file"], f"{node.name}@{address}"
-        found = read_mappings(lambda line: context.ask("hosts", "output", machine=machine, line=line)["stdout"], node.name, file)
+        file, machine = service_of(context, node.name).registries_file, f"{node.name}@{address}"
+        found = read_mappings(lambda line: hosts_of(context).output(machine, line), node.name, file)
         old, new = _settings(found.get(file)), _of_talos(documents_of(node, plan))
         for host in _hosts_in_use(context, installer_of(node, plan).image) if old else ():
             asked = [host, *(_lookup(new, _MIRROR, host) or _lookup(old, _MIRROR, host) or ())]

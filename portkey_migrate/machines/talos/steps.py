@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
-from typing import ClassVar
+from typing import ClassVar, Protocol, cast
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
@@ -30,7 +30,7 @@ from portkey_migrate.machines.talos.discovery import (
     running_control_planes,
     waits_for_bootstrap,
 )
-from portkey_migrate.systems.talos.api import state_of
+from portkey_migrate.systems.talos.api import state_of, talos_of
 from portkey_migrate.systems.talos.configuration import Setup
 
 _EXISTS = {"exists": True}
@@ -94,7 +94,7 @@ class ApplyConfig(TalosStep):
         """Whether a worker has left maintenance and cannot answer yet. It is asked twice, because one reply can be lost."""
         if not waits_for_bootstrap(context, planned_node(context, self.node)):
             return False
-        answers = (context.ask("talos", "machine", address=address) for _ in range(2))
+        answers = (talos_of(context).machine(address) for _ in range(2))
         return all(machine["stage"] == "absent" and not machine.get("foreign") for machine in answers)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
@@ -106,7 +106,7 @@ class ApplyConfig(TalosStep):
         address = address_of(context, node)
         if (context.get(self.ref(context)).object or {}).get("configured"):
             return {}
-        prefixed = prefixed_address(context, node) or context.ask("talos", "network", address=address)["address"]
+        prefixed = prefixed_address(context, node) or talos_of(context).prefixed_address(address)
         if context.plan is None or not prefixed:
             raise Blocked(f"{self.node} does not report the address {address}", hint=f"talosctl get addresses --insecure --nodes {address}")
         try:
@@ -114,11 +114,11 @@ class ApplyConfig(TalosStep):
         except Blocked:  # the required checks say why, and Talos accepts no configuration without a disk
             disk = ""
         setup = Setup.of(node, context.plan, address=prefixed, mac=mac_of(context, node), disk=disk, hardware=hardware_of(context, node))
-        asked = context.ask("talos", "time", address=address)["servers"]  # the fixed address ends DHCP, which may have named them
+        asked = talos_of(context).time(address)["servers"]  # the fixed address ends DHCP, which may have named them
         return {"setup": asdict(replace(setup, time_servers=(*setup.time_servers, *asked)))}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        machine = context.ask("talos", "machine", address=change.ref.namespace)
+        machine = talos_of(context).machine(change.ref.namespace)
         if machine["configured"]:
             return ok(f"{self.node} has its configuration", stage=machine["stage"])
         if self._has_fallen_silent(change.ref.namespace, context):
@@ -153,13 +153,13 @@ class Bootstrap(TalosStep):
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         """Until etcd has data, only the stage shows a bootstrap. A second one would stop the starting etcd (facts/talos#bootstrap-once)."""
-        is_accepted = attempted and context.ask("talos", "machine", address=ref.namespace)["stage"] == "running"
+        is_accepted = attempted and talos_of(context).machine(ref.namespace)["stage"] == "running"
         return Observation(_EXISTS, ref.namespace, ref.namespace) if is_accepted else context.get(ref)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if (result := super().verify(change, context)).passes:
             return result
-        service = context.ask("talos", "etcd-service", address=change.ref.namespace)
+        service = talos_of(context).etcd_service(change.ref.namespace)
         return result.changed(message=f"etcd on {change.ref.name} has no data yet ({service['state']}: {service['event']})")
 
 
@@ -180,6 +180,16 @@ class FetchKubeconfig(TalosStep):
         return (change.inverse,)
 
 
+class Pins(Protocol):
+    """What steps and checks ask `moves.engine.clusters.Pins`."""
+
+    def created(self) -> Fields: ...
+
+
+def pins_of(context: Context) -> Pins:
+    return cast("Pins", context.system("pins"))
+
+
 class PinTarget(TalosStep):
     """Pins the cluster that `migrate` has just created. The operator is not asked, because there is no other one to confuse it with."""
 
@@ -191,11 +201,11 @@ class PinTarget(TalosStep):
         return Ref("pins", "Cluster", "", "target")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
-        created = context.ask("pins", "created")
+        created = pins_of(context).created()
         return {"uid": created["uid"], "ca": created["ca"]}
 
     def sent_only(self, context: Context) -> Fields:
-        return {key: value for key, value in context.ask("pins", "created").items() if key not in ("uid", "ca")}
+        return {key: value for key, value in pins_of(context).created().items() if key not in ("uid", "ca")}
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         return (change.inverse,)
@@ -219,7 +229,7 @@ class LeaveEtcd(TalosStep):
             return Observation(None)
         try:
             seen = context.get(ref)
-            members = context.ask("talos", "members", address=ref.namespace)["members"] if seen.object is not None else []
+            members = talos_of(context).members(ref.namespace) if seen.object is not None else []
         except Unreachable:
             seen, members = Observation(None), []
         if any(member["name"] == self.node for member in members):

@@ -5,10 +5,10 @@ from __future__ import annotations
 import builtins
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, SendRefused, UnknownName, Usage, WrongCluster
+from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, SendRefused, Usage, WrongCluster
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation, Plan, Ref
 from portkey_migrate.core.ports import Clock, Ports, System
@@ -18,6 +18,7 @@ from portkey_migrate.moves.triggers.without_steps import Reset
 
 if TYPE_CHECKING:
     from portkey_migrate.moves.engine.hooks import EventHandler
+    from portkey_migrate.systems.kube.api import Kube
 
 SIDES = {"source": "Old cluster", "target": "New cluster"}
 Identity = Mapping[str, tuple[str, str]]  # side → uid of kube-system, SHA-256 of the CA
@@ -113,7 +114,9 @@ class Clusters:
         )
         if not result.passes:
             raise Blocked(f"{check.id}: {result.message}", why=result.fix, hint="migrate preflight", check=check.id, result=result)
-        connections = {side: {**systems[side].ask("connection"), "version": str(result.values[f"{side}-version"])} for side in identity}
+        connections: dict[str, dict[str, Any]] = {
+            side: {**cast("Kube", systems[side]).connection(), "version": str(result.values[f"{side}-version"])} for side in identity
+        }
         shown = " ".join(
             f"{name}: {_describe(**connections[side])}." if side in connections else f"{name}: not known yet." for side, name in SIDES.items()
         )
@@ -182,10 +185,8 @@ class Pins:
             case _:
                 raise SendRefused(_CONFLICT, "Conflict", f"another cluster is pinned as the {change.ref.name}; see: migrate pin")
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        """`created` → {uid, ca, context, server, version, verified} of the cluster that `migrate` has created."""
-        if question != "created":
-            raise UnknownName(f"unknown question for the pins: {question!r}")
+    def created(self) -> Mapping[str, Any]:
+        """The fields for a pin of the cluster that `migrate` has created: uid, ca, context, server, version and verified."""
         return self._created()
 
     def manual_commands(self, change: Change) -> builtins.list[builtins.list[str]]:

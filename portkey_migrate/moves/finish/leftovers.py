@@ -14,6 +14,7 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten, value_at
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import Step
+from portkey_migrate.systems.kube import kube_of
 
 #: In place of a kind: a namespace that is deleted only if it is empty, and a folder in a volume.
 EMPTY_NAMESPACE, KEPT_FILES = "empty-namespace", "kept-files"
@@ -62,7 +63,7 @@ class RemoveEmptyNamespace(RemoveTemporary):
 def other_contents(context: Context, namespace: str, removed: Iterable[Ref]) -> list[str]:
     """What a namespace of Talos has or may have, besides these objects and what they own."""
     try:
-        contents = context.ask("target", "contents", namespace=namespace)
+        contents = kube_of(context, "target").contents(namespace)
     except Unreachable as error:
         return [f"unknown contents ({error.what})"]
     ignored = {*_ALWAYS_THERE, *((ref.kind, ref.name) for ref in removed if ref.namespace == namespace)}

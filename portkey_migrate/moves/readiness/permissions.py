@@ -25,6 +25,9 @@ from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.data import writers
 from portkey_migrate.data.volumes import checks as volumes_checks
 from portkey_migrate.machines.proxmox.checks import missing_privileges, paths_of, privileges_for
+from portkey_migrate.systems.ceph import ceph_of
+from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.proxmox import proxmox_of
 
 SIDES = ("source", "target")
 # Kinds that checks and steps only read. Without these permissions, a move would stop halfway.
@@ -171,11 +174,11 @@ def permissions_suffice(context: Context) -> CheckResult:
         return unknown("neither an app nor a node is known here", cluster="both")
     checked, lacking, optional = 0, [], []
     # A cluster that does not exist yet will give `migrate` all permissions.
-    rules = {side: context.ask(side, "rules")["rules"] for side in context.sides}  # they save a request for each permission that they contain
+    rules = {side: kube_of(context, side).rules() for side in context.sides}  # they save a request for each permission that they contain
     for permission in (one for one in permissions_of(context) if one.side in context.sides):
         checked += 1
         wanted = {"verb": permission.verb, "kind": permission.kind, "namespace": permission.namespace, "subresource": permission.subresource}
-        if context.ask(permission.side, "can-i", **wanted, rules=rules[permission.side])["allowed"]:
+        if kube_of(context, permission.side).can_i(**wanted, rules=rules[permission.side])["allowed"]:
             continue
         if permission.without_it:
             optional.append(f"{permission}: without it, {permission.without_it}")
@@ -185,7 +188,7 @@ def permissions_suffice(context: Context) -> CheckResult:
     merged = len(lacking) - len(refused)
     if removes_blocklist_entries(context):
         checked += 1
-        reply = context.ask("ceph", "may-unlist")
+        reply = ceph_of(context).may_unlist()
         if not reply["allowed"]:
             # `profile rbd` can add an entry but not remove it (facts/ceph#blocklist). Then a rollback could not give the node access again.
             refused.append(f"osd blocklist rm in Ceph ({reply['reason']}): silent-node: blocklist needs it for a rollback")
@@ -229,7 +232,7 @@ def _granted(context: Context, node: Node, privileges: Iterable[str]) -> dict[st
     own = {"/vms": node.vm, "/storage": node.machine.storage, "/sdn/zones": "localnetwork", "/nodes": host, "/mapping/usb": mapping}
     granted: dict[str, list[str]] = {}
     for path in paths_of(privileges):
-        granted.update(context.ask("proxmox", "privileges", path=f"{path}/{own[path]}"))
+        granted.update(proxmox_of(context).privileges(f"{path}/{own[path]}"))
     return granted
 
 

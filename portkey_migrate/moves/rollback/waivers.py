@@ -36,6 +36,7 @@ from portkey_migrate.moves.rollback.copies_back import (
 )
 from portkey_migrate.moves.rollback.question import data_loss_warning
 from portkey_migrate.moves.rollback.without_talos import is_postponed, needs_machine, needs_talos, postponed, target_has_ended, waits_for_talos
+from portkey_migrate.systems.kube import kube_of
 
 TALOS_IS_OFF, WITHOUT_COPY, OVERWRITE = "--talos-is-off", "--without-copy", "--overwrite"
 _WATCHER_TIMEOUT = 120.0  # seconds; Ceph stops listing a dead client after 30 (facts/ceph#frozen-writers)
@@ -94,7 +95,7 @@ class RollbackNeeds:
         ):
             return
         if "target" not in context.identity:
-            context.ask("target", "version")  # raises `Unreachable`, unless it answers by now
+            kube_of(context, "target").version()  # raises `Unreachable`, unless it answers by now
         if any(needs_machine(row, context) for row in rows) and (silent := {*nodes_of(app_pods(context, "target"))}):
             silent -= {node["metadata"]["name"] for node in context.list("target", "Node") if is_node_ready(node)}
             if silent:

@@ -19,6 +19,7 @@ from portkey_migrate.journal.rows import NewRow, Row
 from portkey_migrate.machines.talos import steps as talos_steps
 from portkey_migrate.moves import registry, stored_items
 from portkey_migrate.moves.engine.waiting import repeat_until_final
+from portkey_migrate.systems.kube import kube_of
 
 if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
@@ -107,7 +108,7 @@ class SilentTarget:
             return False
         if self._is_given_up:
             return True
-        if repeat_until_final(context, lambda: ok(str(context.ask("target", "version"))), _SILENCE, on_wait).passes:
+        if repeat_until_final(context, lambda: ok(str(kube_of(context, "target").version())), _SILENCE, on_wait).passes:
             return False
         deleted = " Its VM is deleted, with its etcd data and its local volumes: clone the VM first if you need them."
         disk = deleted if node.new is not None else " Its Talos disk is kept."

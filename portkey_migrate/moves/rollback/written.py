@@ -15,6 +15,7 @@ from portkey_migrate.core.model.results import CheckResult, ok, skip
 from portkey_migrate.data.databases.checks import COUNTED, as_counted, count_rows
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.moves.rollback.rows import is_switchover
+from portkey_migrate.systems.ceph import ceph_of
 
 if TYPE_CHECKING:
     from portkey_migrate.moves.engine.subjects import Subjects
@@ -70,8 +71,7 @@ def _written_to_images(context: Context, inventory: AppInventory, restore_points
     snapshots = {image: snapshot for image, _, snapshot in (ref.name.partition("@") for ref in restore_points)}
     if any(volume.image not in snapshots for volume in inventory.images):
         return None
-    changes = (context.ask("ceph", "changed", pool=volume.pool, image=volume.image, since=snapshots[volume.image]) for volume in inventory.images)
-    return sum(int(change["bytes"]) for change in changes)
+    return sum(ceph_of(context).changed_bytes(volume.pool, volume.image, since=snapshots[volume.image]) for volume in inventory.images)
 
 
 def _databases(context: Context, inventory: AppInventory) -> Iterator[Part]:

@@ -15,6 +15,7 @@ from typing import Any
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model.hardware import Disk, Hardware, Link, Route
+from portkey_migrate.systems.k3s.hosts import hosts_of
 
 # ---- time servers ----
 # They come from timesyncd, chrony, ntpd and the leases of DHCP (facts/k3s#time-servers).
@@ -60,13 +61,13 @@ _OF_CLUSTER = ("flannel", "cilium", "wireguard.cali", "wg-v6.cali")
 
 def read(context: Context, machine: str) -> Hardware:
     """`machine`: as `systems/k3s/hosts.py` names it. Raises `Unreachable` if it does not answer, or with something else than expected."""
-    text = context.ask("hosts", "output", machine=machine, line=LINE)["stdout"]
+    text = hosts_of(context).output(machine, LINE)
     try:
         found = parse(text)
     except (ValueError, KeyError, TypeError) as error:
         raise Unreachable(f"the disks and the network of {machine.partition('@')[0]} cannot be read", why=f"lsblk, findmnt or ip: {error}") from None
     disks = tuple(replace(disk, has_k3s=disk.has_k3s or _has_data_dir(context, machine, disk)) for disk in found.disks)
-    servers, is_synchronized = parse_time_servers(context.ask("hosts", "output", machine=machine, line=TIME_LINE)["stdout"])
+    servers, is_synchronized = parse_time_servers(hosts_of(context).output(machine, TIME_LINE))
     return replace(found, disks=disks, time_servers=servers, is_synchronized=is_synchronized)
 
 
@@ -74,7 +75,7 @@ def _has_data_dir(context: Context, machine: str, disk: Disk) -> bool:
     """Whether K3s was told to keep its data on this disk."""
     for role in ("server", "agent") if disk.mounts else ():
         with suppress(Blocked):  # it has the other role
-            folder = PurePosixPath(context.ask("hosts", "service", machine=machine, role=role)["data_dir"])
+            folder = PurePosixPath(hosts_of(context).service(machine, role=role).data_dir)
             return any(folder.is_relative_to(target) or PurePosixPath(target).is_relative_to(folder) for target in disk.mounts)
     return False
 

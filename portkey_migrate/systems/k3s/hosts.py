@@ -24,8 +24,9 @@ import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from ipaddress import ip_address
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypedDict, cast
 
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import UPDATE_TIMERS
 from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused, UnknownName, Unreachable
 from portkey_migrate.core.model import Change, Observation, Ref
@@ -62,6 +63,14 @@ class Machine(NamedTuple):
         return cls(_checked_name(name), str(ip_address(address)))
 
 
+class RootAccess(TypedDict):
+    """Whether commands run as root on a machine, and if not, why."""
+
+    reachable: bool
+    reason: str
+    fix: str
+
+
 def ssh_command(words: Sequence[str], machine: Machine, line: str) -> list[str]:
     """`words`: ssh with its arguments, in which `{address}` and `{name}` stand for the machine. With `sudo` as the last one, it runs the line."""
     login = [word.format(address=machine.address, name=machine.name) for word in words]
@@ -79,13 +88,13 @@ def over_ssh(run: RunCommand, words: Sequence[str]) -> RunOnMachine:
     return on_machine
 
 
-def over_guest_agent(ask: Callable[..., Mapping[str, Any]], vms: Mapping[str, int]) -> RunOnMachine:
-    """`ask`: that of Proxmox. `vms`: the VM of each node."""
+def over_guest_agent(run_in_vm: Callable[..., CommandResult], vms: Mapping[str, int]) -> RunOnMachine:
+    """`run_in_vm`: `Proxmox.run`. `vms`: the VM of each node."""
 
     def on_machine(machine: Machine, line: str, token: str, timeout: float) -> CommandResult:
         if not vms.get(machine.name):
             raise Blocked(f"{machine.name} has no VM in the plan", why="hosts: {agent: true} needs one; use hosts: {ssh: […]} instead")
-        return CommandResult(**ask("run", vm=vms[machine.name], line=line, token=token, timeout=timeout))
+        return run_in_vm(vms[machine.name], line, token=token, timeout=timeout)
 
     return on_machine
 
@@ -132,28 +141,21 @@ class Hosts:
         """A machine has no watch, so this only waits a second."""
         self._sleep(min(timeout, _POLL_INTERVAL))
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        """Each question names a `machine`, and changes nothing.
+    def access(self, machine: str, *, timeout: float) -> RootAccess:
+        reason, fix = self._obstacle(Machine.of(machine), timeout)
+        return {"reachable": not reason, "reason": reason, "fix": fix}
 
-        | question | values | reply |
-        |---|---|---|
-        | `reachable` | `timeout` | `reachable` (commands run as root), and if not, `reason` and `fix` |
-        | `service` | `role`: server or agent | the fields of `K3sService` |
-        | `output` | `line` | `stdout`; raises `Unreachable` if the line fails |
-        | `command` | `line` | `words` with which the operator runs the line |
-        """
-        machine = Machine.of(values["machine"])
-        match question:
-            case "reachable":
-                reason, fix = self._obstacle(machine, values["timeout"])
-                return {"reachable": not reason, "reason": reason, "fix": fix}
-            case "service":
-                return read_service(partial(self._output, machine), machine.name, values["role"])._asdict()
-            case "output":
-                return {"stdout": self._output(machine, values["line"])}
-            case "command":
-                return {"words": self._by_hand(machine, values["line"])}
-        raise UnknownName(f"unknown question for a machine: {question!r}")
+    def service(self, machine: str, *, role: str) -> K3sService:
+        """The service that runs K3s. `role`: server or agent."""
+        return read_service(partial(self.output, machine), Machine.of(machine).name, role)
+
+    def output(self, machine: str, line: str) -> str:
+        """The output of a line that changes nothing. Raises `Unreachable` if the line fails."""
+        return self._output(Machine.of(machine), line)
+
+    def command(self, machine: str, line: str) -> Sequence[str]:
+        """The words with which the operator runs a line."""
+        return self._by_hand(Machine.of(machine), line)
 
     # ---- changes ----
 
@@ -273,6 +275,10 @@ class Hosts:
             for one in found
             if one["spec"]["nodeName"] == machine.name and one["spec"]["location"].startswith("file://") and one["status"].get("readyToUse")
         ]
+
+
+def hosts_of(context: Context) -> Hosts:
+    return cast("Hosts", context.system("hosts"))
 
 
 def command(change: Change) -> str:

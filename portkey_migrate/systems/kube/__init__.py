@@ -3,3 +3,15 @@
 The `kubernetes` library is used only for kubeconfigs and connections. Its typed APIs take seconds to import, its DynamicClient can use the cached
 discovery of another cluster, and urllib3 repeats a DELETE by itself (facts/libraries#kubernetes-time-outs-and-repeats).
 """
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, cast
+
+if TYPE_CHECKING:  # the libraries of the client are slow to import
+    from portkey_migrate.core.cluster.context import Context
+    from portkey_migrate.systems.kube.api import Kube
+
+
+def kube_of(context: Context, side: str) -> Kube:
+    return cast("Kube", context.system(side))

@@ -16,9 +16,11 @@ from portkey_migrate.core.errors import Conflict, NoReply, NotServed, SendRefuse
 from portkey_migrate.core.model import Change, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.ports import Clock, Transport
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.systems.kube import drain, kubectl_commands, operation, questions, relay, secret
+from portkey_migrate.systems.kube import drain, kubectl_commands, operation, relay, secret
 from portkey_migrate.systems.kube.catalog import NOT_LISTED, Catalog, Kind, ServedKinds, discover, kind_of, not_served_text
+from portkey_migrate.systems.kube.container_log import ContainerLogs
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, HttpClient, RequestFailed
+from portkey_migrate.systems.kube.questions import KubeQuestions
 from portkey_migrate.systems.settings import KubeContext
 
 READ, WRITE = 15.0, 60.0  # seconds without data; with a frozen etcd, the server replies with a 504 after 60
@@ -30,7 +32,7 @@ _GRACE = 5.0  # seconds that the server has to end a watch after its timeout
 _POLL_INTERVAL = 0.5  # seconds between two reads if a watch cannot be opened
 
 
-class Kube:
+class Kube(KubeQuestions, ContainerLogs):
     """The API of one cluster. It is thread-safe: each thread has its own connections."""
 
     def __init__(
@@ -127,9 +129,6 @@ class Kube:
     def digest(self, kind: str, namespace: str, name: str, annotations: Sequence[str]) -> str:
         """Stands for the content of an object in a change that copies it."""
         return secret.resource_digest(self._key, self.raw(kind, namespace, name), annotations)
-
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        return questions.ask(self, question, **values)
 
     def get(self, path: str, what: str, query: Mapping[str, str] | None = None, accept: str = "application/json") -> ApiReply:
         """Sends a GET. Repeats it after connection and server errors. Returns a 2xx or a 404, and raises `Unreachable` for any other status."""

@@ -9,14 +9,12 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any, TypedDict
 
 from portkey_migrate.systems.kube.catalog import NOT_LISTED, url
+from portkey_migrate.systems.kube.http_client import ApiReply
+from portkey_migrate.systems.kube.reader import Reader
 from portkey_migrate.systems.kube.secret import masked_text
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.http_client import ApiReply
-    from portkey_migrate.systems.kube.reader import Reader
 
 _LINES = 5
 _TIMEOUT = 2.0  # seconds; users are down while the log is read, and the kubelet of a frozen node does not answer
@@ -27,38 +25,50 @@ _MAX_MASKED = 5000  # characters. A longer line is left out, because masking it 
 _OK, _FORBIDDEN = 200, 403
 
 
-def log_end(kube: Reader, *, namespace: str, pod: str, container: str, previous: bool = False) -> Mapping[str, Any]:
-    """{lines, problem}. `previous`: of the container that ran before the last restart. Without the Secrets of the namespace, no line is returned."""
-    query = {"container": container, "tailLines": str(_LINES), "limitBytes": str(_MAX_SIZE)}
-    log = _read(kube, namespace, pod, query, _TIMEOUT, previous=previous)
-    if log.status != _OK:
-        return {"lines": (), "problem": _problem(log)}
-    lines = log.body.decode("utf-8", "replace").splitlines()
-    if len(log.body) >= _MAX_SIZE:
-        lines = lines[:-1]  # it was cut
-    return for_display(kube, namespace=namespace, lines=lines[-_LINES:])
+class ShownLines(TypedDict):
+    lines: Sequence[str]
+    problem: str  # why there are none
 
 
-def log_records(kube: Reader, *, namespace: str, pod: str, container: str, lines: int) -> Mapping[str, Any]:
-    """{records, problem, forbidden}: the JSON objects among the last lines of a log, the oldest first."""
-    log = _read(kube, namespace, pod, {"container": container, "tailLines": str(lines)}, _RECORDS_TIMEOUT, previous=False)
-    if log.status != _OK:
-        return {"records": (), "problem": _problem(log), "forbidden": log.status == _FORBIDDEN}
-    records = []
-    for line in log.body.split(b"\n"):
-        with suppress(ValueError):
-            records.append(json.loads(line))
-    return {"records": tuple(record for record in records if isinstance(record, dict)), "problem": "", "forbidden": False}
+class LogRecords(TypedDict):
+    records: Sequence[Mapping[str, Any]]
+    problem: str  # why the log cannot be read
+    forbidden: bool
 
 
-def for_display(kube: Reader, *, namespace: str, lines: Sequence[str]) -> Mapping[str, Any]:
-    """{lines, problem}: the lines without the values of the namespace's Secrets, each cut to a length that can be shown."""
-    secrets = kube.get_once(url("Secret", namespace), "the Secrets to mask in a log", {"fieldSelector": NOT_LISTED["Secret"]}, _TIMEOUT)
-    if secrets.status != _OK:
-        return {"lines": (), "problem": "the Secrets of its namespace could not be read, so their values could not be masked"}
-    text = "\n".join(line if len(line) <= _MAX_MASKED else f"(a line of {len(line)} characters)" for line in lines)
-    masked = masked_text(text, secrets.json.get("items") or [])
-    return {"lines": tuple(line[:_MAX_LENGTH] for line in masked.splitlines()), "problem": ""}
+class ContainerLogs(Reader):
+    """The part of `api.Kube` that reads logs."""
+
+    def log_end(self, *, namespace: str, pod: str, container: str, previous: bool = False) -> ShownLines:
+        """`previous`: of the container that ran before the last restart. Without the Secrets of the namespace, no line is returned."""
+        query = {"container": container, "tailLines": str(_LINES), "limitBytes": str(_MAX_SIZE)}
+        log = _read(self, namespace, pod, query, _TIMEOUT, previous=previous)
+        if log.status != _OK:
+            return {"lines": (), "problem": _problem(log)}
+        lines = log.body.decode("utf-8", "replace").splitlines()
+        if len(log.body) >= _MAX_SIZE:
+            lines = lines[:-1]  # it was cut
+        return self.for_display(namespace=namespace, lines=lines[-_LINES:])
+
+    def log_records(self, *, namespace: str, pod: str, container: str, lines: int) -> LogRecords:
+        """The JSON objects among the last lines of a log, the oldest first."""
+        log = _read(self, namespace, pod, {"container": container, "tailLines": str(lines)}, _RECORDS_TIMEOUT, previous=False)
+        if log.status != _OK:
+            return {"records": (), "problem": _problem(log), "forbidden": log.status == _FORBIDDEN}
+        records = []
+        for line in log.body.split(b"\n"):
+            with suppress(ValueError):
+                records.append(json.loads(line))
+        return {"records": tuple(record for record in records if isinstance(record, dict)), "problem": "", "forbidden": False}
+
+    def for_display(self, *, namespace: str, lines: Sequence[str]) -> ShownLines:
+        """The lines without the values of the namespace's Secrets, each cut to a length that can be shown."""
+        secrets = self.get_once(url("Secret", namespace), "the Secrets to mask in a log", {"fieldSelector": NOT_LISTED["Secret"]}, _TIMEOUT)
+        if secrets.status != _OK:
+            return {"lines": (), "problem": "the Secrets of its namespace could not be read, so their values could not be masked"}
+        text = "\n".join(line if len(line) <= _MAX_MASKED else f"(a line of {len(line)} characters)" for line in lines)
+        masked = masked_text(text, secrets.json.get("items") or [])
+        return {"lines": tuple(line[:_MAX_LENGTH] for line in masked.splitlines()), "problem": ""}
 
 
 def _read(kube: Reader, namespace: str, pod: str, query: Mapping[str, str], timeout: float, *, previous: bool) -> ApiReply:

@@ -1,8 +1,4 @@
-"""Lists the objects of all kinds, in a whole cluster or in one namespace.
-
-A cluster is read with one paged LIST for each kind. The list of a namespace has every kind that the server has at this moment, because deleting the
-namespace would delete them all.
-"""
+"""Lists all objects of a cluster, with one paged LIST for each kind."""
 
 from __future__ import annotations
 
@@ -13,13 +9,11 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import value_at
-from portkey_migrate.systems.kube.catalog import Kind, silent_service
+from portkey_migrate.systems.kube.catalog import Kind
 
 if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.catalog import Kind
     from portkey_migrate.systems.kube.reader import Reader
 
-# ---- a whole cluster ----
 
 Manifest = Mapping[str, Any]
 #: Requests only metadata if the server supports it, so that no values of Secrets are sent.
@@ -27,10 +21,12 @@ METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,app
 #: They describe a moment, and no cluster needs those of another one.
 PASSING = frozenset({"Event", "Event.events.k8s.io", "Lease", "ControllerRevision"})
 #: Their content is secret or large, and does not tell to which app they belong.
-_ONLY_METADATA = frozenset({"Secret", "ReplicaSet", "CustomResourceDefinition"})
-_LEFT_OUT = PASSING | {"Endpoints"}
+ONLY_METADATA = frozenset({"Secret", "ReplicaSet", "CustomResourceDefinition"})
+LEFT_OUT = PASSING | {"Endpoints"}
 #: The kinds of which `all_objects` has nothing, or only metadata.
-INCOMPLETE = _LEFT_OUT | _ONLY_METADATA
+INCOMPLETE = LEFT_OUT | ONLY_METADATA
+#: Kubernetes creates and deletes these with other objects. EndpointSlices are not included, because a user can create one without a Service.
+DEPENDENT_KINDS = frozenset({"events", "events.events.k8s.io", "endpoints"})
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _PAGE_SIZE = "500"
 
@@ -66,16 +62,6 @@ def list_everything(
     return listing
 
 
-def all_objects(kube: Reader) -> Mapping[str, Any]:
-    """{kinds: {name: whether it is namespaced}, objects: [manifest], unread: {name: why}}. Secrets have only their metadata."""
-    listing = list_everything(kube, without=_LEFT_OUT, only_metadata=_ONLY_METADATA, keep=_reduced)
-    return {
-        "kinds": {name: kind.namespaced for name, kind in listing.kinds.items()},
-        "objects": [manifest for manifests in listing.objects.values() for manifest in manifests],
-        "unread": listing.unread,
-    }
-
-
 def _pages(kube: Reader, kind: Kind, accept: str) -> Iterator[Manifest]:
     query = {"limit": _PAGE_SIZE}
     while True:
@@ -89,53 +75,15 @@ def _pages(kube: Reader, kind: Kind, accept: str) -> Iterator[Manifest]:
         query = {"limit": _PAGE_SIZE, "continue": str(more)}
 
 
-def _reduced(kind: Kind, item: Manifest) -> Manifest:
+def reduced(kind: Kind, item: Manifest) -> Manifest:
     """An object with its kind, which the items of a list can lack, and without the parts that are secret or large."""
     metadata = {key: value for key, value in item["metadata"].items() if key != "managedFields"}
     if _LAST_APPLIED in (metadata.get("annotations") or {}):
         metadata["annotations"] = {key: value for key, value in metadata["annotations"].items() if key != _LAST_APPLIED}
-    if kind.name in _ONLY_METADATA:
+    if kind.name in ONLY_METADATA:
         content = {}
     elif "." in kind.name:  # scanners store reports of megabytes beside `spec`
         content = {key: item[key] for key in ("spec", "status") if key in item}
     else:
         content = {key: value for key, value in item.items() if key != "binaryData"}
     return {**content, "apiVersion": kind.api_version, "kind": kind.kind, "metadata": metadata}
-
-
-# ---- one namespace ----
-
-#: Kubernetes creates and deletes these with other objects. EndpointSlices are not included, because a user can create one without a Service.
-DEPENDENT_KINDS = frozenset({"events", "events.events.k8s.io", "endpoints"})
-_FORBIDDEN = 403
-
-
-def kinds(kube: Reader) -> Mapping[str, Any]:
-    """The namespaced kinds that can be created and listed: {kinds: {"deployments.apps": {kind}}}."""
-    return {"kinds": {resource: {"kind": kind.kind} for resource, kind in _namespaced_kinds(kube).items()}}
-
-
-def _namespaced_kinds(kube: Reader) -> dict[str, Kind]:
-    served = kube.catalog.all()
-    if served.silent:
-        raise silent_service(kube.side, min(served.silent.values()))
-    by_resource = {f"{kind.resource}.{kind.group}".rstrip("."): kind for kind in served.kinds.values() if kind.namespaced and kind.is_stored}
-    return {resource: kind for resource, kind in by_resource.items() if resource not in DEPENDENT_KINDS}
-
-
-def contents(kube: Reader, *, namespace: str) -> Mapping[str, Any]:
-    """{kinds, objects: [{kind, resource, metadata}], forbidden: [resource]}. Only the first page of each kind is read."""
-    known = _namespaced_kinds(kube)
-    objects, forbidden = [], []
-    for resource, kind in known.items():
-        try:
-            reply = kube.get(kind.path(namespace), f"{resource} of {namespace}", {"limit": "500"}, METADATA)
-        except Unreachable as error:
-            if error.data.get("status") != _FORBIDDEN:
-                raise Unreachable(f"{resource} of the {kube.side} cannot be listed: {error.why}") from error
-            forbidden.append(resource)
-            continue
-        if not reply.ok:  # discovery has listed it just now
-            raise Unreachable(f"{resource} of the {kube.side} cannot be listed: {reply.status}")
-        objects += [{"kind": kind.kind, "resource": resource, "metadata": item["metadata"]} for item in reply.json.get("items") or []]
-    return {"kinds": list(known), "objects": objects, "forbidden": forbidden}

@@ -4,6 +4,18 @@ A call that changes something returns the id of a task, and an error can still h
 The text of an error is the HTTP reason phrase, and a missing VM is a 500 (facts/proxmox#errors).
 """
 
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, cast
+
+if TYPE_CHECKING:  # the libraries of the client are slow to import
+    from portkey_migrate.core.cluster.context import Context
+    from portkey_migrate.systems.proxmox.questions import ProxmoxQuestions
+
+
+def proxmox_of(context: Context) -> ProxmoxQuestions:
+    return cast("ProxmoxQuestions", context.system("proxmox"))
+
 
 def is_success(exit_status: str) -> bool:
     """Whether a task with this `exitstatus` has done its work."""

@@ -17,10 +17,9 @@ from typing import Any
 
 from portkey_migrate.core.errors import Conflict, SendRefused, UnknownName, Unreachable
 from portkey_migrate.core.model import Change, Observation, Ref
-from portkey_migrate.core.ports import Clock, Transport
-from portkey_migrate.systems.proxmox import is_success, questions
+from portkey_migrate.systems.proxmox import is_success
 from portkey_migrate.systems.proxmox import vm_configuration as configuration
-from portkey_migrate.systems.proxmox.http_client import DoesNotExist, HttpClient
+from portkey_migrate.systems.proxmox.questions import ProxmoxQuestions
 
 _POLL_INTERVAL = 1.0  # seconds
 #: The locks of a VM while Proxmox changes its snapshots. Their list is not reliable then.
@@ -32,30 +31,22 @@ _CHANGING_TASKS = ("qm", "ha", "resize", "vzdump")
 _FORCED_AFTER = 90  # seconds after which the power of a VM is cut, if a step asks for that
 
 
-class Proxmox:
+class Proxmox(ProxmoxQuestions):
     """A cluster of Proxmox VE hosts. It is thread-safe: each thread has its own session."""
-
-    def __init__(self, url: str, token: str, transport: Transport, clock: Clock, *, fingerprint: str = "", patient: bool = True) -> None:
-        """`token`: `user@realm!name=secret`. `fingerprint`: SHA-256 of the certificate; without it, this machine has to trust the certificate.
-
-        `patient`: False for a command that must not wait. Each read is then tried once.
-        """
-        self.http, self.clock = HttpClient(url, token, transport, clock, fingerprint, patient=patient), clock
-        self.tasks: dict[tuple[str, str], str] = {}  # (VM, snapshot or "") → the task of our newest call
 
     # ---- reads ----
 
     def read(self, ref: Ref) -> Observation:
         """One object. Raises `Unreachable` while Proxmox works on its VM."""
         id_ = ref.namespace or ref.name
-        vm = self.vm(id_)
+        vm = self._find(id_)
         if vm is None:
             return Observation(None)
         # The lock is read first. If the VM is not locked, what is read afterwards is complete.
         if vm.get("lock") and (ref.kind != "Snapshot" or vm["lock"] in _SNAPSHOT_LOCKS):
             raise Unreachable(f"VM {id_} is locked ({vm['lock']}) while Proxmox works on it")
         if ref.kind == "Restore":
-            task = self.ask("task", vm=id_, name=_task_name(ref))
+            task = self.task(id_, name=_task_name(ref))
             return Observation({"restored": is_success(str(task.get("exitstatus")))})
         if ref.kind != "Snapshot":
             return self._read_machine(ref, vm)
@@ -68,23 +59,15 @@ class Proxmox:
     def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
         """`VM`: all VMs that the token can see, so an empty list can mean missing permissions. `Snapshot`: those of the VM `namespace`."""
         if kind == "VM":
-            return [{"metadata": {"name": str(one["vmid"])}, **one} for one in self.vms()], ""
+            return [{"metadata": {"name": str(one["vmid"])}, **one} for one in self._listed()], ""
         if kind != "Snapshot" or not namespace:
             raise UnknownName(f"Proxmox has no list of {kind} {namespace}")
-        vm = self.vm(namespace)
+        vm = self._find(namespace)
         return [{"metadata": {"name": one["name"], "namespace": namespace}, **one} for one in (self._snapshots(vm) if vm else [])], ""
 
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
         """Proxmox has no watch, so this only waits a second. Its tasks take 1 to 60 s."""
         self.clock.sleep(min(timeout, _POLL_INTERVAL))
-
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        return questions.ask(self, question, **values)
-
-    def task(self, upid: str) -> Mapping[str, Any]:
-        """The `status` of a task (running or stopped), and when it has stopped, its `exitstatus`: `OK`, `WARNINGS: n` or the error."""
-        reply = self.http.get("a task", "nodes", upid.split(":")[1], "tasks", upid, "status")
-        return {"upid": upid, "status": reply.get("status", ""), "exitstatus": reply.get("exitstatus", "")}
 
     # ---- changes ----
 
@@ -97,7 +80,7 @@ class Proxmox:
             upid = self.http.write("POST", ref, token, "nodes", host, "qemu", vmid=int(id_), **values)
             self.tasks[id_, ""] = str(upid)
             return ""
-        vm = self.vm(id_)
+        vm = self._find(id_)
         if vm is None:
             raise SendRefused(404, "NotFound", f"VM {id_} does not exist")
         at = ("nodes", vm["node"], "qemu", id_)
@@ -160,20 +143,6 @@ class Proxmox:
 
     # ---- requests ----
 
-    def vms(self) -> builtins.list[dict[str, Any]]:
-        return [one for one in self.http.get("its VMs", "cluster", "resources", type="vm") if one.get("type", "qemu") == "qemu"]
-
-    def vm(self, vm: str) -> dict[str, Any] | None:
-        return next((one for one in self.vms() if str(one["vmid"]) == vm), None)
-
-    def _of(self, vm: Mapping[str, Any], what: str, *path: str, **values: Any) -> Any:
-        """A part of a VM."""
-        try:
-            return self.http.get(f"{what} of VM {vm['vmid']}", "nodes", vm["node"], "qemu", str(vm["vmid"]), *path, **values)
-        except DoesNotExist:
-            # The VM was in the list just now, so it has moved to another host.
-            raise Unreachable(f"VM {vm['vmid']} is no longer on {vm['node']}") from None
-
     def _snapshots(self, vm: Mapping[str, Any]) -> builtins.list[dict[str, Any]]:
         reply = self._of(vm, "the snapshots", "snapshot")
         return [{**one, "description": str(one.get("description") or "").strip()} for one in reply if one["name"] != "current"]
@@ -183,19 +152,12 @@ class Proxmox:
         configs = (self._of(vm, "a snapshot", "config", snapshot=snapshot["name"]) for snapshot in self._snapshots(vm))
         return any(str(value).partition(",")[0] in volumes for config in configs for value in config.values())
 
-    def status(self, vm: Mapping[str, Any]) -> dict[str, Any]:
-        """Its `status` is `running` or `stopped`. The one in the list of all VMs can be some seconds old."""
-        return dict(self._of(vm, "the status", "status", "current"))
-
-    def configuration_of(self, vm: Mapping[str, Any]) -> dict[str, Any]:
-        return dict(self._of(vm, "the configuration", "config"))
-
     def _read_machine(self, ref: Ref, vm: Mapping[str, Any]) -> Observation:
-        raw = self.configuration_of(vm)
+        raw = self._configuration(vm)
         config, digest = configuration.shown(raw), str(raw.get("digest", ""))
         match ref.kind:
             case "VM":
-                return Observation({"host": vm["node"], "status": self.status(vm)["status"], "config": config}, "", configuration.uuid(raw))
+                return Observation({"host": vm["node"], "status": self._status(vm)["status"], "config": config}, "", configuration.uuid(raw))
             case "VMConfig":
                 return Observation({"config": config, "drives": configuration.drives(config)}, digest)
             case "Disk":

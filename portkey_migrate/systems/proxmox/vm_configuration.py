@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, TypedDict
 
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.model import Change, Fields, Observation, split_path
@@ -81,8 +81,15 @@ def macs(raw: Mapping[str, Any]) -> list[str]:
     return [card[1].lower() for card in cards if card]
 
 
-def hardware(raw: Mapping[str, Any]) -> dict[str, str]:
-    """{mac, disk, volume, firmware, efi_volume}: the MAC address of the first network card, the system disk, and `bios` or `uefi` with its disk."""
+class VmHardware(TypedDict, total=False):
+    mac: str  # of the first network card
+    disk: str  # the key of the system disk
+    volume: str
+    firmware: str  # bios | uefi
+    efi_volume: str
+
+
+def hardware(raw: Mapping[str, Any]) -> VmHardware:
     config = shown(raw)
     card = next((config[key] for key in sorted(config) if re.fullmatch(r"net\d+", key)), "")
     mac, disk = _MAC.search(card), system_disk(config)

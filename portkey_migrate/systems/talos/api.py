@@ -7,10 +7,11 @@ Commands go to that address and never to the virtual one, which is gone whenever
 from __future__ import annotations
 
 import builtins
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Conflict, NoReply, SendRefused, UnknownName, Unreachable
 from portkey_migrate.core.model import Change, Observation, Plan, Ref
 from portkey_migrate.core.model.stored_values import decode
@@ -18,8 +19,8 @@ from portkey_migrate.core.ports import TIMED_OUT, Clock, RunCommand
 from portkey_migrate.systems.talos import network
 from portkey_migrate.systems.talos import talosctl as talos_talosctl
 from portkey_migrate.systems.talos.configuration import Setup
-from portkey_migrate.systems.talos.private_folder import PrivateFolder
-from portkey_migrate.systems.talos.talosctl import SECRETS, WRITE, Talosctl
+from portkey_migrate.systems.talos.private_folder import KeptFile, PrivateFolder
+from portkey_migrate.systems.talos.talosctl import SECRETS, WRITE, MachineStatus, Talosctl
 
 KUBECONFIG = "kubeconfig"
 #: The files of the private folder that are objects of their own.
@@ -34,28 +35,32 @@ _IN_DOUBT = ("code = Unavailable", "code = DeadlineExceeded", "code = Canceled",
 _AGAIN = ("not available yet", "not in sync yet", "code = AlreadyExists", "member not found")
 
 
-def state_of(machine: Mapping[str, Any]) -> str:
-    """What a machine does, to follow its name in a sentence. `machine`: the answer to the question `machine`."""
+class SecretsFile(KeptFile):
+    authority: str  # see `Talosctl.authority`
+
+
+def state_of(machine: MachineStatus) -> str:
+    """What a machine does, to follow its name in a sentence."""
     if machine.get("foreign"):
         return "has a certificate from other secrets than those of `migrate`"
     return "does not answer as a Talos machine" if machine["stage"] == "absent" else f"is {machine['stage']}"
 
 
-class Talos:
+class Talos(Talosctl):
     """All objects are created by one command of `talosctl`."""
 
     def __init__(
         self, run: RunCommand, clock: Clock, plan: Plan, *, talosctl: Sequence[str], credentials: Path, backup: Path | None, snapshots: Path
     ) -> None:
         """`backup`: a second folder, in which the operator keeps a copy of the secrets. `snapshots`: the folder for snapshots of etcd."""
-        self._files, self._backup, self._snapshots, self._clock = PrivateFolder(credentials), backup, snapshots, clock
-        self._talosctl = Talosctl(run, talosctl, plan, self._files)
+        super().__init__(run, talosctl, plan, PrivateFolder(credentials))
+        self._backup, self._snapshots, self._clock = backup, snapshots, clock
 
     # ---- reads ----
 
     def read(self, ref: Ref) -> Observation:
         if ref.kind == "Machine":
-            machine = self._talosctl.machine(ref.namespace)
+            machine = self.machine(ref.namespace)
             if machine["stage"] == "absent":
                 raise Unreachable(f"{ref.name} ({ref.namespace}) {state_of(machine)}")
             return Observation(machine, str(machine["stage"]), ref.namespace)
@@ -65,9 +70,9 @@ class Talos:
         elif ref.kind == "EtcdSnapshot":
             uid = ref.name if (self._snapshots / ref.name).is_file() else ""
         elif ref.kind == network.VIRTUAL_ADDRESS:
-            uid = ref.namespace if network.has_address(self._talosctl.running_configuration(ref.namespace), ref.name) else ""
+            uid = ref.namespace if network.has_address(self.running_configuration(ref.namespace), ref.name) else ""
         elif ref.kind == "Etcd":
-            uid = ref.namespace if self._talosctl.has_etcd_data(ref.namespace) else ""
+            uid = ref.namespace if self.has_etcd_data(ref.namespace) else ""
         else:
             raise UnknownName(f"Talos has no {ref.kind}")
         return Observation(_EXISTS, uid, uid) if uid else Observation(None)
@@ -79,69 +84,30 @@ class Talos:
         """Only waits, because each command of `talosctl` is a process of its own."""
         self._clock.sleep(min(timeout, _POLL_INTERVAL))
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        """The questions, their arguments and their answers.
-
-        `version` → {version} of talosctl; `secrets` → {file, exists, authority, copy, copied}; `validate` (setup) → {valid, reason};
-        `machine` (address) → {stage, ready, configured}, with the stage `absent` if Talos does not answer, and `foreign` if that is because of
-        its certificate; `command` (address, words) → {argv}, a command of talosctl for the operator.
-
-        Of a machine in maintenance: `macs` (address) → {macs}; `disks` (address) → {disks}; `network` (address) → {address}, as 192.168.0.12/24;
-        `platform` (address) → {platform} of the image that it was started from, such as metal, or ""; `time` (address) → {servers, synced}.
-        Of an installed one: `system-disk` (address) → {disk}, "" while it runs from the ISO; `members` (address) → {members: a list of {id, name,
-        learner, addresses}}; `try-virtual-address` (address, virtual) → {refusal} of a dry run, "" if there is none; `etcd-service` (address) →
-        {state, event}; `secrets-version` (address) → {version} of the certificates that its API server has to run with; `discovered` (address) →
-        {names} of the machines that its discovery has found, with its own.
-        """
-        talosctl = self._talosctl
-        answers: dict[str, Callable[[], Mapping[str, Any]]] = {
-            "version": lambda: {"version": talosctl.version()},
-            "secrets": self._secrets,
-            "validate": lambda: talosctl.validate(decode(Setup, values["setup"])),
-            "machine": lambda: talosctl.machine(values["address"]),
-            "command": lambda: {"argv": [*talosctl.words, *values["words"], *talosctl.access(values["address"])]},
-            "macs": lambda: talosctl.macs(values["address"]),
-            "network": lambda: talosctl.network(values["address"]),
-            "platform": lambda: talosctl.platform(values["address"]),
-            "time": lambda: talosctl.time(values["address"]),
-            "disks": lambda: talosctl.disks(values["address"]),
-            "system-disk": lambda: talosctl.system_disk(values["address"]),
-            "members": lambda: talosctl.members(values["address"]),
-            "discovered": lambda: talosctl.discovered(values["address"]),
-            "etcd-service": lambda: talosctl.etcd_service(values["address"]),
-            "secrets-version": lambda: talosctl.secrets_version(values["address"]),
-            "try-virtual-address": lambda: talosctl.try_virtual_address(values["address"], values["virtual"]),
-        }
-        if question not in answers:
-            raise UnknownName(f"unknown question for Talos: {question!r}")
-        return answers[question]()
-
-    def _secrets(self) -> Mapping[str, Any]:
+    def secrets(self) -> SecretsFile:
         digest = self._files.digest(SECRETS)
         copied = self._backup is not None and digest == PrivateFolder(self._backup).digest(SECRETS)
         copy = str(self._backup / SECRETS) if self._backup is not None else ""
-        file, authority = str(self._files.file(SECRETS)), self._talosctl.authority()
+        file, authority = str(self._files.file(SECRETS)), self.authority()
         return {"file": file, "exists": bool(digest), "authority": authority, "copy": copy, "copied": bool(digest) and copied}
 
     # ---- changes ----
 
     def send(self, change: Change, seen: Observation, token: str) -> str:
-        ref, access = change.ref, self._talosctl.access
+        ref, access = change.ref, self.access
         match ref.kind, change.call:
             case "Secrets", "create":
-                return self._create_file(ref, ["gen", "secrets", "--talos-version", self._talosctl.talos, "--output-file", "-"])
+                return self._create_file(ref, ["gen", "secrets", "--talos-version", self.talos, "--output-file", "-"])
             case "Kubeconfig", "create":
                 return self._create_file(ref, ["kubeconfig", "-", "--merge=false", *access(change.sent_only["address"])])
             case "Kubeconfig", "delete":
                 self._files.delete(KUBECONFIG)
                 return ""
             case "Machine", "patch":
-                configuration = self._talosctl.configuration(decode(Setup, change.sent_only["setup"]))
+                configuration = self.configuration(decode(Setup, change.sent_only["setup"]))
                 self._change(ref, ["apply-config", "--insecure", "--nodes", ref.namespace, "--file", "/dev/stdin"], configuration)
             case network.VIRTUAL_ADDRESS, "create":
-                self._change(
-                    ref, [*network.VIRTUAL_ADDRESS_PATCH, *access(ref.namespace)], self._talosctl.virtual_address_patch(ref.namespace, ref.name)
-                )
+                self._change(ref, [*network.VIRTUAL_ADDRESS_PATCH, *access(ref.namespace)], self.virtual_address_patch(ref.namespace, ref.name))
                 self._clock.sleep(_POLL_INTERVAL)  # Talos replies a moment before its certificates have a new version
             case "Etcd", "create":
                 self._change(ref, ["bootstrap", *access(ref.namespace)])
@@ -172,7 +138,7 @@ class Talos:
 
     def _change(self, ref: Ref, command: Sequence[str], stdin: str = "") -> str:
         """Runs a command that changes something. Its output can be a secret, so no error contains it."""
-        ran = self._talosctl.run(command, _SLOW.get(ref.kind, WRITE), stdin)
+        ran = self.run(command, _SLOW.get(ref.kind, WRITE), stdin)
         if ran.code == 0:
             return ran.stdout
         message = talos_talosctl.error_line(ran)
@@ -182,3 +148,7 @@ class Talos:
             self._clock.sleep(_POLL_INTERVAL)  # for example, a machine cannot be bootstrapped while it starts
             raise Conflict(f"{ref}: {message}")
         raise SendRefused(ran.code, "talosctl", message)
+
+
+def talos_of(context: Context) -> Talos:
+    return cast("Talos", context.system("talos"))

@@ -5,8 +5,18 @@ from __future__ import annotations
 import hashlib
 import os
 from pathlib import Path
+from typing import TypedDict
 
 from portkey_migrate.systems.local.credential_files import require_private
+
+
+class KeptFile(TypedDict):
+    """A file of credentials, and the copy that the operator keeps of it."""
+
+    file: str
+    exists: bool
+    copy: str  # "" if the settings name no second folder
+    copied: bool
 
 
 class PrivateFolder:

@@ -12,13 +12,14 @@ import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NotRequired, TypedDict
 from urllib.parse import urlsplit
 
 import yaml
 
 from portkey_migrate.core.errors import Blocked, SendRefused, Unreachable, Usage
 from portkey_migrate.core.model import Plan, value_at
+from portkey_migrate.core.model.hardware import Disk
 from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.ports import NOT_FOUND, CommandResult, RunCommand
 from portkey_migrate.core.text import shell_line
@@ -105,6 +106,35 @@ _NO_CONNECTION = ("while dialing", "DeadlineExceeded")
 _PANIC_IN_DIFFERENCE = "code = Internal desc = runtime error: index out of range"
 
 
+class Validation(TypedDict):
+    valid: bool
+    reason: str
+
+
+class MachineStatus(TypedDict):
+    stage: str  # `absent` if Talos does not answer
+    ready: bool
+    configured: bool
+    foreign: NotRequired[bool]  # it is absent because of its certificate
+
+
+class TimeStatus(TypedDict):
+    servers: list[str]
+    synced: bool
+
+
+class EtcdMember(TypedDict):
+    id: str
+    name: str
+    learner: bool
+    addresses: list[str | None]
+
+
+class ServiceStatus(TypedDict):
+    state: str
+    event: str
+
+
 class Talosctl:
     """The command of the operator, with the credentials of the new cluster."""
 
@@ -146,6 +176,10 @@ class Talosctl:
         credentials = ["--talosconfig", str(self._files.file(TALOSCONFIG))] if self._files.digest(TALOSCONFIG) else []
         return [*credentials, "--endpoints", address, "--nodes", address]
 
+    def command(self, address: str, words: Sequence[str]) -> list[str]:
+        """A command of talosctl for the operator."""
+        return [*self.words, *words, *self.access(address)]
+
     def authority(self) -> str:
         """The certificate of the CA of Talos' API in the secrets, in base64; "" if there is none."""
         return next((str(value_at(document, "certs.os.crt") or "") for document in documents_in(self._files.file(SECRETS))), "")
@@ -174,7 +208,7 @@ class Talosctl:
             raise SendRefused(ran.code, "talosctl", error_line(ran))
         return ran.stdout
 
-    def validate(self, setup: Setup) -> dict[str, Any]:
+    def validate(self, setup: Setup) -> Validation:
         try:
             configuration = self.configuration(setup)
         except SendRefused as error:
@@ -199,17 +233,19 @@ class Talosctl:
             link = next((str(spec["linkName"]) for spec in found if str(spec.get("address")).startswith(f"{address}/")), "")
         return network.virtual_address_patch(virtual, link)
 
-    def try_virtual_address(self, address: str, virtual: str) -> dict[str, Any]:
+    def try_virtual_address(self, address: str, virtual: str) -> str:
+        """Why the machine refuses a dry run of this change; "" if it does not."""
         ran = self.run([*network.VIRTUAL_ADDRESS_PATCH, "--dry-run", *self.access(address)], WRITE, self.virtual_address_patch(address, virtual))
-        return {"refusal": error_line(ran) if ran.code and _PANIC_IN_DIFFERENCE not in ran.stderr else ""}
+        return error_line(ran) if ran.code and _PANIC_IN_DIFFERENCE not in ran.stderr else ""
 
-    def secrets_version(self, address: str) -> dict[str, Any]:
+    def secrets_version(self, address: str) -> str:
+        """The version of the certificates that the machine's API server has to run with."""
         found = self._resources("secretstatuses", address, self.access(address))
-        return {"version": next((str(value_at(status, "spec.version")) for status in found), "")}
+        return next((str(value_at(status, "spec.version")) for status in found), "")
 
     # ---- machines ----
 
-    def machine(self, address: str) -> dict[str, Any]:
+    def machine(self, address: str) -> MachineStatus:
         """A configured machine answers only with credentials, one in maintenance only without them."""
         errors = []
         for configured in (True, False):
@@ -222,25 +258,26 @@ class Talosctl:
         is_foreign = "x509: certificate signed by unknown authority" in errors[0] and not any(sign in errors[1] for sign in _NO_CONNECTION)
         return {"stage": "absent", "ready": False, "configured": False, "foreign": is_foreign}
 
-    def macs(self, address: str) -> dict[str, Any]:
+    def macs(self, address: str) -> list[str]:
         links = [one["spec"] for one in self._maintenance("links", address)]
         cards = [one for one in links if one.get("type") == "ether" and not one.get("kind")]  # Linux makes links of other kinds itself
-        return {"macs": [str(one.get("permanentAddr") or one.get("hardwareAddr") or "").lower() for one in cards]}
+        return [str(one.get("permanentAddr") or one.get("hardwareAddr") or "").lower() for one in cards]
 
-    def network(self, address: str) -> dict[str, Any]:
+    def prefixed_address(self, address: str) -> str:
+        """The address of a machine in maintenance with the length of its prefix, such as 192.168.0.12/24."""
         found = [str(value_at(one, "spec.address")) for one in self._maintenance("addresses", address)]
-        return {"address": next((one for one in found if one.startswith(f"{address}/")), "")}
+        return next((one for one in found if one.startswith(f"{address}/")), "")
 
-    def platform(self, address: str) -> dict[str, Any]:
-        """A machine that was started from an image for another platform can be without this information."""
+    def platform(self, address: str) -> str:
+        """The platform of the image that a machine was started from, such as metal. With an image for another platform it can be empty."""
         found = self._maintenance("platformmetadata", address)
-        return {"platform": next((str(value_at(one, "spec.platform") or "") for one in found), "")}
+        return next((str(value_at(one, "spec.platform") or "") for one in found), "")
 
-    def time(self, address: str) -> dict[str, Any]:
+    def time(self, address: str) -> TimeStatus:
         servers = [server for found in self._maintenance("timeservers", address) for server in value_at(found, "spec.timeServers") or ()]
         return {"servers": servers, "synced": any(value_at(found, "spec.synced") for found in self._maintenance("timestatus", address))}
 
-    def disks(self, address: str) -> dict[str, Any]:
+    def disks(self, address: str) -> list[Disk]:
         """The disks that Talos could be installed on, without the medium that it was started from."""
         volumes = [resource["spec"] for resource in self._maintenance("discoveredvolumes", address)]
         found = []
@@ -250,22 +287,26 @@ class Talosctl:
             is_medium = any(is_boot_medium(volume.get("name") or "", volume.get("label") or "") for volume in own)
             if disk.get("readonly") or disk.get("cdrom") or is_medium or not is_disk(name, disk.get("transport") or "", size):
                 continue
-            identity = {key: str(disk.get(key) or "").strip() for key in ("model", "serial", "wwid")}
-            found.append({"name": name, "size": size, **identity, "links": tuple(disk.get("symlinks") or ()), "content": _content(own)})
-        return {"disks": found}
+            model, serial, wwid = (str(disk.get(key) or "").strip() for key in ("model", "serial", "wwid"))
+            found.append(
+                Disk(name=name, size=size, model=model, serial=serial, wwid=wwid, links=tuple(disk.get("symlinks") or ()), content=_content(own))
+            )
+        return found
 
-    def system_disk(self, address: str) -> dict[str, Any]:
+    def system_disk(self, address: str) -> str:
+        """The disk that Talos is installed on; "" while it runs from the ISO."""
         found = self._resources("systemdisk", address, self.access(address))
-        return {"disk": next((str(value_at(one, "spec.diskID")) for one in found), "")}
+        return next((str(value_at(one, "spec.diskID")) for one in found), "")
 
-    def members(self, address: str) -> dict[str, Any]:
+    def members(self, address: str) -> list[EtcdMember]:
         rows = parse_table(self._read(["etcd", "members", *self.access(address)], f"the etcd members of {address}"))
-        return {"members": [_member(row) for row in rows]}
+        return [_member(row) for row in rows]
 
-    def discovered(self, address: str) -> dict[str, Any]:
-        return {"names": [value_at(member, "spec.hostname") for member in self._resources("members", address, self.access(address))]}
+    def discovered(self, address: str) -> list[str]:
+        """The names of the machines that this machine's discovery has found, with its own."""
+        return [value_at(member, "spec.hostname") for member in self._resources("members", address, self.access(address))]
 
-    def etcd_service(self, address: str) -> dict[str, Any]:
+    def etcd_service(self, address: str) -> ServiceStatus:
         rows = parse_table(self._read(["service", *self.access(address)], f"the services of {address}"))
         etcd = next((row for row in rows if row["SERVICE"] == "etcd"), {})
         return {"state": etcd.get("STATE", "unknown"), "event": etcd.get("LAST EVENT", "")}
@@ -296,6 +337,6 @@ def _content(volumes: Sequence[Mapping[str, Any]]) -> tuple[str, ...]:
     return tuple(file_systems) or (("partitions",) if len(volumes) > 1 else () if volumes else ("not probed",))
 
 
-def _member(row: Mapping[str, str]) -> dict[str, Any]:
+def _member(row: Mapping[str, str]) -> EtcdMember:
     addresses = [urlsplit(url).hostname for url in row["PEER URLS"].split(",")]
     return {"id": row["ID"], "name": row["HOSTNAME"], "learner": row["LEARNER"] == "true", "addresses": addresses}

@@ -18,6 +18,7 @@ from portkey_migrate.core.model import AppInventory, Host, OpenPort, Ref, Side, 
 from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, Answer, Certificate
 from portkey_migrate.core.model.inventory import HTTP, TCP, UDP
 from portkey_migrate.core.ports import HttpReply
+from portkey_migrate.systems.kube import kube_of
 
 # ---- places ----
 
@@ -191,7 +192,7 @@ def ask_for_the_record(context: Context, place: Place, address: str) -> Answer:
 
 def ask_pod(context: Context, pod: Ref, port: int, path: str) -> PodAnswer:
     """The request passes neither a route nor a login in front of the app."""
-    reply = context.ask(pod.system, "proxy", namespace=pod.namespace, pod=pod.name, port=port, path=path, timeout=TIMEOUT)
+    reply = kube_of(context, pod.system).proxy(namespace=pod.namespace, pod=pod.name, port=port, path=path, timeout=TIMEOUT)
     return PodAnswer(0, str(reply["error"])) if reply.get("error") else PodAnswer(int(reply["status"]))
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_STATE_LABEL, relay_name, to_name
-from portkey_migrate.core.cluster.pod_problems import explain
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec, pod_template_labels, workload_kind
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.relays import OF_ONE_POD, OTHER_SIDE, STANDBY, Relay

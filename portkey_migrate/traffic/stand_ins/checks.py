@@ -14,6 +14,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS
 from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
 
@@ -106,7 +107,7 @@ def _deletion(outdated: Ref, context: Context) -> list[str]:
     parts = {"target": ("replicaset,secret,networkpolicy", relay_name(name)), "source": ("service,networkpolicy", to_name(name))}
     if outdated.kind == "NetworkPolicy":
         parts = {"target": ("networkpolicy", outdated.name)}
-    return [f"{context.ask(side, 'kubectl')['begins']} {place} {kinds} {shell_word(found)}" for side, (kinds, found) in parts.items()]
+    return [f"{kube_of(context, side).kubectl()} {place} {kinds} {shell_word(found)}" for side, (kinds, found) in parts.items()]
 
 
 @check(scenario="stand-in-stopped", when="between", timeout=120.0, sources="facts/kubernetes#endpoints")
@@ -122,7 +123,7 @@ def stand_ins_are_ready(context: Context) -> CheckResult:
     values = {"value": len(others) - len(waiting), "threshold": len(others), "cluster": "target"}
     if waiting:
         result = not_yet(f"no Pod is ready on Talos for a relay of {listed(waiting)}", Ref("target", "Pod", "", ""), "Pods to be ready", **values)
-        return result.changed(fix=f"{context.ask('target', 'kubectl')['begins']} get replicasets,pods -A -l {RELAY_LABEL}")
+        return result.changed(fix=f"{kube_of(context, 'target').kubectl()} get replicasets,pods -A -l {RELAY_LABEL}")
     if changed:
         fix = [f"migrate advance app {shell_word(app)} --to prepared" for app in changed]
         return warn(f"{listed(changed)} has changed on K3s, so calls from Talos may fail until it is prepared", fix, **values)

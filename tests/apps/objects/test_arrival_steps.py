@@ -18,7 +18,7 @@ OF_HELM = {"manager": "helm", "operation": "Apply"}
 
 def cluster(manifest, pods=(), *, allowed=True):
     return SimpleNamespace(
-        read=lambda _: Observation(manifest), list=lambda kind, _: (pods if kind == "Pod" else (), ""), ask=lambda *_, **__: {"allowed": allowed}
+        read=lambda _: Observation(manifest), list=lambda kind, _: (pods if kind == "Pod" else (), ""), can_i=lambda *_, **__: {"allowed": allowed}
     )
 
 

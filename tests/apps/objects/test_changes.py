@@ -34,7 +34,7 @@ class Cluster:
             "default": named("ServiceAccount", "default"),
         }
 
-    def ask(self, _question):
+    def all_objects(self):
         return all_objects(deepcopy(list(self.objects.values())))
 
     def read(self, ref):

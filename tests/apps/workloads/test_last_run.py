@@ -24,7 +24,7 @@ def is_silent(_ref):
 
 
 def rollback_context(read_target, *, allowed=True):
-    systems = {"source": SimpleNamespace(ask=lambda *_, **__: {"allowed": allowed}), "target": SimpleNamespace(read=read_target)}
+    systems = {"source": SimpleNamespace(can_i=lambda *_, **__: {"allowed": allowed}), "target": SimpleNamespace(read=read_target)}
     clock = SimpleNamespace(now=lambda: datetime(2026, 1, 1, 9, 30, tzinfo=UTC))
     return Context("app/shop", "pm", clock, systems, None, None, migration=NothingBegun(), rolling_back=True)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -46,17 +46,6 @@ def test_lab_is_examined_before_the_new_cluster_exists(tmp_path: Path) -> None:
     assert "machines of K3s" in broken.out
 
 
-class Answers:
-    """A system that answers each question."""
-
-    def __init__(self, **answers: Any) -> None:
-        self.answers = answers
-
-    def ask(self, question: str, **_: Any) -> Mapping[str, Any]:
-        answer: Mapping[str, Any] = self.answers[question]
-        return answer
-
-
 def examination(tmp_path: Path, repo: Path, **systems: Any) -> Examination:
     """Of the shipped plan, with these systems."""
     ports: Any = SimpleNamespace(tasks=SimpleNamespace(run_all=lambda jobs: [caught(job) for _, job in jobs]))
@@ -74,7 +63,7 @@ def caught(job: Callable[[], Any]) -> Any:
 
 def test_missing_privileges_of_the_token_are_named(tmp_path: Path, repo: Path) -> None:
     """A privilege counts only on its own path."""
-    proxmox = Answers(privileges={"/vms": ["VM.Audit", "SDN.Use"], "/storage": ["Datastore.AllocateSpace", "VM.Snapshot"]})
+    proxmox = SimpleNamespace(privileges=lambda: {"/vms": ["VM.Audit", "SDN.Use"], "/storage": ["Datastore.AllocateSpace", "VM.Snapshot"]})
     (found,) = examination(tmp_path, repo, proxmox=proxmox)._proxmox()
     assert (found.result.verdict, found.result.fix) == ("block", "migrate roles")
     assert {"SDN.Use", "VM.Snapshot"} <= set(found.result.message.removeprefix("the token may not: ").split(", "))
@@ -83,13 +72,15 @@ def test_missing_privileges_of_the_token_are_named(tmp_path: Path, repo: Path) -
 
 def test_usb_device_of_an_app_needs_its_mapping(tmp_path: Path, repo: Path) -> None:
     """A rule on `/` applies to every path."""
-    proxmox = Answers(privileges={"/": ["VM.Audit", "SDN.Use"]})
+    proxmox = SimpleNamespace(privileges=lambda: {"/": ["VM.Audit", "SDN.Use"]})
     (found,) = examination(tmp_path, repo, proxmox=proxmox)._proxmox()
     assert ("Mapping.Use" in found.result.message, "SDN.Use" in found.result.message) == (True, False)
 
 
 def test_machine_with_an_unknown_host_key_gets_the_command_that_shows_it(tmp_path: Path, repo: Path) -> None:
-    hosts = Answers(reachable={"reachable": False, "reason": "Host key verification failed.", "fix": "ssh root@192.168.0.13 true"})
+    hosts = SimpleNamespace(
+        access=lambda *_, **__: {"reachable": False, "reason": "Host key verification failed.", "fix": "ssh root@192.168.0.13 true"}
+    )
     result = examination(tmp_path, repo, hosts=hosts)._machine("metal2", "192.168.0.13", "server")
     assert (result.verdict, result.fix) == ("block", "ssh root@192.168.0.13 true")
     assert "Host key verification failed" in result.message

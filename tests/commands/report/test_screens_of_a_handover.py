@@ -18,10 +18,10 @@ from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.report.rehearsal import Rehearsal
 from portkey_migrate.commands.report.status import app_facts, serving, status_page
 from portkey_migrate.commands.report.team import team_page
-from portkey_migrate.core.cluster.pod_problems import LogExcerpt
 from portkey_migrate.core.errors import Blocked, NeedsOperator, NotVerified, RolledBack
 from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.steps import LogExcerpt
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.read import Past

@@ -11,6 +11,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.shared_context import sharing
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Observation, Ref
+from portkey_migrate.systems.kube import kube_of
 
 UNUSED: Any = None
 
@@ -35,9 +36,13 @@ class Cluster:
             raise Unreachable("refused", status=403)
         return [self._object(one) for one in ("a", "b") if namespace in ("", one)], "9"
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, Any]:
-        self.requests.append(question)
-        return {"rules": ["all"]} if question == "rules" else values
+    def rules(self):
+        self.requests.append("rules")
+        return ["all"]
+
+    def can_i(self, **request):
+        self.requests.append("can-i")
+        return request
 
 
 def contexts(cluster: Cluster, make: Any) -> list[Context]:
@@ -88,7 +93,7 @@ def test_role_that_does_not_allow_lists_is_enough(refuses: list[str], requests: 
 def test_questions_about_permissions_share_the_rules() -> None:
     cluster = Cluster()
     for context in contexts(cluster, sharing(all_namespaces=True)):
-        assert context.ask("source", "can-i", verb="get", kind="Pod") == {"verb": "get", "kind": "Pod", "rules": ["all"]}
+        assert kube_of(context, "source").can_i(verb="get", kind="Pod") == {"verb": "get", "kind": "Pod", "rules": ["all"]}
     assert cluster.requests == ["rules", "can-i"]
 
 

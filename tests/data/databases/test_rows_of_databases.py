@@ -22,11 +22,15 @@ class Databases:
     """The database of the target. It records how long each question may take."""
 
     def __init__(self, rows: Mapping[str, int], lines: int) -> None:
-        self.rows, self.lines, self.timeouts = rows, lines, list[float]()
+        self._rows, self._lines, self.timeouts = rows, lines, list[float]()
 
-    def ask(self, question: str, **values: Any) -> Mapping[str, int]:
-        self.timeouts.append(values["timeout"])
-        return self.rows if question == "rows" else {"lines": self.lines}
+    def rows(self, where, timeout):
+        self.timeouts.append(timeout)
+        return self._rows
+
+    def lines(self, where, file, text, timeout):
+        self.timeouts.append(timeout)
+        return self._lines
 
 
 def compare(clusters: Clusters, rows: Mapping[str, int], lines: int = 23) -> CheckResult:
@@ -74,7 +78,7 @@ def test_empty_database_is_found_beside_a_larger_one(clusters: Clusters) -> None
     context.inventory = replace(clusters.inventory, databases=(Database(NAME, NAME, "db", "postgres"), Database(NAME, NAME, "shop", "mariadb")))
     clusters.target.put(pod("vaultwarden-t", "metal2"))
     rows = {"db": {str(n): 9 for n in range(20)}, "shop": {str(n): 0 for n in range(3)}}
-    databases: Any = SimpleNamespace(ask=lambda _question, container, **_: rows[container])
+    databases: Any = SimpleNamespace(rows=lambda where, **_: rows[where["container"]])
     context.systems = {**context.systems, "databases": databases}
     before = {f"{NAME}/{server} {table}": 9 for server, tables in rows.items() for table in tables}
     context.results = {"rows-are-counted": ok("", rows=before)}

@@ -79,20 +79,20 @@ FAULTS: list[tuple[str, Fault, str]] = [
     ("proxmox-has-room", lambda h: setattr(h, "node", replace(NODE, new={"memory": 20000})), "16384 MiB of memory free"),
     ("proxmox-has-room", lambda h: h.answers.update(storage={"total": 1, "free": 2**30}), "1 GiB free"),
     ("proxmox-has-room", lambda h: h.answers.update(storage={}), "no storage"),
-    ("talos-iso-exists", lambda h: h.answers.update(iso={"exists": False}), "does not have local:iso/talos.iso"),
+    ("talos-iso-exists", lambda h: h.answers.update(has_iso=False), "does not have local:iso/talos.iso"),
     ("permissions-suffice", lambda h: h.source.denied.add(("create", "Pod/eviction")), "create Pod/eviction in the cluster on the source"),
     ("permissions-suffice", lambda h: h.source.denied.add(("delete", "Node")), "delete Node in the cluster on the source"),
     ("permissions-suffice", lambda h: h.target.denied.add(("patch", "Node")), "patch Node in the cluster on the target"),  # for a rollback
     ("permissions-suffice", lambda h: h.answers.update(privileges={"/vms/104": ["VM.Audit"]}), "VM.PowerMgmt in Proxmox"),
-    ("k3s-service-can-be-controlled", lambda h: h.answers.update(reachable={"reachable": False, "reason": "id 1000", "fix": ""}), "id 1000"),
-    ("k3s-service-can-be-controlled", lambda h: h.answers.update(service=K3sService(fixed_server="/etc/zzz.yaml")._asdict()), "/etc/zzz.yaml"),
+    ("k3s-service-can-be-controlled", lambda h: h.answers.update(access={"reachable": False, "reason": "id 1000", "fix": ""}), "id 1000"),
+    ("k3s-service-can-be-controlled", lambda h: h.answers.update(service=K3sService(fixed_server="/etc/zzz.yaml")), "/etc/zzz.yaml"),
     ("k3s-api-is-elsewhere", lambda h: reach_api_at(h, "192.168.0.13"), "which is metal2"),
     ("k3s-api-is-elsewhere", lambda h: reach_api_at(h, "k3s.lan", "192.168.0.13"), "https://k3s.lan:6443, which is metal2"),
     ("vm-can-be-changed", lambda h: h.answers["vm"].update(protected=True), "VM 104 is protected"),
     ("vm-can-be-changed", lambda h: h.answers["vm"].update(under_ha=True), "managed by HA"),
     ("vm-can-be-changed", lambda h: h.answers["vm"].update(volume="/dev/disk/by-id/nvme-1"), "could not attach its K3s disk again"),
     ("machine-firmware-fits", lambda h: h.answers["vm"].update(firmware="uefi"), "started with BIOS"),
-    ("machine-firmware-fits", lambda h: h.answers.update(vm={}, output={"stdout": "uefi 1\nx86_64\nsse4_2\n"}), "Secure Boot is on"),
+    ("machine-firmware-fits", lambda h: h.answers.update(vm={}, output="uefi 1\nx86_64\nsse4_2\n"), "Secure Boot is on"),
     ("reboots-are-paused", lambda h: h.timers[0].update(active=True), "dnf-automatic.timer on metal0"),
     ("reboots-are-paused", lambda h: h.source.put(make_object("DaemonSet", "kured", "kube-system", spec={})), "kured"),
 ]
@@ -146,7 +146,7 @@ def test_kubeconfig_may_name_the_last_server_and_a_tunnel_is_a_warning(home: Hom
 
 def test_secure_boot_of_a_vm_is_no_obstacle(home: Home) -> None:
     """Talos gets another EFI disk."""
-    home.answers.update(vm={**VM, "firmware": "uefi"}, output={"stdout": "uefi 1\nx86_64\n"})
+    home.answers.update(vm={**VM, "firmware": "uefi"}, output="uefi 1\nx86_64\n")
     assert check_by_id("machine-firmware-fits").run(home.context()).verdict == "ok"
 
 
@@ -355,7 +355,7 @@ def test_check_without_a_node_does_not_claim_that_it_is_converted(home: Home, id
     ],
 )
 def test_iso_has_to_fit_the_board_and_its_processor(home, printed, vm, verdict, text):
-    home.answers["output"] = {"stdout": printed}
+    home.answers["output"] = printed
     home.node = replace(NODE, vm=vm, machine=replace(SETTINGS, iso="local:iso/talos-amd64.iso"))
     result = check_by_id("machine-firmware-fits").run(home.context())
     assert result.verdict == verdict

@@ -18,6 +18,7 @@ from portkey_migrate.machines.k3s.reboots import LockKured, stop_updates
 from portkey_migrate.machines.nodes import Cordon, RestoreLabelsAndTaints
 from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.readiness import permissions
+from portkey_migrate.systems.k3s.k3s_service import K3sService
 from tests.machines.k3s.three_servers import Home, server
 
 MACHINE = "metal2@192.168.0.13"
@@ -46,7 +47,7 @@ def test_k3s_is_disabled_kept_stopped_and_stopped(home: Home) -> None:
     assert [step.desired(seen, context) for step in (DisableK3s("metal2"), KeepK3sStopped("metal2"), StopK3s("metal2"))] == [
         {"enabled": False}, {"restarts": False}, {"active": False},
     ]  # fmt: skip
-    home.answers["service"] = {"unit": "k3s-node.service"}
+    home.answers["service"] = K3sService(unit="k3s-node.service")
     context.changes = {"disable-k3s:metal2": Change(DisableK3s("metal2").ref(context), {}, {})}
     del home.answers["service"]
     assert StartK3s("metal2").ref(context).name == "k3s-node.service"
@@ -57,7 +58,7 @@ def test_k3s_is_disabled_kept_stopped_and_stopped(home: Home) -> None:
 def test_server_joins_through_another_one_that_is_ready(home: Home) -> None:
     home.source.put(server("metal0", ready=False))
     step = JoinThrough("metal2")
-    assert step.sent_only(home.context()) == {"server": "192.168.0.12", "service": home.answers["service"]}
+    assert step.sent_only(home.context()) == {"server": "192.168.0.12", "service": home.answers["service"]._asdict()}
     home.source.put(server("metal1", ready=False))
     with pytest.raises(Blocked, match="no other K3s server is Ready"):
         step.sent_only(home.context())

@@ -64,18 +64,18 @@ class Home:
     target: Cluster = field(default_factory=lambda: Cluster("v1.35.0"))
     node: Node = NODE
     machine: NodeInventory = MACHINE
-    answers: dict[str, Mapping[str, Any]] = field(
+    answers: dict[str, Any] = field(
         default_factory=lambda: {
             "vm": dict(VM),
-            "output": {"stdout": "bios\nx86_64\nsse4_2\n\n"},
+            "output": "bios\nx86_64\nsse4_2\n\n",
             "storage": {"total": 500 * 2**30, "free": 200 * 2**30},
             "memory": {"total": 32 * 2**30, "free": 16 * 2**30},
-            "iso": {"exists": True},
+            "has_iso": True,
             "privileges": {"/vms/104": privileges_for([("patch", "VM"), ("patch", "VMConfig")]), "/storage/local-lvm": ["Datastore.AllocateSpace"]},
             "vms": {"104": {"name": "metal2", "node": "gondor"}},
-            "reachable": {"reachable": True},
-            "service": K3sService()._asdict(),
-            "command": {"words": ["ssh"]},
+            "access": {"reachable": True},
+            "service": K3sService(),
+            "command": ["ssh"],
         }
     )
     copies: list[dict[str, Any]] = field(
@@ -83,8 +83,11 @@ class Home:
     )
     timers: list[dict[str, Any]] = field(default_factory=lambda: [{"metadata": {"name": "dnf-automatic.timer"}, "active": False}])
 
-    def ask(self, question: str, **_: Any) -> Mapping[str, Any]:
-        return self.answers[question]
+    def __getattr__(self, method: str) -> Any:
+        """The methods of Proxmox and of the hosts return what `answers` has under their names."""
+        if method not in vars(self).get("answers", ()):
+            raise AttributeError(method)
+        return lambda *_, **__: self.answers[method]
 
     def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
         return (self.copies if kind == "SnapshotCopy" else self.timers), ""
@@ -117,5 +120,4 @@ def home() -> Home:
 
 def reach_api_at(home: Home, host: str, *addresses: str) -> None:
     """The kubeconfig of K3s names this host, which resolves to these addresses."""
-    reply, ask = {"context": "k3s", "server": f"https://{host}:6443", "host": host, "addresses": addresses}, home.source.ask
-    home.source.ask = lambda question, **values: reply if question == "addresses" else ask(question, **values)
+    home.source.addresses = lambda: {"context": "k3s", "server": f"https://{host}:6443", "host": host, "addresses": addresses}

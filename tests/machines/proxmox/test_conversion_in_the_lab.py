@@ -19,6 +19,7 @@ from portkey_migrate.machines.proxmox.steps import AttachNewDisk, DetachDisk, Po
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.systems.k3s.hosts import Hosts, over_ssh
 from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
+from portkey_migrate.systems.proxmox import proxmox_of
 from tests.machines.proxmox.conftest import Host
 from tests.machines.proxmox.test_machine_steps import change_of
 
@@ -45,7 +46,7 @@ def send(context: Context, change: Change, name: str) -> None:
         if change.compare(context.get(change.ref)) == "after":
             return
         context.clock.sleep(1.0)
-    raise AssertionError(f"{name} has no effect: {context.ask('proxmox', 'task', vm=104)}")
+    raise AssertionError(f"{name} has no effect: {proxmox_of(context).task(104)}")
 
 
 def test_vm_boots_talos_and_gets_its_k3s_disk_back(host: Host, context: Context) -> None:
@@ -101,7 +102,7 @@ def test_talos_disk_that_a_snapshot_holds_is_kept_by_the_undo(host: Host, contex
 
 def test_caches_of_a_host_count_as_free_memory(host: Host, context: Context) -> None:
     used = sum(vm.memory for vm in host.pve.vms.values() if vm.node == "gondor")
-    assert context.ask("proxmox", "memory", host="gondor")["free"] == (host.pve.hosts["gondor"].memory - used) * 2**20
+    assert proxmox_of(context).memory("gondor")["free"] == (host.pve.hosts["gondor"].memory - used) * 2**20
 
 
 def test_units_of_a_machine_are_read(host: Host, context: Context, tmp_path: Path) -> None:

@@ -27,7 +27,7 @@ from portkey_migrate.machines.proxmox.steps import (
     prefix_length,
     prepare_for_talos,
 )
-from portkey_migrate.systems.proxmox import http_client
+from portkey_migrate.systems.proxmox import http_client, proxmox_of
 from portkey_migrate.systems.proxmox.api import Proxmox
 from tests.machines.proxmox.fake_vms import K3S, FakeVms
 from tests.support.fake_clock import FakeClock
@@ -245,7 +245,7 @@ def test_error_says_whether_the_request_had_an_effect(message: str, error: type[
 
 def test_system_disk_and_mac_of_a_vm_are_read() -> None:
     """A node's inventory contains them."""
-    answer = context_for(FakeVms()).ask("proxmox", "vm", vm=104)
+    answer = proxmox_of(context_for(FakeVms())).vm(104)
     assert answer == {
         "firmware": "bios", "efi_volume": "", "protected": False, "under_ha": False, "macs": ["bc:24:11:ad:b2:f3"],
         "host": "gondor", "status": "stopped", "uuid": "0f6c7a52-35f7-4ad2-9d23-000000000104", "mac": "bc:24:11:ad:b2:f3", "disk": "scsi0",
@@ -264,6 +264,6 @@ def test_command_runs_in_a_vm_through_the_guest_agent() -> None:
     fake.write = lambda *_, **values: {"pid": 7} if values["command"] == ["sh", "-c", "ls"] else None  # type: ignore[method-assign]  # only this method is replaced
     fake.replies[*agent, "exec-status"] = {"exited": 1, "exitcode": 2, "out-data": "", "err-data": "no"}
     context = context_for(fake)
-    assert context.ask("proxmox", "run", vm=104, line="ls", token="read-1", timeout=30.0) == {"code": 2, "stdout": "", "stderr": "no"}
+    assert proxmox_of(context).run(104, "ls", token="read-1", timeout=30.0) == CommandResult(2, "", "no")
     fake.replies[*agent, "exec-status"] = {"exited": 0}
-    assert context.ask("proxmox", "run", vm=104, line="ls", token="read-2", timeout=30.0)["code"] == 124
+    assert proxmox_of(context).run(104, "ls", token="read-2", timeout=30.0).code == 124

@@ -25,10 +25,10 @@ MISSING = Ref("proxmox", "Snapshot", "999", KEY)
 
 def finish_task(host: Host, adapter: Proxmox) -> str:
     """Wait until the newest task has ended, and return its exit status."""
-    task = adapter.ask("task", vm="106", name=KEY)
+    task = adapter.task("106", name=KEY)
     while task["status"] == "running":
         host.sleep(1.0)
-        task = adapter.task(task["upid"])
+        task = adapter.task("106", name=KEY)
     return str(task["exitstatus"])
 
 
@@ -54,9 +54,9 @@ def test_current_state_is_not_listed_as_a_snapshot(host: Host) -> None:
 def test_vms_are_listed_with_their_hosts(host: Host) -> None:
     """The host is not configured, because a VM can move."""
     adapter = host.client()
-    assert adapter.ask("vms")["106"]["node"] == "mirkwood"
+    assert adapter.vms()["106"]["node"] == "mirkwood"
     assert {vm["metadata"]["name"] for vm in adapter.list("VM")[0]} == {"104", "106", "107", "114"}
-    assert adapter.ask("version")["release"] == "9.1"
+    assert adapter.version()["release"] == "9.1"
 
 
 def test_exit_status_of_a_task_reports_its_failure(host: Host) -> None:
@@ -93,7 +93,7 @@ def test_vm_is_rolled_back_to_its_snapshot(host: Host) -> None:
     adapter.send(CREATE, Observation(None), "7.1#1")
     finish_task(host, adapter)
     adapter.send(restore, adapter.read(restore.ref), "9.1#1")
-    while adapter.ask("task", vm=106, name=f"{KEY}/rollback")["status"] == "running":
+    while adapter.task(106, name=f"{KEY}/rollback")["status"] == "running":
         host.sleep(1.0)
     assert [restore.compare(client.read(restore.ref)) for client in (adapter, host.client())] == ["after", "before"]
     assert (host.pve.vms[106].times_rolled_back, host.pve.vms[106].status) == (1, "stopped")
@@ -126,28 +126,28 @@ def test_request_without_a_clear_reply_may_have_taken_effect(host: Host, fault: 
 @pytest.mark.parametrize("fault", [reset_connection, proxy_error(596, "Broken pipe")])
 def test_read_is_repeated_after_a_broken_connection(host: Host, fault: object) -> None:
     host.faults.append(("GET", False, fault))  # type: ignore[arg-type] # it is a Fault
-    assert host.client().ask("vms")["114"]["name"] == "metal3"
+    assert host.client().vms()["114"]["name"] == "metal3"
 
 
 def test_read_fails_after_three_broken_connections(host: Host) -> None:
     host.faults += [("GET", False, reset_connection)] * 3
     with pytest.raises(Unreachable) as raised:
-        host.client().ask("vms")
+        host.client().vms()
     assert f"127.0.0.1:{host.port}" in raised.value.why
 
 
 def test_read_is_not_repeated_for_a_command_that_must_not_wait(host: Host) -> None:
     host.faults.append(("GET", False, reset_connection))
     with pytest.raises(Unreachable):
-        host.client(patient=False).ask("vms")
+        host.client(patient=False).vms()
     assert len(host.requests) == 1
 
 
 def test_privileges_of_the_token_are_read_by_path(host: Host) -> None:
     """Those on one path include what is granted above it."""
-    assert set(host.client().ask("privileges")) == {"/vms", "/storage", "/sdn/zones", "/nodes", "/mapping/usb"}
+    assert set(host.client().privileges()) == {"/vms", "/storage", "/sdn/zones", "/nodes", "/mapping/usb"}
     host.pve.privileges.discard("VM.Snapshot")
-    granted = host.client().ask("privileges", path="/vms/104")
+    granted = host.client().privileges("/vms/104")
     assert "VM.PowerMgmt" in granted["/vms/104"]
     assert "VM.Snapshot" not in granted["/vms/104"]
 
@@ -165,7 +165,7 @@ def test_missing_privilege_is_reported_as_a_refusal(host: Host) -> None:
 
 def test_wrong_token_is_rejected_and_not_shown(host: Host) -> None:
     with pytest.raises(Unreachable) as raised:
-        host.client(token="migrate@pve!portkey=canary-wrong").ask("vms")
+        host.client(token="migrate@pve!portkey=canary-wrong").vms()
     assert "canary" not in f"{raised.value.what} {raised.value.why}"
     with pytest.raises(Usage) as malformed:
         host.client(token="canary-alone")
@@ -184,11 +184,11 @@ def test_missing_vm_has_no_snapshots(host: Host) -> None:
 def test_vm_that_has_moved_is_not_reported_without_snapshots(host: Host) -> None:
     """Its old host reports that the VM does not exist."""
     adapter = host.client()
-    vms = adapter.ask("vms")
+    vms = adapter.vms()
     host.pve.vms[106].node = "rohan"
     host.pve.vms[106].snapshots.append(Snapshot(KEY, "", int(host.world.now), "", vmstate=False))
     assert adapter.read(REF).object is not None
-    adapter.vms = lambda: [{"vmid": int(vm), **known} for vm, known in vms.items()]  # type: ignore[method-assign] # an outdated list of VMs
+    adapter._listed = lambda: [{"vmid": int(vm), **known} for vm, known in vms.items()]  # an outdated list of VMs
     with pytest.raises(Unreachable, match="no longer on mirkwood"):
         adapter.read(REF)
 
@@ -197,14 +197,14 @@ def test_certificate_must_match_the_pinned_fingerprint(host: Host) -> None:
     """The error contains the fingerprint of the server's certificate."""
     adapter = host.client(fingerprint="AB:" * 31 + "AB")
     with pytest.raises(Unreachable) as raised:
-        adapter.ask("vms")
+        adapter.vms()
     assert FINGERPRINT in raised.value.why
     assert host.requests == []
 
 
 def test_without_a_fingerprint_the_certificate_must_be_trusted(host: Host) -> None:
     with pytest.raises(Unreachable, match="not trusted"):
-        host.client(fingerprint="").ask("vms")
+        host.client(fingerprint="").vms()
     assert host.requests == []
 
 
@@ -227,7 +227,7 @@ def test_redirect_is_not_followed(host: Host) -> None:
 
     host.faults = [("GET", False, redirect)] * 3
     with pytest.raises(Unreachable, match="does not answer"):
-        host.client().ask("vms")
+        host.client().vms()
     assert [request.path for request in host.requests if "elsewhere" in request.path] == []
 
 
@@ -242,15 +242,13 @@ def test_manual_commands_use_qm(host: Host) -> None:
     assert host.client().manual_commands(DELETE)[0] == ["qm", "delsnapshot", "106", KEY]
 
 
-def test_unknown_questions_kinds_and_changes_are_errors(host: Host) -> None:
+def test_unknown_kinds_and_changes_are_errors(host: Host) -> None:
     adapter = host.client()
-    with pytest.raises(UnknownName):
-        adapter.ask("weather")
     with pytest.raises(UnknownName):
         adapter.list("Pod")
     with pytest.raises(UnknownName):
         adapter.send(Change(REF, {"name": KEY}, {"name": "other"}), Observation(None), "7.1#1")
-    assert adapter.ask("task", vm="106", name="nothing") == {}
+    assert adapter.task("106", name="nothing") == {}
 
 
 def test_address_without_tls_is_rejected(host: Host) -> None:

@@ -162,11 +162,10 @@ class FakeProxmox:
     """Returns the status of a task, and a snapshot."""
 
     def __init__(self, snapshot: dict[str, Any] | None, **task: str) -> None:
-        self.snapshot, self.task = snapshot, task
+        self.snapshot, self.task_status = snapshot, task
 
-    def ask(self, question: str, **_: Any) -> dict[str, Any]:
-        assert question == "task"
-        return {"upid": "UPID:n:1:2:3:qmsnapshot:106:u:", **self.task} if self.task else {}
+    def task(self, vm: int, name: str = "") -> dict[str, Any]:
+        return {"upid": "UPID:n:1:2:3:qmsnapshot:106:u:", **self.task_status} if self.task_status else {}
 
     def read(self, ref: Ref) -> Observation:
         return Observation(self.snapshot, "1") if self.snapshot is not None else Observation(None)

@@ -33,8 +33,7 @@ class Proxmox:
         """Each VM has a disk with data, and the one that `migrate` has added."""
         return Observation({"drives": {"scsi0": {"serial": None}, "scsi1": {"serial": "pm-1a2b-3"}}})
 
-    def ask(self, question: str, *, vm: int) -> Mapping[str, Any]:
-        assert question == "vm"
+    def vm(self, vm: int) -> Mapping[str, Any]:
         return {"mac": self.macs[vm]} if vm in self.macs else {}
 
 

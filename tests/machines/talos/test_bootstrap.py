@@ -131,8 +131,11 @@ def computer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Computer:
                 raise Unreachable("the target cluster does not answer")
             return self.api.uid, self.api.ca
 
-        def ask(self, question: str) -> Mapping[str, Any]:
-            return self.api.ask(question)
+        def version(self):
+            return self.api.version()
+
+        def connection(self):
+            return self.api.connection()
 
         def list(self, kind: str, namespace: str = "") -> Any:
             return self.api.list(kind, namespace)

@@ -18,7 +18,7 @@ def patch_machine(home, error=""):
     """Its configuration has the address, and its certificates have the version 2. `error`: that of a further patch."""
     specs = {"machineconfig": json.dumps({"kind": "Layer2VIPConfig", "name": ADDRESS, "link": "net0"}), "secretstatuses": {"version": "2"}}
     home.install("metal2")
-    home.systems["talos"]._talosctl._run = lambda argv, *_: (
+    home.systems["talos"]._run = lambda argv, *_: (
         CommandResult(0, json.dumps({"spec": specs[argv[2]]}), "") if argv[1] == "get" else CommandResult(1, "", error)
     )
 
@@ -33,7 +33,7 @@ def patch_machine(home, error=""):
 )
 def test_panic_after_the_validation_is_no_refusal(home, error, is_refused):
     patch_machine(home, error)
-    assert home.systems["talos"].ask("try-virtual-address", address="192.168.0.12", virtual=ADDRESS) == {"refusal": error if is_refused else ""}
+    assert home.systems["talos"].try_virtual_address("192.168.0.12", ADDRESS) == (error if is_refused else "")
 
 
 @pytest.mark.parametrize("machine", ["192.168.0.12", "10.0.0.12"])
@@ -56,7 +56,7 @@ def test_step_ends_when_the_new_api_server_answers(home, machine, node, version,
         "status": {"hostIP": reported[node], "conditions": [{"type": "Ready", "status": ready}]},
     }
     target = home.systems["target"] = Api([*reported], addresses=reported, objects={"Pod": [pod]})
-    target.ask = lambda *_, **__: {"is_this_cluster": not problem, "problem": problem}
+    target.problem_at = lambda _: problem
     step, context = TakeOverK3sAddress(machine, ADDRESS), home.context()
     assert step.verify(Change(step.ref(context), None, {"exists": True}), context).verdict == verdict
 
@@ -69,7 +69,7 @@ def test_control_planes_that_have_not_discovered_each_other_give_a_warning(home,
     patch_machine(home)
     home.systems["target"] = Api(nodes)
     members = "".join(json.dumps({"spec": {"hostname": name}}) for name in discovered)
-    home.systems["talos"]._talosctl._run = lambda argv, *_: CommandResult(0, members if argv[2] == "members" else "", "")
+    home.systems["talos"]._run = lambda argv, *_: CommandResult(0, members if argv[2] == "members" else "", "")
     context = home.context()
     context.plan = replace(context.plan, target=replace(context.plan.target, facts={"takes_over_vip": ADDRESS}))
     assert registry.check_by_id("talos-accepts-k3s-address").run(context).verdict == verdict

@@ -27,13 +27,13 @@ class Operator:
 
 
 def decision(home, operator, silent_for):
-    def ask(_self, _question):
+    def version(_self):
         if home.clock.monotonic() < began + silent_for:
             raise Unreachable("the target cluster does not answer")
         return {}
 
     began = home.clock.monotonic()
-    home.systems["target"] = type("Target", (), {"ask": ask})()
+    home.systems["target"] = type("Target", (), {"version": version})()
     context = home.context("metal2")
     context.rolling_back = True
     silent = SilentTarget(context, operator)

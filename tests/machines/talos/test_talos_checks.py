@@ -216,7 +216,7 @@ def test_cluster_is_bootstrapped_when_etcd_has_a_full_member(home: Home) -> None
 
 def test_api_of_the_new_cluster(home: Home) -> None:
     created = {"uid": "t", "server": "https://192.168.0.99:6443", "version": "Talos v1.12.3"}
-    home.systems["pins"] = type("Pins", (), {"ask": lambda *_: created})()
+    home.systems["pins"] = type("Pins", (), {"created": lambda *_: created})()
     assert verdict(home, "target-api-answers") == "ok"
 
 

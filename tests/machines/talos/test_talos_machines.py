@@ -72,7 +72,7 @@ def test_other_version_of_talosctl_is_refused(home: Home) -> None:
 
 
 def test_missing_talosctl_is_a_usage_error(home: Home) -> None:
-    home.systems["talos"]._talosctl._run = lambda *_: CommandResult(127, "", "talosctl: not found")
+    home.systems["talos"]._run = lambda *_: CommandResult(127, "", "talosctl: not found")
     with pytest.raises(Usage, match="talosctl is not installed"):
         home.run(MakeSecrets())
 
@@ -265,7 +265,7 @@ def test_command_without_a_result_may_have_had_an_effect(home: Home, code: int, 
     def run(argv: list[str], timeout: float, stdin: str = "") -> CommandResult:
         return CommandResult(code, "canary", stderr) if "bootstrap" in argv else real(argv, timeout, stdin)
 
-    home.systems["talos"]._talosctl._run = run
+    home.systems["talos"]._run = run
     change = Change(Ref("talos", "Etcd", "192.168.0.12", "metal2"), None, {"exists": True})
     with pytest.raises(error) as caught:
         home.systems["talos"].send(change, Observation(None), "1")

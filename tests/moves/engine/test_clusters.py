@@ -34,10 +34,10 @@ class Api:
     ca: str = ""
     verified: bool = True
 
-    def ask(self, question: str) -> Mapping[str, Any]:
-        if question == "version":
-            return {"gitVersion": self.release}
-        assert question == "connection"
+    def version(self):
+        return {"gitVersion": self.release}
+
+    def connection(self):
         return {"context": f"{self.uid}-home", "server": f"https://{self.uid}:6443", "verified": self.verified}
 
     def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:

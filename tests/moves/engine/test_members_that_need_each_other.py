@@ -23,8 +23,11 @@ class Cluster(ToySystem):
     def running(self):
         return [member.name for member in MEMBERS if self.objects[member.ref("source")][0]["spec"]["replicas"]]
 
-    def ask(self, question, **values):
-        return {"kubectl": {"begins": "kubectl"}, "log-end": {"lines": (), "problem": ""}}.get(question, {})
+    def kubectl(self):
+        return "kubectl"
+
+    def log_end(self, **_):
+        return {"lines": (), "problem": ""}
 
     def list(self, kind, namespace=""):
         if kind != "Pod":

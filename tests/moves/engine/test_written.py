@@ -36,10 +36,16 @@ class Systems:
     """Ceph, the target and the databases. An answer of None is an error."""
 
     def __init__(self, count: int | None, rows: dict[str, int] | None) -> None:
-        self.answers: dict[str, Any] = {"changed": None if count is None else {"bytes": count}, "rows": rows}
+        self.answers: dict[str, Any] = {"changed": count, "rows": rows}
         self.asked: list[dict[str, Any]] = []
 
-    def ask(self, question: str, **values: Any) -> Any:
+    def changed_bytes(self, pool, image, *, since):
+        return self._answer("changed", pool=pool, image=image, since=since)
+
+    def rows(self, where, **limits):
+        return self._answer("rows", **where, **limits)
+
+    def _answer(self, question: str, **values: Any) -> Any:
         self.asked.append({"question": question, **values})
         if self.answers[question] is None:
             raise Unreachable(f"{question}: timed out")

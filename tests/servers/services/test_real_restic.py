@@ -142,7 +142,7 @@ def test_objects_of_k3s_are_read_again(home: Home) -> None:
     home.objects = json.dumps({"Secret": [{"data": {"password": "geheim ☂"}}]})
     assert home.exports.read(ExportObjects().ref(Any)).object is None  # type: ignore[arg-type] # the step ignores it
     home.run(ExportObjects())
-    assert home.exports.ask("objects")["text"] == home.objects
+    assert home.exports.objects() == home.objects
     assert not [file for file in (home.folder / "exports").rglob("*") if file.is_file() and b"geheim" in file.read_bytes()]
 
 
@@ -156,7 +156,7 @@ def test_volume_is_saved_and_its_restore_compared(home: Home) -> None:
     (restored,) = [one for one in (home.folder / "node").iterdir() if one.is_dir() and one != files]
     assert (restored / "notes.db").read_bytes() == (files / "notes.db").read_bytes()
     assert (restored / "link").is_symlink()
-    (size,) = home.exports.ask("sizes")["backups"]
+    (size,) = home.exports.sizes()
     assert (size["of"], size["bytes"]) == (f"{APP}.{CLAIM}", 100_000)
 
 
@@ -167,7 +167,7 @@ def test_other_password_does_not_open_the_repository(home: Home) -> None:
         stranger.send(Change(ExportObjects().ref(Any), None, {"saved": "x"}), Observation(None), "3.1#1")  # type: ignore[arg-type] # the step ignores it
     (home.folder / "key" / PASSWORD).write_text("another password")
     with pytest.raises(Unreachable) as raised:
-        home.exports.ask("objects")
+        home.exports.objects()
     assert raised.value.why == "wrong password or no key found"
 
 
@@ -180,7 +180,7 @@ def test_folder_of_the_operator_is_no_place_for_volumes(tmp_path: Path) -> None:
 
 def test_empty_and_unchanged_volumes_are_exported(home):
     assert home.export("first").message == "0 files and folders are equal"
-    assert home.exports.ask("sizes")["backups"][0]["bytes"] == 0
+    assert home.exports.sizes()[0]["bytes"] == 0
     (home.files / "notes.db").write_bytes(b"x" * 33)
     home.export("first")
     result = home.export("last")
@@ -244,4 +244,4 @@ def test_apps_that_begin_together_create_one_repository(home, has_password):
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(begin, "abcd"))
     assert len(list((home.folder / "exports" / "keys").iterdir())) == 1
-    assert home.exports.ask("objects")["text"] == home.objects
+    assert home.exports.objects() == home.objects

@@ -250,7 +250,7 @@ def test_guest_agent_of_a_booting_vm_is_waited_for() -> None:
     hosts = Hosts(over_guest_agent(refuse, {"metal2": 104}), lambda _: None, SnapshotCopies(None), None)
     with pytest.raises(Unreachable, match="metal2 cannot be reached"):
         hosts.read(UNIT)
-    assert "start qemu-guest-agent" in hosts.ask("reachable", machine=MACHINE, timeout=5)["fix"]
+    assert "start qemu-guest-agent" in hosts.access(MACHINE, timeout=5)["fix"]
 
 
 @pytest.mark.parametrize(
@@ -264,7 +264,7 @@ def test_guest_agent_of_a_booting_vm_is_waited_for() -> None:
     ],
 )
 def test_machine_without_root_gets_a_remedy(ran: CommandResult, fix: str) -> None:
-    reply = Hosts(lambda *_: ran, lambda _: None, SnapshotCopies(None), ("ssh", "admin@{address}")).ask("reachable", machine=MACHINE, timeout=5)
+    reply = Hosts(lambda *_: ran, lambda _: None, SnapshotCopies(None), ("ssh", "admin@{address}")).access(MACHINE, timeout=5)
     assert reply["reachable"] == (not fix)
     assert reply["fix"].startswith(fix)
 
@@ -277,11 +277,11 @@ def test_rollback_runbook_logs_in_as_the_settings_say() -> None:
 def test_guest_agent_needs_a_vm_in_the_plan() -> None:
     asked: list[dict[str, Any]] = []
 
-    def ask(question: str, **values: Any) -> dict[str, Any]:
-        asked.append(values)
-        return {"code": 0, "stdout": "", "stderr": ""}
+    def run_in_vm(vm: int, line: str, **values: Any) -> CommandResult:
+        asked.append({"vm": vm, **values})
+        return CommandResult(0, "", "")
 
-    run = over_guest_agent(ask, {"metal2": 104})
+    run = over_guest_agent(run_in_vm, {"metal2": 104})
     Hosts(run, lambda _: None, SnapshotCopies(None)).send(JOIN, Observation(None), "9.1#1")
     assert (asked[0]["vm"], asked[0]["token"]) == (104, "9.1#1")
     with pytest.raises(Blocked, match="no VM in the plan"):

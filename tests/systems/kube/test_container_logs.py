@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.apps.workloads.pod_problems import log_excerpts
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.pod_problems import log_excerpts
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Ref

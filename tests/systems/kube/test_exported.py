@@ -45,7 +45,7 @@ def exported(api: Api) -> ExportedKube:
 def test_any_custom_resource_is_exported(api):
     kube = exported(api)
     assert kube.read(Ref("source", "PodMonitor.monitoring.coreos.com", "notes", "web")).object == MONITOR
-    assert {manifest["kind"] for manifest in kube.ask("all-objects")["objects"]} == {"Secret", "PodMonitor"}
+    assert {manifest["kind"] for manifest in kube.all_objects()["objects"]} == {"Secret", "PodMonitor"}
     with pytest.raises(NotServed):
         kube.list("Application")
 
@@ -72,7 +72,7 @@ def test_export_without_a_list_of_kinds_can_be_read(api):
     saved = {"/version": {}, "/api/v1/secrets": [MINE], "/api/v1/endpoints": [], "/apis/helm.toolkit.fluxcd.io/v2/helmreleases": [release]}
     kube = opened(api, json.dumps(saved))
     assert kube.read(Ref("source", "HelmRelease", "notes", "notes")).uid == "u-4"
-    assert {manifest["kind"] for manifest in kube.ask("all-objects")["objects"]} == {"Secret", "HelmRelease"}
+    assert {manifest["kind"] for manifest in kube.all_objects()["objects"]} == {"Secret", "HelmRelease"}
 
 
 def test_objects_are_read_as_before_and_nobody_is_asked(api: Api) -> None:

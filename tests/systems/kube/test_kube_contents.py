@@ -35,7 +35,7 @@ def server(api: Api) -> Api:
 
 def test_each_kind_that_can_be_created_is_listed_once(server: Api) -> None:
     """Only metadata is requested. Events and read-only kinds are left out."""
-    contents = server.kube().ask("contents", namespace="ns")
+    contents = server.kube().contents("ns")
     assert contents["kinds"] == ["secrets", "things.example.org", "olds.example.org"]
     assert [(obj["kind"], obj["metadata"]["name"]) for obj in contents["objects"]] == [("Secret", "s"), ("Thing", "t")]
     listed = [request for request in server.requests if "/namespaces/" in request.path]
@@ -46,18 +46,18 @@ def test_each_kind_that_can_be_created_is_listed_once(server: Api) -> None:
 def test_kind_without_list_permission_is_named(server: Api) -> None:
     """Only status 403 means that the permission is missing."""
     server.on("GET", "/apis/example.org/v2/namespaces/ns/things", error_reply(403, "Forbidden", "no"))
-    assert server.kube().ask("contents", namespace="ns")["forbidden"] == ["things.example.org"]
+    assert server.kube().contents("ns")["forbidden"] == ["things.example.org"]
 
 
 @pytest.mark.parametrize("status", [404, 503])
 def test_kind_whose_api_fails_is_not_treated_as_empty(server: Api, status: int) -> None:
     server.on("GET", "/apis/example.org/v2/namespaces/ns/things", error_reply(status, "Away", "not now"))
     with pytest.raises(Unreachable, match=r"things\.example\.org of the source cannot be listed"):
-        server.kube().ask("contents", namespace="ns")
+        server.kube().contents("ns")
 
 
 def test_unavailable_api_service_is_an_error(server: Api) -> None:
     """Discovery marks its version as stale and lists no kinds."""
     serve_discovery(server, "/apis", ("example.org", {"v1": []}), freshness="Stale")
     with pytest.raises(Unreachable, match=r"v1\.example\.org"):
-        server.kube().ask("kinds")
+        server.kube().kinds()

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.core.errors import UnknownName, Unreachable
+from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.systems.local import log
 from tests.systems.api_servers import Api, error_reply, reply
 
@@ -24,8 +24,8 @@ def test_permission_is_checked_with_an_access_review(api: Api) -> None:
         reply(201, {"status": {"allowed": False}}),
     )
     kube = api.kube_with_argo_cd()
-    assert kube.ask("can-i", verb="patch", kind="Operation", namespace="argocd") == {"allowed": True, "reason": "RBAC"}
-    assert not kube.ask("can-i", verb="create", kind="Namespace", namespace="")["allowed"]
+    assert kube.can_i(verb="patch", kind="Operation", namespace="argocd") == {"allowed": True, "reason": "RBAC"}
+    assert not kube.can_i(verb="create", kind="Namespace", namespace="")["allowed"]
     expected = {"verb": "patch", "group": "argoproj.io", "resource": "applications", "namespace": "argocd"}
     assert api.requests[0].body["spec"]["resourceAttributes"] == expected
     assert "namespace" not in api.requests[1].body["spec"]["resourceAttributes"]
@@ -51,8 +51,8 @@ def test_permission_in_all_namespaces_needs_no_access_review(api: Api, rule: dic
     api.on("POST", "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", reply(201, {"status": {"resourceRules": [rule], "incomplete": True}}))
     api.on("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", reply(201, {"status": {"allowed": False}}))
     kube = api.kube()
-    rules = kube.ask("rules")["rules"]
-    assert kube.ask("can-i", verb="patch", kind="Deployment", namespace="x", subresource="scale", rules=rules)["allowed"] is not bool(requests)
+    rules = kube.rules()
+    assert kube.can_i(verb="patch", kind="Deployment", namespace="x", subresource="scale", rules=rules)["allowed"] is not bool(requests)
     assert len(api.requests) == 1 + requests
 
 
@@ -60,14 +60,14 @@ def test_access_review_without_an_answer_is_not_a_missing_permission(api: Api) -
     body = {"kind": "Status", "status": "Failure", "message": "too many requests"}
     api.on("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", reply(429, body))
     with pytest.raises(Unreachable) as caught:
-        api.kube().ask("can-i", verb="patch", kind="Deployment", namespace="x")
+        api.kube().can_i(verb="patch", kind="Deployment", namespace="x")
     assert caught.value.why == "429 too many requests"
 
 
 def test_pod_creation_is_tested_with_a_dry_run(api: Api) -> None:
     """A quota and a missing permission both return 403, so the message is passed on."""
     api.on("POST", PODS, error_reply(403, "Forbidden", 'pods "pm-tried-x" is forbidden: exceeded quota: pm-fence'))
-    result = api.kube().ask("dry-run-pod", namespace="speedtest")
+    result = api.kube().dry_run_pod(namespace="speedtest")
     assert result["status"] == 403
     assert "exceeded quota: pm-fence" in result["message"]
     assert api.requests[0].query == "dryRun=All"
@@ -78,8 +78,8 @@ def test_log_tells_a_dry_run_from_a_request_that_changes_something(api: Api) -> 
     api.on("POST", PODS, reply(201, {}))
     api.on("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", reply(201, {"status": {"allowed": True}}))
     with log.to_file(file := io.StringIO()):
-        api.kube().ask("dry-run-pod", namespace="speedtest")
-        api.kube().ask("can-i", verb="create", kind="Namespace", namespace="")
+        api.kube().dry_run_pod(namespace="speedtest")
+        api.kube().can_i(verb="create", kind="Namespace", namespace="")
     lines = map(json.loads, file.getvalue().splitlines())
     assert [line.get("dry_run") for line in lines if line["method"] == "POST"] == [True, None]
 
@@ -87,10 +87,5 @@ def test_log_tells_a_dry_run_from_a_request_that_changes_something(api: Api) -> 
 def test_pod_is_queried_through_the_api_server(api: Api) -> None:
     """Any status counts as the reply of the Pod."""
     api.on("GET", PODS + "/p-1:8080/proxy/alive", reply(503, "no healthy upstream"))
-    result = api.kube().ask("proxy", namespace="speedtest", pod="p-1", port=8080, path="/alive")
+    result = api.kube().proxy(namespace="speedtest", pod="p-1", port=8080, path="/alive")
     assert result == {"status": 503, "body": "no healthy upstream"}
-
-
-def test_unknown_question_is_an_error(api: Api) -> None:
-    with pytest.raises(UnknownName, match="weather"):
-        api.kube().ask("weather")

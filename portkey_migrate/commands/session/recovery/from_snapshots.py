@@ -35,6 +35,7 @@ from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.engine.waiting import check_until
 from portkey_migrate.moves.rollback.copies_back import copy_back, has_attempt
 from portkey_migrate.moves.triggers.restore import Restored, RestoreVms, ReturnMachine, Rewind, new_rows
+from portkey_migrate.systems.proxmox import proxmox_of
 
 if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
@@ -69,7 +70,7 @@ def state_before(subjects: Subjects, subject: Subject, transition_id: int) -> st
 def find_snapshot_set(subjects: Subjects, context: Context) -> SnapshotSet:
     """The newest set that is complete. Raises `Refused` if there is none, or if not all machines can be stopped."""
     _refuse_machines_outside(subjects.plan, context)
-    if lacking := missing_privileges(_PRIVILEGES, context.ask("proxmox", "privileges")):
+    if lacking := missing_privileges(_PRIVILEGES, proxmox_of(context).privileges()):
         raise Refused(f"the token of Proxmox may not: {', '.join(lacking)}", hint="migrate roles")
     tasks = [task for task in subjects.journal.subjects() if task.method == proxmox_snapshots.VM_SNAPSHOTS_TASK.name and task.state == "done"]
     takers = [move for task in tasks for move in subjects.journal.transitions(task.id) if move.direction == "forward"]
@@ -101,7 +102,7 @@ def _refuse_machines_outside(plan: Plan, context: Context) -> None:
 
 
 def _set_of(subjects: Subjects, context: Context, taken_by: Transition) -> SnapshotSet:
-    vms, taken, talos = context.ask("proxmox", "vms"), dict[str, int](), dict[str, int]()
+    vms, taken, talos = proxmox_of(context).vms(), dict[str, int](), dict[str, int]()
     for name, vm in subjects.plan.vms.items():
         node = subjects.find(f"node/{name}") if name in subjects.plan.nodes else None
         is_new = node is not None and subjects.plan.nodes[name].new is not None
@@ -293,7 +294,7 @@ class FromSnapshots:
             vm, open_ = self.subjects.plan.vms.get(node.name), self.journal.open_transition(node.id)
             undos = [row for row in self.journal.rows(open_.id) if row.attempt] if open_ is not None and open_.direction == "back" else []
             boots_k3s = vm in restored or any(row.name == Undo(PowerOff(vm or 0)).name for row in undos)
-            if vm and not boots_k3s and context.ask("proxmox", "vm", vm=vm).get("status") == "running":
+            if vm and not boots_k3s and proxmox_of(context).vm(vm).get("status") == "running":
                 what, why = f"{node.name} (VM {vm}) runs Talos again", f"It can write to the same data as K3s. Stop it at once: qm stop {vm}"
                 raise NeedsOperator(what, why=why, hint=COMMAND)
 

@@ -7,27 +7,21 @@ failed, and only shown on the operator's terminal.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.steps import LogExcerpt
 from portkey_migrate.core.text import shell_word, visible
+from portkey_migrate.systems.kube import kube_of
 
 EVENTS_AFTER = 30.0  # seconds; a normal start is shorter and needs no extra request
 EVENTS_EVERY = 10.0  # seconds between two requests for events
 _MAX_TEXT = 200  # characters of a text from the cluster
 _STARTING = frozenset({"ContainerCreating", "PodInitializing"})
 _KINDS = {"Deployment": "deployment", "StatefulSet": "statefulset"}
-
-
-class LogExcerpt(NamedTuple):
-    """The last lines of a container's log, without secrets. It must not be recorded."""
-
-    title: str
-    lines: tuple[str, ...] = ()
-    command: str = ""  # shows the log, if `migrate` may not read it
 
 
 def explain(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) -> tuple[str, str]:
@@ -58,7 +52,7 @@ def log_excerpts(context: Context, workload: Ref, pods: Sequence[Mapping[str, An
     for previous in (True, False) if restarted else (False,):
         title = f"container {name}{' before its last restart' if previous else ''}"
         try:
-            reply = context.ask(workload.system, "log-end", namespace=workload.namespace, pod=pod, container=name, previous=previous)
+            reply = kube_of(context, workload.system).log_end(namespace=workload.namespace, pod=pod, container=name, previous=previous)
         except Unreachable as error:
             reply = {"lines": (), "problem": error.what}
         if reply["problem"]:
@@ -70,7 +64,7 @@ def log_excerpts(context: Context, workload: Ref, pods: Sequence[Mapping[str, An
 
 
 def _kubectl(context: Context, workload: Ref) -> str:
-    return f"{context.ask(workload.system, 'kubectl')['begins']} -n {shell_word(workload.namespace)}"
+    return f"{kube_of(context, workload.system).kubectl()} -n {shell_word(workload.namespace)}"
 
 
 def _container_statuses(pod: Mapping[str, Any]) -> list[Mapping[str, Any]]:

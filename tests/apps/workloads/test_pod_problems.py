@@ -42,9 +42,8 @@ class Cluster:
         workload = {"metadata": {"name": "web"}, "spec": {"selector": {"matchLabels": {"app": "web"}}}}
         return {"Deployment": [workload], "Pod": self.pods, "Event": self.events}[kind], "1"
 
-    def ask(self, question: str) -> Mapping[str, Any]:
-        assert question == "kubectl"
-        return {"begins": "kubectl --context talos"}
+    def kubectl(self) -> str:
+        return "kubectl --context talos"
 
 
 def pod(**status: Any) -> dict[str, Any]:

@@ -13,7 +13,7 @@ import pytest
 from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
 from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.errors import CopyRefused, NewerSchema, NoReply, SendRefused, Usage
-from portkey_migrate.journal import archive, encryption
+from portkey_migrate.journal import archive, encryption, restoration
 from portkey_migrate.journal.archive import Archive, Manifest
 from portkey_migrate.journal.encryption import CopyKey
 from portkey_migrate.journal.writer import Journal
@@ -163,7 +163,7 @@ def test_copy_of_format_1_opens_with_the_original_values_of_its_downtime(tmp_pat
     (tmp_path / "key").mkdir()
     (tmp_path / "key" / encryption.KEY_FILE).write_bytes(copy.below(archive.CREDENTIALS)[encryption.KEY_FILE])
     assert CopyKey.load(tmp_path / "key") == KEY
-    archive.install(tmp_path / "state", copy.below(archive.STATE), 7, RealClock(), RealIds())
+    restoration.install(tmp_path / "state", copy.below(archive.STATE), 7, RealClock(), RealIds())
     with Journal.open(tmp_path / "state", world=copy.manifest.world, clock=RealClock(), ids=RealIds()) as journal:
         stop = journal.forecast("app/vaultwarden").steps["quiesced"]["scale-to-0:source/vaultwarden"]
         assert (stop.change.before, stop.undo[0].after) == ({"spec.replicas": 1},) * 2

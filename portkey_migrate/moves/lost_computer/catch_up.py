@@ -40,7 +40,7 @@ from portkey_migrate.moves.triggers.restored import RecordAdvance, RecordRollbac
 
 if TYPE_CHECKING:
     from portkey_migrate.core.model import Observation, Ref, Side
-    from portkey_migrate.journal.for_restores import Expected
+    from portkey_migrate.journal.forecasts import Expected
     from portkey_migrate.journal.rows import Row, Transition
     from portkey_migrate.moves.engine.execution import Execution
 

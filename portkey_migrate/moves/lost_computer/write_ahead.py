@@ -18,7 +18,7 @@ from portkey_migrate.core.errors import MigrateError, Refused, Unreachable
 from portkey_migrate.core.model import Change, Observation, Ref, matches, unflatten
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import outages
-from portkey_migrate.journal.for_restores import Expected, Forecast
+from portkey_migrate.journal.forecasts import Expected, Forecast
 from portkey_migrate.moves import kinds, stored_items
 from portkey_migrate.moves.rollback.stored_recipes import row_names
 

@@ -18,7 +18,7 @@ FILES = (
     "hatch_build.py",
     "README.md",
     "LICENSE",
-    *(f"portkey_migrate/{name}" for name in ("__init__.py", "commit.py", "commit.txt")),
+    *(f"portkey_migrate/{name}" for name in ("__init__.py", "core/commit.py", "commit.txt")),
 )
 
 
@@ -30,7 +30,7 @@ def git(folder, *words):
 @pytest.fixture
 def checkout(tmp_path, repo):
     folder = tmp_path / "checkout"
-    for name in ("portkey_migrate", "phases", "talos"):
+    for name in ("portkey_migrate/core", "phases", "talos"):
         (folder / name).mkdir(parents=True)
         (folder / name / "file").touch()
     for name in (*FILES, ".gitattributes"):

@@ -84,7 +84,7 @@ def restore(file: Path | None, newest: bool, repository: str, newest_data: tuple
     gets the plan.
     """
     from portkey_migrate.commands.session.recovery.restore import Request, Restore, compare_with_clusters
-    from portkey_migrate.journal import archive
+    from portkey_migrate.journal import restoration
     from portkey_migrate.journal.writer import Journal
 
     shared, stated = run_command.shared_options(values), dict(map(_statement, newest_data))
@@ -94,7 +94,7 @@ def restore(file: Path | None, newest: bool, repository: str, newest_data: tuple
     shared = shared._replace(home=str(home))
     state = paths.state(shared.state, shared.home, new=True)
     Journal.refuse_locked(state)
-    if file is not None or not archive.is_unfinished(state):
+    if file is not None or not restoration.is_unfinished(state):
         if stated and file is None and (state / "journal.db").exists():
             raise Usage("--newest-data is not needed: no restore is unfinished", hint="migrate status")
         request = Request(file and file.expanduser(), newest, repository, passphrase_from, _asker(shared))

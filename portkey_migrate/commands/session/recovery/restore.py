@@ -40,7 +40,7 @@ from portkey_migrate.core.errors import (
 from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.data.exports.journal_snapshots import JournalSnapshots
-from portkey_migrate.journal import archive, encryption, state_files
+from portkey_migrate.journal import archive, encryption, restoration, state_files
 from portkey_migrate.journal.archive import Archive
 from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.engine.transition_runner import SERVER_TIMEOUT
@@ -290,7 +290,7 @@ class Restore:
 
     def _refuse_to_replace(self, copy: Archive) -> None:
         """An older copy of the same journal is replaced, and so is a journal that is damaged or has changed nothing."""
-        lineage, position = archive.journal_in(self.state)
+        lineage, position = restoration.journal_in(self.state)
         if position.attempts and lineage != copy.manifest.lineage:
             raise Usage(f"{self.state} has the journal of another migration", hint=f"{RESTORE} --state FOLDER")
         if position.attempts and position > copy.manifest.position:
@@ -327,7 +327,7 @@ class Restore:
         except OSError as error:
             raise Usage(f"{error.filename} cannot be written: {error.strerror}", safe="The journal was not restored.", hint=RESTORE) from None
         newest_id = max(position[-1] for position in (manifest.position, *(lease.position for lease in self._leases.values())))
-        if replaced := archive.install(self.state, copy.below(archive.STATE), newest_id, ports.clock, ports.ids):
+        if replaced := restoration.install(self.state, copy.below(archive.STATE), newest_id, ports.clock, ports.ids):
             self._note(f"The journal that was here is kept as {replaced}")
 
     def _write_plan(self, files: Mapping[str, bytes]) -> None:

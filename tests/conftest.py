@@ -13,7 +13,7 @@ import shutil
 import sys
 import tempfile
 import time
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import Any, SupportsIndex
 
@@ -124,6 +124,16 @@ def _own_home(own_homes: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TZ", "UTC")
     monkeypatch.setenv("TERM", "dumb")
     time.tzset()
+
+
+MEMORY = "/dev/shm"  # noqa: S108 - only as the parent of a folder with a random name
+
+
+@pytest.fixture
+def folder_in_memory() -> Iterator[Path]:
+    """A folder in which `fsync` does not wait for a disk, for tests that use a journal but do not test it. It may forbid running programs."""
+    with tempfile.TemporaryDirectory(prefix="portkey-test-", dir=MEMORY if os.access(MEMORY, os.W_OK) else None) as folder:
+        yield Path(folder).resolve()
 
 
 @pytest.fixture(scope="session")

@@ -14,6 +14,7 @@ from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
 from portkey_migrate.journal.read import history, load
 from portkey_migrate.lab.worlds import catalog as worlds
+from tests.lab_worlds import new_world
 
 REPO = Path(__file__).parents[1]
 
@@ -96,5 +97,5 @@ def lab_operator(tmp: Path, world: str = "portkey", home: Path = REPO, seed: int
 
 
 def canary(world: str, seed: int = 1) -> str:
-    world_with_canary: Any = worlds.make(world, seed)
+    world_with_canary: Any = new_world(world, seed)
     return str(world_with_canary.canary)

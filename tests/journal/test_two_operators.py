@@ -90,6 +90,7 @@ def test_concurrent_processes_lose_no_attempts(journal: Journal, begin: Begin, s
     move = begin(journal)
     journal.close()
     code = f"""
+        os.fork(), os.fork()  # four processes, with the imports of one
         seen = []
         while len(seen) < 25:
             try:
@@ -100,10 +101,9 @@ def test_concurrent_processes_lose_no_attempts(journal: Journal, begin: Begin, s
             with journal:
                 row = journal.attempt(journal.rows({move.id})[0], change, (change.inverse,), "1")
             seen.append(row.attempt)
-        print(*seen)
+        os.write(1, "".join(f"{{number}} " for number in seen).encode())  # one write, because they share the pipe
     """
-    processes = [start_process(code, state) for _ in range(4)]
-    numbers = [int(word) for process in processes for word in process.communicate()[0].split()]
+    numbers = [int(word) for word in start_process(code, state).communicate()[0].split()]
     assert list(range(1, 101)) == sorted(numbers)
     db = sqlite3.connect(state / "journal.db")
     assert db.execute("SELECT attempt FROM rows WHERE n = 1").fetchall() == [(100,)]

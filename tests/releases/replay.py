@@ -8,6 +8,7 @@ import re
 import shutil
 import tarfile
 from contextlib import ExitStack, contextmanager
+from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
@@ -57,6 +58,13 @@ def points():
     ]
 
 
+@cache
+def _recorded_files(folder):
+    """The files of all points of a story, each with its content."""
+    with tarfile.open(folder / "recording.tar.xz") as archive:
+        return [(member, archive.extractfile(member).read()) for member in archive if member.isfile()]
+
+
 def unpack(point, work, monkeypatch, *, accept=True):
     """Puts the plan into `work/plan`, the journal into `work/state`, and its key where this test's user has keys. Returns the state folder.
 
@@ -64,13 +72,12 @@ def unpack(point, work, monkeypatch, *, accept=True):
     """
     same_lab.seal_journals_of_labs(monkeypatch.setattr)
     shutil.copytree(point.folder, work / "plan", ignore=shutil.ignore_patterns("*.tar.xz"))
-    with tarfile.open(point.folder / "recording.tar.xz") as archive:
-        for member in archive:
-            if member.isfile() and member.name.partition("/")[0] in (point.name, "requests.jsonl"):
-                path = work / member.name.removeprefix(f"{point.name}/")
-                path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-                path.write_bytes(archive.extractfile(member).read())
-                path.chmod(member.mode)
+    for member, content in _recorded_files(point.folder):
+        if member.name.partition("/")[0] in (point.name, "requests.jsonl"):
+            path = work / member.name.removeprefix(f"{point.name}/")
+            path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            path.write_bytes(content)
+            path.chmod(member.mode)
     keys = work / "user/.local/state/portkey-migrate"
     if keys.exists():
         shutil.copytree(keys, trust.own_folder(), dirs_exist_ok=True)

@@ -168,5 +168,5 @@ class Console:
 
 
 @pytest.fixture
-def console(tmp_path: Path) -> Console:
-    return Console(tmp_path)
+def console(folder_in_memory: Path) -> Console:
+    return Console(folder_in_memory)

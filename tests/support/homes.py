@@ -17,7 +17,7 @@ from portkey_migrate.core.model import Plan
 from portkey_migrate.core.plan import loader
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.world import Simulation
-from portkey_migrate.lab.worlds import catalog as worlds
+from tests.lab_worlds import new_world
 
 #: Answers to what only the owner of a home knows, by a word of the question.
 ANSWERS = {
@@ -39,7 +39,7 @@ def clusters_of(world: Simulation) -> tuple[Contents, Contents | None]:
 
 @cache
 def home(world: str) -> Home:
-    source, target = clusters_of(worlds.make(world, 1))
+    source, target = clusters_of(new_world(world, 1))
     return Home(world, "Europe/Berlin", source, target)
 
 

@@ -108,7 +108,7 @@ class Harness:
 
 
 @pytest.fixture
-def harness(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Harness:
+def harness(folder_in_memory: Path, monkeypatch: pytest.MonkeyPatch) -> Harness:
     built = {**methods.METHODS, "toy": toy_system.TOY}
     monkeypatch.setattr(methods, "METHODS", built)
     for step in registry.steps_of(toy_system):  # the engine reads its steps back from the journal
@@ -119,7 +119,7 @@ def harness(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Harness:
     monkeypatch.setattr(registry, "check_by_id", lambda id_: passing if id_ == "rollback-is-possible" else by_id(id_))
     monkeypatch.setattr(kinds, "read_inventory", lambda *_: FOUND)
     monkeypatch.setattr(kinds, "refuse_if_moved_or_gone", lambda *_: None)
-    return Harness(tmp_path / "state")
+    return Harness(folder_in_memory / "state")
 
 
 def advance(to: str) -> Callable[[Transitions], Outcome]:

@@ -85,7 +85,10 @@ def _commands_in_code() -> tuple[list[tuple[str, str]], list[tuple[str, str]]]:
     """The hints and the other texts, each with its position."""
     hints, texts = [], []
     for file in sorted(CODE.rglob("*.py")):
-        nodes, name = list(ast.walk(ast.parse(file.read_text(encoding="utf-8")))), file.relative_to(REPOSITORY)
+        source = file.read_text(encoding="utf-8")
+        if "hint=" not in source and "migrate " not in source.replace("portkey_migrate ", ""):
+            continue
+        nodes, name = list(ast.walk(ast.parse(source))), file.relative_to(REPOSITORY)
         hints += [(f"{name}:{line}", text) for line, text in _hints(nodes)]
         texts += [(f"{name}:{line}", text) for line, text in _texts_with_a_command(nodes)]
     return hints, texts

@@ -100,6 +100,9 @@ def test_log_messages_of_libraries_are_escaped(capsys: pytest.CaptureFixture[str
     assert (output.count("\n"), control_characters(output)) == (1, set())
 
 
+PRINTING_FUNCTIONS = ("print", "click.echo", "click.secho", "sys.stdout.write", "sys.stderr.write", "write_to_stderr", "input")
+
+
 def test_only_one_module_prints_variable_text(repo: Path) -> None:
     """It escapes the text. `commands/cli/root.py` prints only the help and the version, and `write_to_stderr` counts as printing."""
     violations, exempt = (
@@ -110,9 +113,11 @@ def test_only_one_module_prints_variable_text(repo: Path) -> None:
         path = file.relative_to(repo / "portkey_migrate").as_posix()
         if path in exempt or path.startswith(("lab/", "rehearsal/")) or '__name__ == "__main__"' in file.read_text():
             continue
+        if not any(f"{function}(" in file.read_text() for function in PRINTING_FUNCTIONS):
+            continue
         for node in ast.walk(ast.parse(file.read_text())):
             called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""
-            prints = called in ("print", "click.echo", "click.secho", "sys.stdout.write", "sys.stderr.write", "write_to_stderr", "input")
+            prints = called in PRINTING_FUNCTIONS
             if isinstance(node, ast.Call) and prints and not (node.args and isinstance(node.args[0], ast.Constant)):
                 violations.append(f"{path}:{node.lineno}: {called}")
     assert violations == []

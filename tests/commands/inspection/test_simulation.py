@@ -19,6 +19,7 @@ from portkey_migrate.lab.network.traffic import request
 from portkey_migrate.lab.verdict.judge import users
 from portkey_migrate.lab.worlds import catalog as worlds
 from tests.lab_operator import canary, encodings
+from tests.lab_worlds import new_world
 from tests.support.homes import clusters_of
 
 GATEWAY = "gateway.networking.k8s.io/v1"
@@ -45,7 +46,7 @@ def test_home_without_special_apps_is_simulated_completely(home_of: HomeOf, worl
 @cache
 def home_with_a_shop() -> Home:
     """The world `attic` with the apps of shop.yaml."""
-    world = worlds.make("attic", 1)
+    world = new_world("attic", 1)
     for manifest in yaml.safe_load(Path(__file__).with_name("shop.yaml").read_text()):
         make(world, "source", copy.deepcopy(manifest))
     world.run_until(world.now + 300)

@@ -145,8 +145,8 @@ def change(leases, app):
 
 
 @pytest.fixture
-def home(tmp_path):
-    return Home(tmp_path)
+def home(folder_in_memory):
+    return Home(folder_in_memory)
 
 
 @pytest.fixture

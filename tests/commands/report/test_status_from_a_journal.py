@@ -76,9 +76,9 @@ def _to_prepared(journal: Journal) -> None:
 
 
 @pytest.fixture
-def state(tmp_path: Path) -> Path:
+def state(folder_in_memory: Path) -> Path:
     """The journal of a command that was killed during an outage. K3s is scaled down, and the node has not answered yet."""
-    folder = tmp_path / "state"
+    folder = folder_in_memory / "state"
     clock = ticking_clock(seconds=2)
     with Journal.open(folder, world="lab:7", clock=clock, ids=FixedIds()) as journal:
         journal.seed(_plan(), lifecycle)
@@ -125,22 +125,22 @@ def test_history_since_uses_the_clock_of_the_lab(state: Path, capsys: pytest.Cap
     assert "prepared -> quiesced" in capsys.readouterr().out
 
 
-def test_status_says_how_to_roll_back_after_k3s_has_ended(tmp_path: Path) -> None:
+def test_status_says_how_to_roll_back_after_k3s_has_ended(folder_in_memory: Path) -> None:
     """K3s has to be started again first. Without its disks, nothing can be rolled back."""
     nodes = {name: Node(name, vm, "controlplane") for name, vm in (("metal0", 106), ("metal1", 107))}
     plan = replace(_plan(), nodes=nodes, tasks={"free": Task("free", "free-k3s-disks")})
 
     def sentences(subject: str, state: str) -> str:
-        with Journal.open(tmp_path / "state", world="lab:7", clock=ticking_clock(seconds=2), ids=FixedIds()) as journal:
+        with Journal.open(folder_in_memory / "state", world="lab:7", clock=ticking_clock(seconds=2), ids=FixedIds()) as journal:
             journal.seed(plan, lifecycle)
             journal.set_state(subject, state)
-        return " ".join(status_page.build(load(tmp_path / "state"), state_folder="state/", now=datetime(2026, 11, 25, tzinfo=UTC)).sentences)
+        return " ".join(status_page.build(load(folder_in_memory / "state"), state_folder="state/", now=datetime(2026, 11, 25, tzinfo=UTC)).sentences)
 
     assert "K3s has ended" not in sentences("node/metal1", "joined")
     assert "K3s has ended" not in sentences("node/metal0", "drained")
     assert "first start K3s again: `migrate rollback node metal" in sentences("node/metal0", "joined")
     assert "nothing can be rolled back to K3s" in sentences("task/free", "done")
-    snapshot = load(tmp_path / "state")
+    snapshot = load(folder_in_memory / "state")
     assert snapshot is not None
     app = next(one for one in snapshot.subjects if one.kind == "app")
     assert serving.rollback_note(snapshot, app, "Talos", None, None) == "not possible"

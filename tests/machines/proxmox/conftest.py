@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import ssl
 import threading
 from collections.abc import Callable, Iterator
@@ -107,7 +108,8 @@ class Host:
 
 
 @pytest.fixture
-def host() -> Iterator[Host]:
+def host(monkeypatch: pytest.MonkeyPatch) -> Iterator[Host]:
+    monkeypatch.setenv("SSL_CERT_FILE", os.devnull)  # each connection would parse all authorities of this machine, and none has signed `PEM`
     new_host = Host(new_world("portkey", 5))
 
     class Handler(BaseHTTPRequestHandler):

@@ -12,7 +12,6 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, MachineSettings, Node, NodeInventory, Ref
 from portkey_migrate.core.ports import CommandResult
-from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.machines.proxmox.devices import AttachNewEfiDisk
 from portkey_migrate.machines.proxmox.snapshots import VmSnapshot
 from portkey_migrate.machines.proxmox.steps import AttachNewDisk, DetachDisk, PowerOff, prepare_for_talos
@@ -20,6 +19,7 @@ from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.systems.k3s.hosts import Hosts, over_ssh
 from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
 from portkey_migrate.systems.proxmox import proxmox_of
+from tests.lab_worlds import new_world
 from tests.machines.proxmox.conftest import Host
 from tests.machines.proxmox.test_machine_steps import change_of
 
@@ -31,7 +31,7 @@ INVENTORY = NodeInventory("metal2", "192.168.0.13", host="gondor", server=True, 
 
 @pytest.fixture
 def context(host: Host) -> Context:
-    host.world = worlds.make("portkey-k3s", 5)
+    host.world = new_world("portkey-k3s", 5)
     context = Context(
         "node/metal2", "pm-1a2b-7", host, {"proxmox": host.client()}, host.fetch, lambda *_: CommandResult(0, "", ""), migration=NothingBegun()
     )

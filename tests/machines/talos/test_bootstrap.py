@@ -118,9 +118,9 @@ class Computer:
 
 
 @pytest.fixture
-def computer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Computer:
+def computer(folder_in_memory: Path, monkeypatch: pytest.MonkeyPatch) -> Computer:
     """The settings name only the source, and Talos runs on metal2."""
-    made = Computer(tmp_path, {"k3s": Api("k3s", K3S, ca="c1"), "admin@portkey": NewCluster("talos", KUBERNETES, [TALOS], ca="c2")})
+    made = Computer(folder_in_memory, {"k3s": Api("k3s", K3S, ca="c1"), "admin@portkey": NewCluster("talos", KUBERNETES, [TALOS], ca="c2")})
 
     class Kube:
         def __init__(self, side: str, context: KubeContext, *_: Any, **__: Any) -> None:
@@ -141,9 +141,9 @@ def computer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Computer:
             return self.api.list(kind, namespace)
 
     monkeypatch.setattr(api, "Kube", Kube)
-    folder = tmp_path / ".config" / "portkey-migrate"
+    folder = folder_in_memory / ".config" / "portkey-migrate"
     folder.mkdir(parents=True)
-    file = tmp_path / "k3s.yaml"
+    file = folder_in_memory / "k3s.yaml"
     file.touch(mode=0o600)
     file.write_text("contexts: [{name: k3s}, {name: admin@portkey}]\n")
     (folder / "portkey.yaml").write_text(f"source: {{kubeconfig: {file}, context: k3s}}\n")

@@ -88,9 +88,9 @@ class Workspace:
 
 
 @pytest.fixture
-def workspace(tmp_path: Path) -> Iterator[Workspace]:
+def workspace(folder_in_memory: Path) -> Iterator[Workspace]:
     """A K3s cluster, a Talos cluster and a journal without pins."""
-    with Journal.open(tmp_path / "state", world="real", clock=FakeClock(), ids=RealIds()) as journal:
+    with Journal.open(folder_in_memory / "state", world="real", clock=FakeClock(), ids=RealIds()) as journal:
         apps, tasks = {"a": App("a", "stateless", (), 0.0, 0.0)}, {"agree": Task("agree", "ask"), "live": Task("live", "check")}
         phases = (Phase("1", "", ()),)
         journal.seed(Plan("portkey", "UTC", Cluster("k3s"), Cluster("talos"), {}, apps, tasks, phases, {}, "h", ""), lifecycle)

@@ -5,8 +5,8 @@ import shutil
 import tempfile
 from pathlib import Path
 
-from tests.lab_operator import REPO, lab_operator
 from tests.releases import interface
+from tests.support.lab_operator import REPO, lab_operator
 
 RECORDED = Path(__file__).with_suffix(".json")
 COMMANDS = (

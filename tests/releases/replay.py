@@ -20,9 +20,9 @@ from portkey_migrate.lab.connection import kubeconfig
 from portkey_migrate.lab.machines import person
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.systems.local.real import RealClock, RealIds
-from tests.lab_operator import LabOperator
 from tests.releases import same_lab
 from tests.releases.stories import STORIES
+from tests.support.lab_operator import LabOperator
 
 HERE = Path(__file__).parent
 #: Words of a release's commands that need other words on today's simulated machines. There, `k3s` is not on the PATH of an ssh command.

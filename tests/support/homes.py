@@ -17,7 +17,7 @@ from portkey_migrate.core.model import Plan
 from portkey_migrate.core.plan import loader
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.world import Simulation
-from tests.lab_worlds import new_world
+from tests.support.lab_worlds import new_world
 
 #: Answers to what only the owner of a home knows, by a word of the question.
 ANSWERS = {

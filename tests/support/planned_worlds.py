@@ -17,9 +17,9 @@ from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Observation, Plan, Ref
 from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.world import Simulation
-from tests.lab_worlds import new_world
 from tests.support.fake_clock import clock_of_checks
 from tests.support.fake_cluster import ReadOnlySystem
+from tests.support.lab_worlds import new_world
 
 
 @dataclass

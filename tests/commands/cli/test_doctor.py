@@ -21,7 +21,7 @@ from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model.results import block, ok, warn
 from portkey_migrate.systems.settings import Settings
-from tests.lab_operator import lab_operator
+from tests.support.lab_operator import lab_operator
 
 NOW = datetime(2026, 1, 10, 8, tzinfo=UTC)
 K3S = {"K3s": "v1.33.4+k3s1", "Talos": "v1.35.0"}

@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from tests.lab_operator import REPO
+from tests.support.lab_operator import REPO
 
 pytestmark = pytest.mark.world("subprocess")
 

@@ -13,7 +13,7 @@ import yaml
 
 from portkey_migrate.lab.worlds.builder import ROLE
 from portkey_migrate.systems.kube.cluster_role import cluster_role
-from tests.lab_operator import lab_operator
+from tests.support.lab_operator import lab_operator
 
 Migrate = Callable[..., Any]
 PLAN = Path(__file__).resolve().parents[2] / "plans" / "with-data"

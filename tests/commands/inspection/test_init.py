@@ -27,8 +27,8 @@ from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.errors import Usage, WrongCluster
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.systems.settings import KubeContext, load_settings
-from tests.lab_operator import canary, lab_operator
 from tests.support.homes import load, write
+from tests.support.lab_operator import canary, lab_operator
 
 MAX_CALLS = len(KINDS) + 5  # for each cluster: one for each kind, and a few for the list of kinds
 

@@ -11,7 +11,7 @@ from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.inventory import InventoryPage
 from portkey_migrate.core.model import Selector
 from tests.commands.report.golden_files import check_golden
-from tests.lab_operator import canary, lab_operator
+from tests.support.lab_operator import canary, lab_operator
 from tests.support.manifests import assigned, claim, ingress, manifest, plan, website, workload
 
 

@@ -18,9 +18,9 @@ from portkey_migrate.lab.initial_objects import make
 from portkey_migrate.lab.network.traffic import request
 from portkey_migrate.lab.verdict.judge import users
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.lab_operator import canary, encodings
-from tests.lab_worlds import new_world
 from tests.support.homes import clusters_of
+from tests.support.lab_operator import canary, encodings
+from tests.support.lab_worlds import new_world
 
 GATEWAY = "gateway.networking.k8s.io/v1"
 HomeOf = Callable[[str], Home]

@@ -27,8 +27,8 @@ from portkey_migrate.moves import methods, registry
 from portkey_migrate.moves.engine.questions import fill_in
 from portkey_migrate.moves.stored_items import effect_of
 from tests.commands.report.golden_files import check_golden
-from tests.lab_operator import REPO
 from tests.support.inventories import make_image, make_inventory, with_relay
+from tests.support.lab_operator import REPO
 
 __all__ = ["flux"]  # it defines steps
 

@@ -6,7 +6,7 @@ import pytest
 
 from portkey_migrate.lab.world import Simulation
 from tests.lab.world.conftest import Operator
-from tests.lab_worlds import new_world
+from tests.support.lab_worlds import new_world
 
 
 class AppOperator(Operator):

@@ -11,8 +11,8 @@ from portkey_migrate.lab.network.traffic import Answer, request
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
-from tests.lab_time import LabTime
-from tests.lab_worlds import new_world
+from tests.support.lab_time import LabTime
+from tests.support.lab_worlds import new_world
 
 OWNER = Writer("owner", session="1")
 ATTIC, CELLAR = "192.168.1.10", "192.168.1.60"  # the addresses of the two ingresses

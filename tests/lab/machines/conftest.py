@@ -18,8 +18,8 @@ from portkey_migrate.lab.pve.server import Pve
 from portkey_migrate.lab.pve.vms import Vm
 from portkey_migrate.lab.world import Simulation
 from tests.lab.machines.talos_lab import Shell
-from tests.lab_time import LabTime
-from tests.lab_worlds import new_world
+from tests.support.lab_time import LabTime
+from tests.support.lab_worlds import new_world
 
 OPERATOR = Writer("somebody", session="1")
 METAL2 = "/nodes/gondor/qemu/104"

@@ -15,7 +15,7 @@ from portkey_migrate.lab.machines.talos import talos_of
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.lab.worlds.hardware import SYSTEMS
-from tests.lab_time import LabTime
+from tests.support.lab_time import LabTime
 
 ENDPOINT = "https://192.168.0.99:6443"
 MACHINES = {

@@ -11,8 +11,8 @@ from portkey_migrate.lab.environment import environment_of, with_server_defaults
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.storage.ceph import Image, ceph
 from portkey_migrate.lab.world import Simulation
-from tests.lab_time import LabTime
-from tests.lab_worlds import new_world
+from tests.support.lab_time import LabTime
+from tests.support.lab_worlds import new_world
 
 OPERATOR = Writer("somebody", session="1")
 APP = "vaultwarden"

@@ -9,8 +9,8 @@ import pytest
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.world import Simulation
-from tests.lab_time import LabTime
-from tests.lab_worlds import new_world
+from tests.support.lab_time import LabTime
+from tests.support.lab_worlds import new_world
 
 OPERATOR = Writer("somebody", session="1")
 

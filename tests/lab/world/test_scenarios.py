@@ -8,7 +8,7 @@ from portkey_migrate.lab.machines.person import ScriptedAnswers
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.verdict.fingerprint import normalized
 from portkey_migrate.lab.verdict.judge import users
-from tests.lab_worlds import new_world
+from tests.support.lab_worlds import new_world
 
 
 @pytest.mark.parametrize("world_name", ["portkey", "small"])

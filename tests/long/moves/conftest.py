@@ -8,8 +8,8 @@ import pytest
 
 from portkey_migrate.commands.rehearsal import sampling
 from tests.commands.inspection import conftest
-from tests.lab_operator import REPO
 from tests.support import message_server
+from tests.support.lab_operator import REPO
 
 home_of, server = conftest.home_of, message_server.server
 

@@ -2,7 +2,7 @@
 
 import shutil
 
-from tests.lab_operator import REPO
+from tests.support.lab_operator import REPO
 
 
 def attic_with_a_copy(folder, app="notes"):

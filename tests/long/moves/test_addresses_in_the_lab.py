@@ -8,7 +8,7 @@ import pytest
 from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.scenarios.changes import commit_change
-from tests.lab_operator import REPO, lab_operator
+from tests.support.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork")
 ADDRESS, APP = "10.0.0.230", "alpha"

@@ -5,9 +5,9 @@ import json
 import pytest
 
 from portkey_migrate.core.cluster.names import RELAY_LABEL
-from tests.lab_operator import REPO, lab_operator
 from tests.long.moves.test_finish import said
 from tests.long.moves.test_handover_by_hand import _run_command
+from tests.support.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 YES = ("-y", "--confirm", "rack")

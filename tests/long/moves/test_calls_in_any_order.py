@@ -12,8 +12,8 @@ import yaml
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.network.users import Callers
 from portkey_migrate.lab.verdict.judge import leftovers
-from tests.lab_operator import REPO, lab_operator
 from tests.long.moves.test_sharing import Operator
+from tests.support.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 PLAN = REPO / "tests" / "plans" / "attic"

@@ -9,8 +9,8 @@ import pytest
 
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.moves import registry
-from tests.lab_operator import REPO, canary, encodings, lab_operator
 from tests.long import crash_suite
+from tests.support.lab_operator import REPO, canary, encodings, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 #: The files that `migrate` writes, and the output of its commands.

@@ -12,7 +12,7 @@ from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.pve.vms import update
 from portkey_migrate.lab.scenarios.changes import k3s_disk, vm_of
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.lab_operator import REPO, LabOperator
+from tests.support.lab_operator import REPO, LabOperator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 

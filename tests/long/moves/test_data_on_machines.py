@@ -14,8 +14,8 @@ from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.commands.session.prompts import Prompter
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.moves import registry
-from tests.lab_operator import lab_operator
 from tests.support.homes import home as home_of
+from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork")
 SOLO = Path(__file__).parents[2] / "plans" / "solo"

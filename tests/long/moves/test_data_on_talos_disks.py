@@ -3,7 +3,7 @@
 import pytest
 
 from portkey_migrate.commands.session.session import Prompter
-from tests.lab_operator import lab_operator
+from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 TALOS_DISK = "local-lvm:vm-104-disk-1"

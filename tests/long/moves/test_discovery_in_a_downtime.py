@@ -7,8 +7,8 @@ import pytest
 
 from portkey_migrate.commands.rehearsal import processes, run
 from portkey_migrate.systems.kube.api import Kube
-from tests.lab_operator import REPO
 from tests.long.moves.plans import attic_with_a_copy
+from tests.support.lab_operator import REPO
 
 pytestmark = pytest.mark.world("fork")
 MARK = "asks for its kinds"

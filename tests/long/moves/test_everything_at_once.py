@@ -14,8 +14,8 @@ from portkey_migrate.commands.inspection import example
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.commands.session.session import Prompter
 from portkey_migrate.journal import read
-from tests.lab_operator import lab_operator
 from tests.long.moves.plans import one_vm
+from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork")
 SOLO = Path(__file__).parents[2] / "plans" / "solo"

@@ -7,8 +7,8 @@ import pytest
 
 from portkey_migrate.core.model.tasks import FINISH_TASK
 from portkey_migrate.journal.read import load
-from tests.lab_operator import lab_operator
 from tests.long.moves.test_small_plan import PLAN, advance_until_done
+from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 FINISH = ("finish", "--confirm", "two-apps")

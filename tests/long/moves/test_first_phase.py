@@ -11,7 +11,7 @@ from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.lab_operator import REPO, LabOperator, canary, lab_operator
+from tests.support.lab_operator import REPO, LabOperator, canary, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 ADVANCE = ("advance", "--confirm", "portkey")

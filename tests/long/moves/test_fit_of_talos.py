@@ -9,8 +9,8 @@ from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.scenarios.changes import k3s_disk
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.lab_operator import LabOperator
 from tests.long.moves.plans import one_vm
+from tests.support.lab_operator import LabOperator
 
 pytestmark = pytest.mark.world("fork")
 DU = f"{100 * 2**20}\t/var/lib/rancher/k3s/storage/volume\n"

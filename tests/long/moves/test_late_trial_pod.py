@@ -6,7 +6,7 @@ import pytest
 
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.moves.engine.transition_runner import SERVER_TIMEOUT
-from tests.lab_operator import lab_operator
+from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork")
 IMMICH = ("app", "immich")

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from portkey_migrate.journal.queries import ReadOnlyJournal
-from tests.lab_operator import canary, lab_operator
+from tests.support.lab_operator import canary, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 

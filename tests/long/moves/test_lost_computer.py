@@ -18,10 +18,10 @@ from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab import copies
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.scenarios import catalog as scenarios
-from tests.lab_operator import REPO, canary, lab_operator
 from tests.long import lost_computer
 from tests.long.moves.plans import attic_with_a_copy
 from tests.long.moves.test_rollbacks_end import switch_off
+from tests.support.lab_operator import REPO, canary, lab_operator
 
 pytestmark = pytest.mark.world("fork")
 SECRET = ("Secret", "kube-system", "portkey-migrate-journal")

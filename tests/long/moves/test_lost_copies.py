@@ -5,9 +5,9 @@ import pytest
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.scenarios.storage import copy_too_slow
-from tests.lab_operator import lab_operator
 from tests.long.moves.plans import attic_with_a_copy
 from tests.long.moves.test_rollbacks_end import Move
+from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
-from tests.lab_operator import REPO, lab_operator
+from tests.support.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork")
 

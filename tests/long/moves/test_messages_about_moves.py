@@ -19,7 +19,7 @@ from portkey_migrate.core.cluster.names import fence_label
 from portkey_migrate.core.model import Change, Fields, Ref
 from portkey_migrate.journal import guard_file
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.lab_operator import REPO, LabOperator, canary, lab_operator
+from tests.support.lab_operator import REPO, LabOperator, canary, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 

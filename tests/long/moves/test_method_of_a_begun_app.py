@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab_operator import REPO, LabOperator, lab_operator
+from tests.support.lab_operator import REPO, LabOperator, lab_operator
 
 PLAN = REPO / "tests" / "plans" / "with-data"
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")

@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
-from tests.lab_operator import lab_operator
 from tests.support.homes import HomeOf, answer, write
+from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork")
 

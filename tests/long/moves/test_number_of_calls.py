@@ -12,7 +12,7 @@ import pytest
 from portkey_migrate.commands.session import session
 from portkey_migrate.core.model import Change
 from portkey_migrate.lab.objects.kinds import KINDS
-from tests.lab_operator import REPO, lab_operator
+from tests.support.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 

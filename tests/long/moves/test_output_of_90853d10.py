@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab_operator import REPO, lab_operator
 from tests.releases import interface
+from tests.support.lab_operator import REPO, lab_operator
 
 RELEASE = REPO / "tests/releases/90853d10"
 OFFERED = json.loads((RELEASE / "interface.json").read_text())

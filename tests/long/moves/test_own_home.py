@@ -20,9 +20,9 @@ from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.lab.worlds import catalog as worlds
 from tests.commands.inspection.test_simulation import home_with_a_shop
-from tests.lab_operator import canary, encodings, lab_operator
 from tests.support.homes import answer, write
 from tests.support.homes import home as lab_home
+from tests.support.lab_operator import canary, encodings, lab_operator
 from tests.support.manifests import manifest
 
 

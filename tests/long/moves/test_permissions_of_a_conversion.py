@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab_operator import lab_operator
+from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 

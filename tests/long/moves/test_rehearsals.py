@@ -16,8 +16,8 @@ from portkey_migrate.core.errors import Usage
 from portkey_migrate.journal import read
 from portkey_migrate.lab import copies
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.lab_operator import lab_operator
 from tests.long import seed_suite
+from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork")
 SUBJECT = "app/speedtest"

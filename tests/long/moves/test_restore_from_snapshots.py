@@ -15,8 +15,8 @@ from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.storage.records import minus, union
 from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.verdict.judge import users
-from tests.lab_operator import REPO, LabOperator, lab_operator
 from tests.long.moves.plans import one_vm
+from tests.support.lab_operator import REPO, LabOperator, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 RESTORE = ("rollback", "all", "--from-snapshots", "--confirm", "portkey")

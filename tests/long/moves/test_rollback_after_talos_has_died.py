@@ -6,9 +6,9 @@ import pytest
 
 from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.lab.scenarios import catalog as scenarios
-from tests.lab_operator import LabOperator, lab_operator
 from tests.long.moves.test_rollbacks_end import switch_off
 from tests.long.moves.test_target_that_begins_later import install_new0, make_world, prepare, write_plan
+from tests.support.lab_operator import LabOperator, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 

@@ -4,8 +4,8 @@ import shutil
 
 import pytest
 
-from tests.lab_operator import lab_operator
 from tests.long.moves.test_data_on_talos_disks import create_cluster
+from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 

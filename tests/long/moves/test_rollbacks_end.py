@@ -16,8 +16,8 @@ from portkey_migrate.lab.machines import nodes
 from portkey_migrate.lab.machines.etcd import control_planes
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.moves import registry
-from tests.lab_operator import REPO, lab_operator
 from tests.long.moves.plans import attic_with_a_copy
+from tests.support.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork")
 APP = "vaultwarden"

@@ -13,7 +13,7 @@ import pytest
 
 from docs.generators.terminal_output import final_lines
 from tests.commands.cli.test_on_a_terminal import MIGRATE, environment
-from tests.lab_operator import REPO
+from tests.support.lab_operator import REPO
 
 pytestmark = pytest.mark.world("subprocess", "fork")
 QUESTION_END = re.compile(r'(\[y/N\]|"([\w-]+)" to\s+confirm:) $')

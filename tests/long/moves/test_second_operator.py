@@ -12,7 +12,7 @@ import pytest
 
 from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.journal import lock
-from tests.lab_operator import LabOperator, lab_operator
+from tests.support.lab_operator import LabOperator, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 

@@ -4,7 +4,7 @@ import pytest
 
 from portkey_migrate.core.model import value_at
 from portkey_migrate.lab import copies
-from tests.lab_operator import REPO, lab_operator
+from tests.support.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 PLAN = REPO / "tests" / "plans" / "one-application"

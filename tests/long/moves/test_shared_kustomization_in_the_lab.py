@@ -5,7 +5,7 @@ import yaml
 
 from portkey_migrate.lab import copies
 from portkey_migrate.lab.app_facts import APP
-from tests.lab_operator import REPO, lab_operator
+from tests.support.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 

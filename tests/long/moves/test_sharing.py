@@ -20,7 +20,7 @@ from portkey_migrate.lab.network.connections import call
 from portkey_migrate.lab.verdict import cluster_audit
 from portkey_migrate.lab.verdict.judge import leftovers
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.lab_operator import REPO, LabOperator
+from tests.support.lab_operator import REPO, LabOperator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 APPS = ("films", "music")

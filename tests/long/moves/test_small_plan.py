@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab_operator import REPO, LabOperator, lab_operator
+from tests.support.lab_operator import REPO, LabOperator, lab_operator
 
 PLAN = REPO / "tests" / "plans" / "two-apps"
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")

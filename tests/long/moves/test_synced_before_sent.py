@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab_operator import LabOperator, lab_operator
+from tests.support.lab_operator import LabOperator, lab_operator
 
 pytestmark = [pytest.mark.strace, pytest.mark.world("fork", "subprocess", "sleep")]
 

@@ -15,8 +15,8 @@ from portkey_migrate.lab.connection.kubeconfig import kubeconfig
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.systems.local.real import RealClock, RealIds
-from tests.lab_operator import LabOperator
 from tests.machines.talos.fake_talosctl import Machine, Talosctl
+from tests.support.lab_operator import LabOperator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 MIGRATION = """\

@@ -11,7 +11,7 @@ import pytest
 
 from portkey_migrate.commands.cli import journal_status
 from portkey_migrate.journal.read import history
-from tests.lab_operator import REPO, LabOperator, lab_operator
+from tests.support.lab_operator import REPO, LabOperator, lab_operator
 
 PLAN = REPO / "tests" / "plans" / "with-data"
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")

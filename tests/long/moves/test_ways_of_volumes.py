@@ -10,8 +10,8 @@ import yaml
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.journal import read
 from portkey_migrate.lab.scenarios import catalog as scenarios
-from tests.lab_operator import lab_operator
 from tests.long.moves.test_rollbacks_end import switch_off
+from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork")
 PLANS = Path(__file__).parents[2] / "plans"

@@ -4,8 +4,8 @@ import shutil
 
 import pytest
 
-from tests.lab_operator import REPO, lab_operator
 from tests.releases import replay
+from tests.support.lab_operator import REPO, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 PLAN = REPO / "tests" / "plans" / "two-apps"

@@ -11,7 +11,7 @@ import pytest
 from portkey_migrate.commands.cli import journal_status
 from portkey_migrate.commands.rehearsal import processes, run
 from portkey_migrate.journal.read import load
-from tests.lab_operator import REPO
+from tests.support.lab_operator import REPO
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 NAME = "written-since-switchover"

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.journal.read import load
-from tests.lab_operator import lab_operator
+from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 ADVANCE = ("advance", "app", "speedtest", "-y", "--confirm", "portkey")

@@ -19,7 +19,7 @@ from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.pve.server import Pve, pve
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.systems.proxmox.api import Proxmox
-from tests.lab_worlds import new_world
+from tests.support.lab_worlds import new_world
 from tests.support.planned_worlds import portkey, shipped
 
 __all__ = ["portkey", "shipped"]

@@ -19,9 +19,9 @@ from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.systems.k3s.hosts import Hosts, over_ssh
 from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
 from portkey_migrate.systems.proxmox import proxmox_of
-from tests.lab_worlds import new_world
 from tests.machines.proxmox.conftest import Host
 from tests.machines.proxmox.test_machine_steps import change_of
+from tests.support.lab_worlds import new_world
 
 SETTINGS = MachineSettings(
     iso="local:iso/talos-v1.12.3-nocloud-amd64.iso", installer="x", storage="local-lvm", disk=50, gateway="192.168.0.1", nameserver="192.168.0.1"

@@ -14,9 +14,9 @@ from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
 from portkey_migrate.journal.read import history, load
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.lab_worlds import new_world
+from tests.support.lab_worlds import new_world
 
-REPO = Path(__file__).parents[1]
+REPO = Path(__file__).parents[2]
 
 
 @dataclass

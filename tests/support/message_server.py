@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import compileall
 import json
 import threading
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import cache
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from importlib.util import find_spec
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -60,8 +64,15 @@ class MessageServer:
         self._thread.join()
 
 
+@cache
+def _compile_apprise() -> None:
+    """In a new .venv, the first sender would spend its time limit on compiling the plugins."""
+    compileall.compile_dir(Path(find_spec("apprise").origin).parent, quiet=1)
+
+
 @pytest.fixture
 def server() -> Iterator[MessageServer]:
+    _compile_apprise()
     running = MessageServer()
     yield running
     running.stop()

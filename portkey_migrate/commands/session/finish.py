@@ -220,6 +220,7 @@ class Finisher:
                 yield Listed(_K3S, "stopped app, and its fence" if is_fenced else "stopped app, without a fence", app.name)
             if inventory.copied and inventory.strategy == ROLLING:
                 yield Listed(_TALOS, "the file .portkey-migrate-filled in the volumes of", app.name)
+            yield from (Listed(_TALOS, "retained volume", f"of {volume.namespace}/{volume.claim}") for volume in inventory.reused)
             volumes = [f"{volume.volume} of {volume.namespace}/{volume.claim}" for volume in inventory.copied]
             # A volume on the disk of a converted machine ends with that disk. One on a file server or in Ceph does not.
             yield from (Listed(_K3S, "old volume, if on other storage" if machines else "old volume", name) for name in volumes)

@@ -5,12 +5,12 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.platform.carried import settings_are_on_target
+from portkey_migrate.apps.platform.carried import release_overrides, settings_are_on_target
 from portkey_migrate.apps.platform.seed import SEALED_SECRETS_KEY
 from portkey_migrate.commands.session.commands import CommandFailed, Commands
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import Change, Cluster, Observation, Plan, Ref, Task
+from portkey_migrate.core.model import Change, Cluster, Observation, Plan, Ref, Task, tasks
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.ports import CommandResult, Ports
 from portkey_migrate.moves.kinds import APPS
@@ -81,3 +81,17 @@ def test_app_waits_for_the_setting_that_it_names(user, setting):
 
     assert (verdict([]), verdict([setting]), verdict([], leave_behind={"objects": [name]})) == ("block", "ok", "ok")
     assert (verdict(None), verdict(None, tasks={"copy": Task("copy", "copy-settings", copies=(name,))})) == ("warn", "ok")
+
+
+@pytest.mark.parametrize(
+    ("spec", "patch"),
+    [
+        ({"values": {"loadBalancerIP": "192.0.2.1"}, "valuesFrom": [{"name": "more"}]}, {"loadBalancerIP": None}),
+        ({"valuesFrom": [{"name": "more"}]}, None),
+        ({"values": {"loadBalancerIP": "192.0.2.1"}, "valuesFrom": [{"name": "more", "targetPath": "loadBalancerIP"}]}, None),
+    ],
+)
+def test_release_goes_to_flux_only_if_a_patch_can_remove_the_address_of_k3s(spec, patch):
+    command = (*HELM[:-1], "k3s:release/edge/door", "--set-json", "loadBalancerIP=null")
+    task = Task("install-door", "run", commands=tasks.Commands(run=(command,)))
+    assert release_overrides([task], manifest("HelmRelease/edge/door", spec)) == patch

@@ -26,6 +26,7 @@ _INGRESSES = ("traefik", "ingress-nginx")
 #: The main storage of a cluster → its class in the lab. Any other has volumes that only this cluster can use, as local-path does.
 _CLASSES = {NFS: NFS_CLASS, CEPH_RBD: CEPH_CLASS}
 _POOL = 10  # addresses for Services
+_NEED_NO_MACHINE = ("export-k3s", "names-lead-to-talos")
 _ALWAYS = (
     "Each container answers requests with a fixed page. A Pod needs no resources, and can run on any node.",
     "How much data a volume contains is not known. Each copy takes as long as for a full volume.",
@@ -80,13 +81,15 @@ def _controller(home: Home, side: str) -> str:
 def _other_subjects(home: Home) -> Iterator[tuple[str, str]]:
     """The subjects of the plan that are no apps and cannot run in the lab, each with the reason."""
     items = (item for phase in phases(home) for row in phase.rows for item in (row if isinstance(row, list) else [row]))
-    for one in items:
-        if one.values.get("task") == "move-ingress-address":
+    for item in (item for item in items if item.values.get("task") not in _NEED_NO_MACHINE):
+        if item.values.get("task") == "vm-snapshots":
+            yield "task/vm-snapshots", "the simulated machines are no VMs"
+        elif item.values.get("task") == "move-ingress-address":
             yield "task/move-ingress-address", "the ingress gets its address from MetalLB, and only that of Cilium can be moved"
-        elif home.target is None and "ask" not in one.values:
-            yield from ((f"{kind}/{one.values[kind]}", "Talos is simulated as installed") for kind in ("node", "task") if kind in one.values)
-        elif "copies" in one.values or "k3s:" in str(one.values.get("run")):
-            yield f"task/{one.values['task']}", "the simulated K3s lacks the values and settings of your platform"
+        elif home.target is None and "ask" not in item.values:
+            yield from ((f"{kind}/{item.values[kind]}", "Talos is simulated as installed") for kind in ("node", "task") if kind in item.values)
+        elif "copies" in item.values or "k3s:" in str(item.values.get("run")):
+            yield f"task/{item.values['task']}", "the simulated K3s lacks the values and settings of your platform"
 
 
 def _cluster(home: Home, side: str, apps: Mapping[str, Mapping[str, Any]], used: Collection[str]) -> dict[str, Any]:

@@ -148,10 +148,13 @@ def write_world_plan(home: Path, into: Path, apps: Collection[str], left_out: Co
         if file.stem == "apps":
             content["apps"] = {name: _without_absent_needs(entry, apps) for name, entry in content["apps"].items() if name in apps}
         elif file.stem == "migration":
+            content["nodes"] = {name: entry for name, entry in (content.get("nodes") or {}).items() if f"node/{name}" not in left_out}
+            if "task/vm-snapshots" in left_out:
+                content["source"].pop("vms", None)
             for side in ("source", "target"):
                 content[side] = {key: value for key, value in content[side].items() if key not in _PLACES}
         elif "do" in content:
-            rows = [[_without_absent_needs(item, apps) for item in row if _is_there(item, apps, left_out)] for row in _rows(content["do"])]
+            rows = [list(_simulated(row, apps, left_out)) for row in _rows(content["do"])]
             final = next((n for n, row in enumerate(rows) if any(item.get("task") == FREE_K3S_DISKS for item in row)), None) if rolls_back else None
             content["do"] = [row for row in rows[:final] if row]
             needs = content.get("needs", {})
@@ -163,8 +166,12 @@ def write_world_plan(home: Path, into: Path, apps: Collection[str], left_out: Co
     return into
 
 
-def _is_there(item: Mapping[str, Any], apps: Collection[str], left_out: Collection[str]) -> bool:
-    return item.get("app", "") in ("", *apps) and not any(f"{kind}/{item[kind]}" in left_out for kind in ("node", "task") if kind in item)
+def _simulated(row: list[dict[str, Any]], apps: Collection[str], left_out: Collection[str]) -> Iterator[dict[str, Any]]:
+    for item in row:
+        if item.get("app", "") in ("", *apps) and not any(f"{kind}/{item[kind]}" in left_out for kind in ("node", "task") if kind in item):
+            yield _without_absent_needs(item, apps)
+        elif item.get("task") == "begin-downtime":  # the apps wait for it, but its checks are about machines
+            yield {**item, "ask": "Stop all apps?"}
 
 
 def _write(file: Path, content: Mapping[str, Any]) -> None:

@@ -38,8 +38,9 @@ def rehearse(request: RehearsalRequest, home: Path, state: Path, scratch: Path) 
 
 
 def _ends_k3s(plan: Plan) -> bool:
-    """A plan that only moves apps leaves their names on K3s, so it cannot be finished."""
-    return any(node.new is None for node in plan.nodes.values()) or any(task.method == "names-lead-to-talos" for task in plan.tasks.values())
+    """A plan that only moves apps leaves their names on K3s, so it cannot be finished. If everything moves at once, K3s ends with its machines."""
+    moves_names = plan.all_at_once is None and any(task.method == "names-lead-to-talos" for task in plan.tasks.values())
+    return moves_names or any(node.new is None for node in plan.nodes.values())
 
 
 def _all_are_committed(rehearsal: RunningRehearsal) -> bool:

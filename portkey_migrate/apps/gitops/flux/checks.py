@@ -27,6 +27,7 @@ from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.model import AppInventory, Fields, Ref, contains, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube import kube_of
@@ -50,8 +51,8 @@ def flux_stays_paused(context: Context) -> CheckResult:
             if side == "source" and (step is None or context.rolling_back):
                 continue  # not paused by this move, or resumed by an operator who follows the rollback runbook
             found = context.get(Ref(side, kind, namespace, short)).object
-            if found is None and (context.rolling_back or name not in names):
-                continue  # what was deleted, or has not come from Git yet, cannot start the app
+            if found is None and (context.rolling_back or name not in names or inventory.strategy == ALL_AT_ONCE):
+                continue  # what was deleted, or has not come to Talos yet, cannot start the app
             if value_at(found, SUSPEND) is not True:
                 return block(f"{kind} {short} on the {side} is not suspended any more", value=value_at(found, SUSPEND), threshold=True, cluster=side)
             if step is not None and step.before is not None and step.before[SUSPEND] is False:

@@ -121,9 +121,9 @@ class Installation:
         return found
 
     @property
-    def has_only_overrides(self) -> bool:
-        """Whether `origin` and a merge patch of `overrides` give all its values."""
-        return sum(_name(option) in _OF_VALUES for option in self.options) == 1 + sum("[" not in path for path in self.overrides)
+    def other_layers(self) -> int:
+        """The number of options that give values beyond `origin` and a merge patch of `overrides`."""
+        return sum(_name(option) in _OF_VALUES for option in self.options) - 1 - sum("[" not in path for path in self.overrides)
 
     def pull(self, folder: str) -> Words:
         return (self.program, "pull", self.chart, *self._options(_DOWNLOAD), "--destination", folder)

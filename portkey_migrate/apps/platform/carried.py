@@ -37,11 +37,15 @@ def stored_release(installer: Object) -> ObjectKey:
     return ObjectKey(helm.RELEASE, spec.get("storageNamespace") or key.namespace, name)
 
 
+def installation_of(origin: ObjectKey, tasks: Iterable[Task]) -> helm.Installation | None:
+    """The last command that installs a chart with the values of a release or an Application of K3s."""
+    return {found.origin: found for task in tasks for found in helm.installations(task.commands.run)}.get(origin)
+
+
 def release_overrides(tasks: Iterable[Task], helm_release: Object) -> dict[str, Any] | None:
     """The merge patch for `spec.values` with which a HelmRelease describes what the plan installs. None: there is no such patch, or no such task."""
-    installations = (installation for task in tasks for installation in helm.installations(task.commands.run))
-    found = next((installation for installation in installations if installation.origin == stored_release(helm_release)), None)
-    if found is None or not found.has_only_overrides:
+    found = installation_of(stored_release(helm_release), tasks)
+    if found is None or found.other_layers:
         return None
     # A patch removes only inline values, and a reference with `targetPath` wins over them.
     references, inline = value_at(helm_release, "spec.valuesFrom") or (), flatten(value_at(helm_release, "spec.values") or {})

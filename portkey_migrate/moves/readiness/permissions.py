@@ -39,7 +39,6 @@ _OF_DRAINED_NODES = ("Node", "Pod", "PodDisruptionBudget", "PersistentVolume", "
 _OF_K3S_SERVERS = ("Ingress", "EndpointSlice", "Service", "PersistentVolumeClaim")
 _SCALED = ("Deployment", "StatefulSet")
 _FIX = "apply the roles that `migrate roles` prints"
-_FIX_OPTIONAL = "uncomment these rules in the roles that `migrate roles` prints, then apply the roles"
 
 
 class Permission(NamedTuple):
@@ -77,7 +76,11 @@ def optional_permissions(context: Context) -> list[Permission]:
         Permission("patch", "target", kind, namespace, without_it="the first `helm upgrade` on Talos needs --force-conflicts")
         for kind, namespace, _ in (name.split("/", 2) for name in inventory_of(context).helm_objects)
     ]
-    return [*events, *logs, drivers, *operated, *of_helm]
+    copied = (*inventory_of(context).objects, *inventory_of(context).gitops_needs)
+    roles = ("ClusterRole", "Role") if any("RoleBinding/" in name for name in copied) else ()
+    refused = "Talos refuses the copy of a role or binding that grants more than this role has"
+    grants = [Permission(verb, "target", kind, without_it=refused) for verb in ("bind", "escalate") for kind in roles]
+    return [*events, *logs, drivers, *operated, *of_helm, *grants]
 
 
 def uses_rbd(context: Context) -> bool:
@@ -99,26 +102,21 @@ def _sent(context: Context) -> Iterator[Permission]:
             yield Permission("patch", side, kind, namespace, "scale")
             # A delayed duplicate fails only if the object was changed since. For that, `migrate` changes an annotation, which `scale` does not allow.
             yield Permission("patch", side, kind, namespace, without_it="a rollback stops where the reply to a scale request was lost")
-            continue
-        if call.verb == "get-log":
+        elif call.verb == "get-log":
             yield Permission("get", side, kind, namespace, "log")
-            continue
-        if call.verb == "annotate":  # a patch that the subresource `scale` does not allow
+        elif call.verb == "annotate":  # a patch that the subresource `scale` does not allow
             yield Permission("patch", side, kind, namespace)
-            continue
-        if call.verb == "patch-status":  # the role for a move of an earlier release lacks it
+        elif call.verb == "patch-status":  # the role for a move of an earlier release lacks it
             is_needed = bool(inventory_of(context).versions)
             yield Permission("patch", side, kind, namespace, "status", "" if is_needed else "a CronJob can repeat its last run on the other cluster")
-            continue
-        if call.verb == "patch-stand-in":  # only a preparation sends it, and the role for a move of an earlier release lacks it
+        elif call.verb == "patch-stand-in":  # only a preparation sends it, and the role for a move of an earlier release lacks it
             if context.migration.recorded(context.subject) is None:
                 yield Permission("patch", side, kind, namespace)
-            continue
-        if kind == "Drain":
+        elif kind == "Drain":
             yield Permission("create", side, "Pod", subresource="eviction")
             yield Permission("list", side, "PodDisruptionBudget")
-            continue
-        yield Permission(call.verb, side, "Application" if kind == "Operation" else kind, namespace)
+        else:
+            yield Permission(call.verb, side, "Application" if kind == "Operation" else kind, namespace)
 
 
 def _read_for_node(context: Context) -> Iterator[Permission]:
@@ -200,7 +198,7 @@ def permissions_suffice(context: Context) -> CheckResult:
     if refused:
         return block(f"missing permissions: {'; '.join(refused)}", _FIX, **values)
     if optional:
-        return warn(f"missing permissions: {'; '.join(optional)}", _FIX_OPTIONAL, **values)
+        return warn(f"missing permissions: {'; '.join(optional)}", _FIX, **values)
     return ok(f"{checked} of {checked} permissions are granted", **values)
 
 

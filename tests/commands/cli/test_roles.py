@@ -41,7 +41,7 @@ def test_role_of_one_cluster_is_a_manifest(migrate: Migrate, tmp_path: Path, mon
     assert "patch" in verbs_by_resource(role)["poddisruptionbudgets"]  # to leave relays out
     assert verbs_by_resource(role)["customresourcedefinitions"] == {"get"}  # to know that a cluster has no VolSync
     assert not {"events", "pods/log"} & set(verbs_by_resource(role))
-    assert "patch" not in verbs_by_resource(role)["deployments"]
+    assert "patch" in verbs_by_resource(role)["deployments"]  # `permissions-suffice` warns without it
     assert "The clusters could not be read" in result.err
     assert json.loads(migrate("roles", side, "-o", "json").out) == role
 

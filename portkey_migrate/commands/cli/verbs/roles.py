@@ -46,7 +46,7 @@ def _roles(viewer: Viewer) -> Roles:
     from portkey_migrate.systems.kube.cluster_role import ALL_KINDS, cluster_role, further_rules, with_journal_copy, with_lease
 
     contexts, incomplete = _contexts(viewer)
-    listed = {permission._replace(namespace="") for context in contexts for permission in permissions.permissions_of(context)}
+    listed = {permission._replace(namespace="", without_it="") for context in contexts for permission in permissions.permissions_of(context)}
     listed |= {permission._replace(namespace="") for context in contexts for permission in permissions.optional_permissions(context)}
     calls = needed_calls.calls_of_tasks(viewer.plan)
     listed |= {permissions.Permission(verb, ref.system, ref.kind) for verb, ref in calls if ref.system in permissions.SIDES}

@@ -8,8 +8,10 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from portkey_migrate.apps.assignment.objects import annotations_of
+from portkey_migrate.apps.gitops.flux.objects import RELEASE, deployer_of
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.storage.volsync import (
+    is_deployed_by_flux,
     is_idle,
     last_sync_start,
     mover_of,
@@ -319,8 +321,10 @@ def _obstacles(context: Context, ref: Ref, source: Mapping[str, Any]) -> Iterato
     if not uses_restic(source):
         yield warn(f"{name} does not use restic, so its backups are not checked. After the switchover, Talos writes to the same destination")
     elif release := annotations_of(source).get("meta.helm.sh/release-name"):
-        what = f"Helm release {release} gives {name} the repository of K3s again with its first upgrade on Talos, which Flux makes at the commit"
-        yield warn(what, "to keep the repositories apart, define it outside the chart")
+        what = f"Helm release {release} gives {name} the repository of K3s again with its first upgrade on Talos"
+        fix = "on K3s, switch the backup off in the values of the chart, and define the same ReplicationSource and its Secret beside the release"
+        is_upgraded = deployer_of(source, RELEASE) and is_deployed_by_flux(context)
+        yield block(f"{what}, which Flux makes at the commit", fix) if is_upgraded else warn(what, fix)
     if not context.has_target:
         return
     mover: Mapping[str, str] = next((part for part in spec.values() if isinstance(part, Mapping) and "copyMethod" in part), spec.get("restic") or {})

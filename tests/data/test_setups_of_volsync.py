@@ -41,9 +41,11 @@ def test_backup_is_refused_until_talos_has_its_storage(restic, words):
     assert result_of("backups-can-continue", context_of(on_k3s, [LONGHORN, SNAPSHOTS])).verdict == "ok"
 
 
-def test_backup_of_a_chart_is_a_warning():
-    context = context_of([backup({"annotations": {"meta.helm.sh/release-name": "notes"}}, restic={})])
-    assert "the repository of K3s again" in result_of("backups-can-continue", context).message
+@pytest.mark.parametrize(("labels", "verdict"), [({}, "warn"), ({"helm.toolkit.fluxcd.io/name": "notes"}, "block")])
+def test_backup_of_a_chart_is_refused_if_flux_upgrades_the_release(labels, verdict):
+    context = context_of([backup({"annotations": {"meta.helm.sh/release-name": "notes"}, "labels": labels}, restic={})])
+    result = result_of("backups-can-continue", context)
+    assert (result.verdict, "the repository of K3s again" in result.message, "beside the release" in result.fix) == (verdict, True, True)
 
 
 @pytest.mark.parametrize(("created", "verdict"), [("2026-03-01T12:00:00Z", "ok"), ("2026-02-01T12:00:00Z", "block")])

@@ -128,8 +128,9 @@ def routes_are_served(context: Context) -> CheckResult:
     hosts = inventory_of(context).hosts
     if not hosts:
         return ok("the app has no route", value=0, threshold=0, cluster="target")
-    if not context.has_target:
-        return _before_target(context, hosts)
+    planned = inventory_of(context).platforms.get("target", {}).get("ingress", "ingress-nginx")
+    if not context.has_target or any(task.name == f"install-{planned}" for task in context.tasks_ahead):
+        return _before_controller(planned, hosts)
     kinds = dict.fromkeys(host.served_by.partition("/")[0] for host in hosts if "/" in host.served_by)
     if unread := [kind for kind in kinds if readable(context, "target", kind) is None]:
         return unknown(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints", cluster="target")
@@ -140,9 +141,8 @@ def routes_are_served(context: Context) -> CheckResult:
     return ok("Talos has the controllers and Gateways of the app's routes", **values)
 
 
-def _before_target(context: Context, hosts: tuple[Host, ...]) -> CheckResult:
+def _before_controller(planned: str, hosts: tuple[Host, ...]) -> CheckResult:
     """A plan installs one ingress controller, with its usual class."""
-    planned = inventory_of(context).platforms.get("target", {}).get("ingress", "ingress-nginx")
     usual = () if planned == "none" else ("", planned, f"IngressClass//{planned.removeprefix('ingress-')}")
     if others := list(dict.fromkeys(_named(host.served_by) for host in hosts if host.served_by not in usual)):
         fix = "install them on Talos before the app moves, for example with a task of the plan"

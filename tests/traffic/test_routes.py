@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.apps.network.route_addresses import current_address
-from portkey_migrate.core.model import Selector
+from portkey_migrate.core.model import Selector, Task
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.manifests import ingress, manifest, service, workload
@@ -182,6 +182,14 @@ def test_what_talos_lacks_for_a_route_is_named(route, needed, on_target, message
     result = clusters_with(route, needed, target=on_target).check("routes-are-served")
     assert (result.verdict, message in result.message) == ("block", True), result.message
     assert clusters_with(route, needed, target=[needed]).check("routes-are-served").verdict == "ok"
+
+
+def test_only_a_preflight_of_the_whole_plan_counts_on_a_controller_that_a_task_installs():
+    clusters = TwoClusters([*WIKI, *controller("traefik", "192.0.2.10"), with_paths(("/", "wiki"), ingressClassName="traefik")], [])
+    context, check = clusters.context(clusters.inventory()), check_by_id("routes-are-served")
+    assert check.run(context).verdict == "block"
+    context.tasks_ahead = [Task("install-traefik", "run")]
+    assert check.run(context).verdict == "ok"
 
 
 def test_gateway_is_named_before_talos_exists():

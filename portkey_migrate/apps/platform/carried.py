@@ -63,6 +63,7 @@ def settings_are_on_target(context: Context) -> CheckResult:
     inventory = inventory_of(context)
     keys = [ObjectKey.parse(name) for name in (*inventory.owned, *inventory.shared)]
     needed = set(_named_settings(keys, read_assignment(context, context.app))).difference(keys) if keys else set()
+    needed -= carried_settings(context.tasks_ahead)
     if not context.has_target:
         tasks = list(context.plan.tasks.values()) if context.plan is not None else []
         has_keys = any(task.method == GITOPS_KEYS for task in tasks)

@@ -19,7 +19,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.shared_context import sharing
 from portkey_migrate.core.errors import Blocked, MigrateError, Refused, Unreachable, Usage
 from portkey_migrate.core.items import Check
-from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model import Plan, Task
 from portkey_migrate.core.model.results import unknown, warn
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.rows import CheckRecord, Subject
@@ -79,7 +79,8 @@ class Viewer:
         if subject is None:
             self._look_at_all_apps()
             context, apps = self.subjects.phase_context("K3s"), [self.subjects.find(f"app/{name}") for name in self.plan.apps]
-            of_apps = [record for app in apps for record in (*self._entry_checks(app), *self._written(app))]
+            ahead = [task for task in self.plan.tasks.values() if not self.subjects.reached(f"task/{task.name}", "done")]
+            of_apps = [record for app in apps for record in (*self._entry_checks(app, ahead), *self._written(app))]
             return [*run_checks(context, "K3s", self._checks_of_k3s(context), lambda _: None), *self._of_machines(context), *of_apps]
         known = self.subjects.find(subject)
         records = self._entry_checks(known)
@@ -157,7 +158,7 @@ class Viewer:
         measured = written.measure(self.subjects, known, self.subjects.context(known))
         return [measured] if measured is not None else []
 
-    def _entry_checks(self, known: Subject) -> list[CheckRecord]:
+    def _entry_checks(self, known: Subject, tasks_ahead: Sequence[Task] = ()) -> list[CheckRecord]:
         if known.state in self.subjects.full_lifecycle(known).one_way:
             return []
         method, life = self.subjects.method(known), self.subjects.lifecycle(known)
@@ -168,6 +169,7 @@ class Viewer:
             context = self.subjects.context(known)
         except Blocked as error:
             return [refusal(self.subjects, known, error)]
+        context.tasks_ahead = tasks_ahead
         if next_state is not None and life.checks_before(next_state):
             return run_checks(context, known.id, entry_checks(method, life, next_state, context), lambda _: None)
         # A move without entry checks: the checks before its first step. A finished task: the checks that tell whether its result is still valid.

@@ -233,7 +233,8 @@ class Subjects:
             return False
         if method.needs_k3s and last_server(self.journal):
             return False
-        newest = next((transition for transition in reversed(self.journal.transitions(subject.id)) if transition.outcome == "done"), None)
+        # The automatic rollback of a failed repetition renews nothing.
+        newest = next((move for move in reversed(self.journal.transitions(subject.id)) if move.outcome == "done" and not move.by_itself), None)
         if method.expires_after and newest is not None and newest.ended is not None:
             return (self.ports.clock.now() - newest.ended).total_seconds() > method.expires_after
         if method.expires_with_rollback and newest is not None and self._rolled_back_since(newest):

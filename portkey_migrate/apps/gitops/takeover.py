@@ -56,7 +56,12 @@ TAKEOVER_TASK = Method(
     _back,
     rollback_seconds=0.0,
     outage_states=(),
-    words={"moves": "lets Talos deploy its own folder in Git", "back": "Talos no longer follows that folder, and deletes nothing", "data": "none"},
+    words={
+        "moves": "lets Talos deploy its own folder in Git",
+        "back": "Talos no longer follows that folder, and deletes nothing",
+        "stays": f"Talos keeps {ROOT} and what that has created, which goes on following Git",
+        "data": "none",
+    },
     kind="task",
     needs_k3s=True,
     expires_with_rollback=True,
@@ -75,11 +80,11 @@ def git_has_the_folder(context: Context) -> CheckResult:
     values = {"value": live, "threshold": folder.digest, "cluster": "target"}
     if live == folder.digest:
         return ok(f"Git has the current files in {folder.location.top}", **values)
-    what = f"Git has other files in {folder.location.top} than `migrate git` writes now" if live else f"Talos has not read {folder.location.top}"
+    what = f"commit what `migrate git` writes: {'Git has other files in' if live else 'Talos has not read'} {folder.location.top}"
     problem = engine.progress(root) if root is not None else ok()
     words = f": {problem.message}" if problem.verdict == "block" else ""
     result = not_yet(f"{what}{words}", Ref("target", marker.kind, marker.namespace, ""), "your commit", **values, **_LOOK_AGAIN)
-    return result.changed(fix=f"run `migrate git`, commit and push what it writes, and then: migrate advance task {GIT_TAKES_OVER}")
+    return result.changed(fix="run `migrate git`, then commit and push what it writes")
 
 
 @check(for_tasks=True, real_case=_REAL_CASE, reads=("target",), timeout=600.0, sources="facts/flux#results")

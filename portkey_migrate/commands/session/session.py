@@ -28,7 +28,7 @@ from portkey_migrate.core.cluster.shared_context import sharing
 from portkey_migrate.core.errors import Locked, MigrateError, NoKubeconfig, Refused, Unreachable, Usage
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Plan
-from portkey_migrate.core.model.tasks import ADOPTED, NOWHERE
+from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, NOWHERE
 from portkey_migrate.core.ports import Clock
 from portkey_migrate.journal import formats, outages, seal, state_files
 from portkey_migrate.moves.earlier_releases.older_moves import add_rollback_recipes
@@ -101,8 +101,19 @@ class Session:
         if subject is None or subject.startswith("phase/"):
             if to is not None:
                 raise Usage("--to names a state of one app, node or task", hint="migrate advance")
-            return self._unless_outdated(_with_next(Phases(self.transitions).advance(subject)))
-        return self._unless_outdated(_with_next(self.transitions.advance(subject, to)))
+            return self._unless_outdated(_with_next(self._before_takeover(Phases(self.transitions).advance(subject))))
+        return self._unless_outdated(_with_next(self._before_takeover(self.transitions.advance(subject, to))))
+
+    def _before_takeover(self, outcome: Outcome) -> Outcome:
+        """After the commit of the last app, the operator has to commit in Git. `advance` alone does not repeat a finished task."""
+        subjects, task = self.transitions.subjects, f"task/{GIT_TAKES_OVER}"
+        if GIT_TAKES_OVER not in self.plan.tasks or not all(subjects.reached(f"app/{name}", "committed") for name in self.plan.apps):
+            return outcome
+        if subjects.has_expired(subjects.find(task)):
+            outcome = replace(outcome, next=f"Next: migrate advance {task}")
+        elif subjects.reached(task, "done"):
+            return outcome
+        return replace(outcome, lines=(*outcome.lines, "Now write Talos' folder, and commit and push it: migrate git"))
 
     def rollback(self, subject: str, to: str | None = None) -> Outcome:
         self._doing(f"rollback {subject}")

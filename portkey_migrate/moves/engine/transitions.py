@@ -13,7 +13,7 @@ from typing import Any, Literal, NoReturn
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, NeedsOperator, Refused, RolledBack, Unreachable, Usage  # fmt: skip
-from portkey_migrate.core.model.tasks import ADOPTED, method_text
+from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, method_text
 from portkey_migrate.data.copy import copies
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
@@ -267,7 +267,8 @@ class Transitions:
         started_rows = self.subjects.started_rows(subject, to_state)
         down = any(transition.down_from for transition, _ in started_rows)
         stays = ", ".join(staying_steps(row for _, row in started_rows))
-        undone = f"All changes of this move were undone{f', except {stays}' if stays else ''}."
+        kept = self.subjects.method(subject).words.get("stays")
+        undone = f"; {kept}." if kept else f". All changes of this move were undone{f', except {stays}' if stays else ''}."
         abort = Abort(life, subject, to_state, self.execution, self._park_rollback, error.what, transition)
         if (refusal := abort.try_to_fire()) is not None:
             if not isinstance(refusal, Refused):
@@ -275,7 +276,7 @@ class Transitions:
             raise self._park(transition, subject, error, "; ".join(refused.what for refused in abort.refusals)) from error
         back = abort.transition
         left = "".join(f" {leftover}." for leftover in leftovers(self.subjects.journal.rows(back.id)))
-        safe = f"{subject.id} is {self.subjects.find(subject.id).state}. {undone}{left}"
+        safe = f"{subject.id} is {self.subjects.find(subject.id).state}{undone}{left}"
         if (isinstance(error, (Refused, Usage)) or error.data.get("check") or error.data.get("declined")) and not down:
             raise _blocked(subject, error, safe) from error
         what = f"{subject.id} was rolled back to {to_state}: {error.what}"
@@ -388,5 +389,8 @@ def _blocked(subject: Subject, error: MigrateError, safe: str = "Nothing was cha
     if error.data.get("declined"):
         return Refused(f"{subject.id}: {error.data['result'].message}", safe=safe, hint=f"migrate advance {subject.id}")
     check, result = error.data.get("check") or error.data.get("name", ""), error.data.get("result")
-    why = getattr(result, "fix", "") or error.hint
-    return Blocked(error.what, why=why, safe=safe, hint=f"migrate preflight {subject.id}", check=check, result=result)
+    why = getattr(result, "fix", "") or error.why or error.hint
+    hint = f"migrate preflight {subject.id}"
+    if subject.method == GIT_TAKES_OVER:  # its checks need its steps, so `preflight` runs none of them
+        hint = f"{'migrate git | ' if 'migrate git' in why else ''}migrate advance {subject.id} (after that fix)"
+    return Blocked(error.what, why=why, safe=safe, hint=hint, check=check, result=result)

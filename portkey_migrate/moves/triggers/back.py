@@ -10,6 +10,7 @@ from typing import ClassVar, NoReturn
 from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, MigrateError, Refused
+from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
 from portkey_migrate.moves import kinds, registry, stored_items
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
@@ -152,6 +153,8 @@ class Rollback(_Back):
             command = f"migrate rollback {self.subject.id} --to {to}" if to else f"migrate rollback {self.subject.id}"
             hint = f"{command} (when this check passes)"
             raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
+        if to and result.verdict == "warn":
+            self.execution.say({"event": "note", "text": result.message})
 
     @OPERATOR_AGREES
     def operator_agrees(self) -> None:
@@ -174,6 +177,8 @@ class Rollback(_Back):
         warning, command = data_loss_warning(self.subject, self._context, self.subjects), f"migrate rollback {self.subject.id}"
         amount = self._measure_written()
         question = rollback_question(self.subject, amount, transitions, started_rows, self.method, self._source_is_ready)
+        if self.later_parts and GIT_TAKES_OVER in self.subjects.plan.tasks and self.subjects.reached(f"task/{GIT_TAKES_OVER}", "done"):
+            question = f"If Talos' folder in Git has the app, this stops at {self.dest} until you run `migrate git` and commit. {question}"
         ask(self.subjects, " ".join(filter(None, (warning, question))), command, typed=bool(warning), otherwise=command)
 
     def _measure_written(self) -> str:

@@ -174,6 +174,19 @@ def test_second_run_removes_only_its_own_outdated_files(tmp_path):
     assert set(tmp_path.rglob("*.*")) == {own, *(tmp_path / "git" / path for path in page.files)}
 
 
+def test_screen_says_that_files_are_current_and_how_to_remove_one(tmp_path):
+    _, same, smaller = (str(git_files.write(folder_of(flux_home(), waiting=apps), tmp_path).blocks(wide=False)) for apps in ((), (), {"notes"}))
+    assert ("all are up to date" in same, "rm -f" in same) == (True, False)
+    assert "rm -f REPOSITORY/clusters/talos/kustomization/flux-system/notes.yaml" in smaller
+
+
+def test_overrides_of_the_plan_are_not_taken_for_patches_of_the_owner():
+    tasks = [installing("upgrades", "--set-json", "replicas=2")]
+    folder = FluxFolder(FolderRequest(proposed(flux_home()), ClusterObjects.from_manifests(()), PlatformNames(), tasks=tasks))
+    for moving in folder.moving.values():
+        assert moving.beside(moving.manifest).patches_in_effect({"spec": folder.spec_of(moving)}) == []
+
+
 def test_file_of_the_operator_is_not_replaced(tmp_path):
     own = tmp_path / "git/clusters/talos/kustomization.yaml"
     own.parent.mkdir(parents=True)

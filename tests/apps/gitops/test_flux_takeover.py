@@ -15,6 +15,7 @@ from portkey_migrate.apps.gitops.flux.steps import BringAlong, ResumeFlux, Suspe
 from portkey_migrate.apps.gitops.takeover import TAKEOVER_TASK
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY
+from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import AppInventory, Observation, Task, unflatten
 from portkey_migrate.core.model.changes import ObjectKey
@@ -201,6 +202,39 @@ def test_takeover_waits_while_git_has_an_app_that_is_not_committed():
     home.add_to_talos(Flux("target").read_folder(context_of_takeover(home)).marker)
     assert check.run(context_of_takeover(home, "app/notes")).verdict == "not-yet"
     assert check.run(context_of_takeover(home, "app/notes", "app/wiki")).verdict == "ok"
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        lambda version: {"images": [{"name": "notes", "newTag": version}]},
+        lambda version: {"postBuild": {"substitute": {"VERSION": version}}},
+        lambda version: {"patches": [{"target": {"kind": "Deployment"}, "patch": version}]},
+    ],
+    ids=["images", "substitute", "patches"],
+)
+def test_takeover_changes_no_inline_setting_of_a_running_app(settings):
+    home, step = Home(**settings("old-version")), root.GiveInlineSettings(*NOTES)
+    assert "old-version" in str(step.sent_only(context_of_takeover(home, "app/notes")))
+    home.k3s[NOTES]["spec"] |= settings("new-version")
+    with pytest.raises(Blocked, match=f"differs between the clusters in {next(iter(settings('')))}") as refusal:
+        step.sent_only(context_of_takeover(home, "app/notes"))
+    assert "-version" not in refusal.value.what + refusal.value.why
+
+
+def test_repeated_takeover_creates_nothing_for_an_app_that_was_rolled_back():
+    home = Home(images=[{"name": "notes", "newTag": "2"}])
+    del home.talos[NOTES]
+    assert root.GiveInlineSettings(*NOTES).first_change(Observation(None), context_of_takeover(home)).is_noop
+
+
+def test_rollback_names_what_only_flux_has_created():
+    generated = manifest("ConfigMap/notes/notes-7h2k")
+    home = Home(beside_notes=[generated])
+    home.add_to_talos(generated)
+    home.add_to_talos(manifest("Deployment/notes/notes", annotations={MADE_BY: "pm-1"}))
+    result = home.check("git-does-not-deploy-the-app")
+    assert (result.verdict, result.message.partition(": ")[2]) == ("warn", "ConfigMap/notes/notes-7h2k")
 
 
 def test_new_root_applies_no_object_of_flux():

@@ -74,6 +74,14 @@ class FluxFolder:
         patches: dict[str, Any] = {"patches": []} if moving.runs_apps and moving.among.carried.intersection(moving.kept) else {}
         return patches | {field: value for field, value in {**spec, **moving.differences(), **own}.items() if value not in (None, [])}
 
+    def changed_inline_fields(self, moving: OnTalos) -> list[str]:
+        """Those that would change what Talos has applied. No file shows them, so nobody has reviewed that change."""
+        copy = self._request.on_talos.get(moving.key_on_talos)
+        if copy is None or not moving.applied:
+            return []
+        old, new = ({**manifest["spec"], "patches": moving.patches_in_effect(manifest)} for manifest in (copy, moving.manifest))
+        return [path for path in self._inline_fields(moving) if value_at(old, path) != value_at(new, path)]
+
     def _inline_fields(self, moving: OnTalos) -> list[str]:
         """The fields that stay out of the file. Flux leaves them as `migrate` has set them (facts/flux#drift)."""
         names = {moving.key.name, *moving.among.apps_of(moving.key), *(key.namespace for key in moving.kept)}

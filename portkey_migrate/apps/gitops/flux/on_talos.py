@@ -131,6 +131,12 @@ class OnTalos:
         gone = {group_and_kind(kind)[1] for kind in {key.kind for key in self.left_out} - {key.kind for key in self.kept}}
         return [patch for patch in value_at(self.manifest, "spec.patches") or () if value_at(patch, "target.kind") not in gone]
 
+    def patches_in_effect(self, manifest: Object) -> list[Object]:
+        """The owner's patches in the Kustomization of either cluster, without those for kinds that Talos has not applied."""
+        absent = {group_and_kind(kind)[1] for kind in {key.kind for key in self.contents} - {key.kind for key in self.applied}}
+        patches = (patch for patch in value_at(manifest, "spec.patches") or () if value_at(patch, "target.kind") not in absent)
+        return [patch for patch in patches if patch != _WITHOUT_DEPENDENCIES and "kind: Any," not in patch["patch"]]
+
     def differences(self) -> dict[str, Any]:
         """The fields of `spec` that differ from K3s. None: Talos does not have the field.
 

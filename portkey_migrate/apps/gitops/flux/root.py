@@ -6,16 +6,11 @@ from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.apps.gitops.flux.folder import FluxFolder
-from portkey_migrate.apps.gitops.flux.objects import (
-    KUSTOMIZATION,
-    RELEASE,
-    SUSPEND,
-    applied_by,
-    progress_of,
-)
+from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, SUSPEND, applied_by, progress_of
 from portkey_migrate.apps.gitops.flux.on_talos import DELETION
-from portkey_migrate.apps.gitops.flux.steps import BringAlong, deployers_on_talos
+from portkey_migrate.apps.gitops.flux.steps import BringAlong, StepOnTalos, deployers_on_talos
 from portkey_migrate.apps.gitops.folder import ROOT
+from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.apps.platform.product import folder_request, objects_on_talos
 from portkey_migrate.core.cluster.context import Context
@@ -26,7 +21,7 @@ from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_line
 
 FOLDER_KINDS = (KUSTOMIZATION, RELEASE, "GitRepository")
@@ -54,17 +49,7 @@ def _folder(context: Context) -> FluxFolder:
     return folder
 
 
-class _OnTalos(Step):
-    name_format = "{kind}:target/{namespace}/{object}"
-    object_kind: str
-    namespace: str
-    object: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", self.object_kind, self.namespace, self.object)
-
-
-class FetchSource(_OnTalos):
+class FetchSource(StepOnTalos):
     """Lets Flux look for commits now, and not after the source's interval."""
 
     kind = "flux-fetch"
@@ -76,7 +61,7 @@ class FetchSource(_OnTalos):
         return {_REQUESTED: context.key}
 
 
-class MakeRoot(_OnTalos):
+class MakeRoot(StepOnTalos):
     """Gives Talos a root Kustomization that applies only the marker of its folder."""
 
     kind = "flux-root"
@@ -96,26 +81,29 @@ class MakeRoot(_OnTalos):
         return {**flatten(folder.root["spec"], "spec"), _PATCHES: _ONLY_THE_MARKER, MADE_BY_FIELD: context.key}
 
 
-class GiveInlineSettings(_OnTalos):
-    """Gives a Kustomization the variables and patches that its file lacks. Git must not create it without them."""
+class GiveInlineSettings(StepOnTalos):
+    """Gives a Kustomization the variables and patches that its file lacks. Git must not create it without them. It changes no running app."""
 
     kind = "flux-inline-settings"
     stays = True
     undoes_nothing = True
     verbs = ("get", "create", "patch")
 
-    def desired(self, observed: Observation, context: Context) -> Fields:
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        if not self.sent_only(context):  # its app was rolled back after the first run of the task
+            return None if observed.object is None else {}
         return {_REQUESTED: context.key, **({MADE_BY_FIELD: context.key} if observed.object is None else {})}
 
     def sent_only(self, context: Context) -> Fields:
         folder = _folder(context)
-        for moving in folder.moving.values():
-            if moving.key_on_talos.ref("target") == self.ref(context):
-                return flatten(folder.spec_of(moving), "spec")
-        raise Blocked(f"Talos' folder no longer has Kustomization {self.object}")
+        moving = next((moving for moving in folder.moving.values() if moving.key_on_talos.ref("target") == self.ref(context)), None)
+        if moving is not None and (changed := folder.changed_inline_fields(moving)):
+            what = f"Kustomization {self.object} differs between the clusters in {listed(changed)}, so this would change what runs on Talos"
+            raise Blocked(what, why="make them equal, in the Git of K3s or with `kubectl edit` on Talos")
+        return flatten(folder.spec_of(moving), "spec") if moving is not None else {}
 
 
-class ReleaseRoot(_OnTalos):
+class ReleaseRoot(StepOnTalos):
     """Lets the root apply its whole folder."""
 
     kind = "flux-release-root"
@@ -189,7 +177,16 @@ def has_let_go(context: Context) -> CheckResult:
             )
             what = f"Kustomization {holder.name} on Talos would create {listed(held)} again, and the app would run on both clusters"
             return not_yet(what, Ref("target", KUSTOMIZATION, "", ""), "your commit", cluster="target").changed(fix=fix)
+    applied = [key for manifest in kustomizations if ObjectKey.of(manifest) in deleted for key in applied_by(manifest)]
+    if left := [str(key).replace("//", "/") for key in sorted(applied) if key.kind != "Namespace" and _is_only_of_flux(key, context)]:
+        return warn(f"What Flux has created on Talos stays there until you delete it: {', '.join(left)}", cluster="target")
     return ok("no Kustomization on Talos would create the app again", cluster="target")
+
+
+def _is_only_of_flux(key: ObjectKey, context: Context) -> bool:
+    """Flux does not prune for a suspended Kustomization. No move has created a kind that the role of `migrate` may not list."""
+    found = readable(context, "target", key.kind)
+    return found is None or any(ObjectKey.of(manifest) == key and not value_at(manifest, MADE_BY_FIELD) for manifest in found)
 
 
 def loose_ends(on_talos: ClusterObjects) -> Iterator[tuple[str, str]]:

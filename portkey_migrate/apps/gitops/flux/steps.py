@@ -30,7 +30,19 @@ from portkey_migrate.systems.kube import kube_of
 _BROUGHT = f"metadata.annotations.{escape_key('portkey-migrate.io/brought')}"
 
 
-class BringAlong(Step):
+class StepOnTalos(Step):
+    """Changes one object of any kind on Talos."""
+
+    name_format = "{kind}:target/{namespace}/{object}"
+    object_kind: str
+    namespace: str
+    object: str
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", self.object_kind, self.namespace, self.object)
+
+
+class BringAlong(StepOnTalos):
     """Copies a source, variables, a key or an account that GitOps needs. The copy follows K3s until Git deploys it on Talos.
 
     An object that Talos has from elsewhere is used as it is. A rollback leaves the copy, which runs nothing, and which Talos' root can need.
@@ -42,12 +54,6 @@ class BringAlong(Step):
     stays = True
     exclusive = True
     verbs = ("get", "create", "patch")
-    object_kind: str
-    namespace: str
-    object: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", self.object_kind, self.namespace, self.object)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [*super().possible_calls(context), ("get", self._original)]

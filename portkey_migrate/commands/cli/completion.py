@@ -28,16 +28,16 @@ def subjects(context: click.Context, kinds: Sequence[str], incomplete: str) -> l
     if len(typed) > 1 or (typed and typed[0] not in kinds):
         return []
     kind = f"{typed[0]}/" if typed else ""
-    return [subject.removeprefix(kind) for subject in _known_subjects(context, kinds) if subject.startswith(kind + incomplete)]
+    return [subject.removeprefix(kind) for subject in _known_subjects(context) if subject.startswith(kind + incomplete)]
 
 
-def _known_subjects(context: click.Context, kinds: Sequence[str]) -> list[str]:
+def _known_subjects(context: click.Context) -> list[str]:
     from portkey_migrate.commands.cli.journal_status import known_names
     from portkey_migrate.core.plan import names as plan_names
 
     home = _text(context, "home") or _text(context.find_root(), "home")
     try:
-        planned = plan_names.read_subject_names(paths.home(home), kinds)
+        planned = plan_names.read_subject_names(paths.home(home))
     except (MigrateError, OSError):
         planned = []
     known = {*planned, *known_names(home, _text(context, "state"))}

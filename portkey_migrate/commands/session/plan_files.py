@@ -18,11 +18,7 @@ from portkey_migrate.core.plan.home import SHARED, find_home, phase_files, share
 from portkey_migrate.core.plan.names import Names
 from portkey_migrate.journal import state_files
 from portkey_migrate.moves import kinds, registry
-from portkey_migrate.moves.kinds import PHASES
 from portkey_migrate.moves.methods import METHODS
-
-#: Kinds with a section or a syntax of their own in the plan.
-_OWN_SYNTAX = ("app", "node", "task", PHASES.name)
 
 
 def home(start: Path, chosen: str = "") -> Path:
@@ -32,18 +28,16 @@ def home(start: Path, chosen: str = "") -> Path:
 
 def names() -> Names:
     """The names that a plan may use: of methods, tasks, checks, kinds and states."""
-    methods = METHODS
     products = {role: tuple(found) for role, found in platforms.PRODUCTS.items()}
     states = {name: kind.lifecycle("") for name, kind in kinds.KINDS.items()}
     return Names(
-        methods=frozenset(name for name, method in methods.items() if method.kind == "app"),
+        methods=frozenset(name for name, method in METHODS.items() if method.kind == "app"),
         checks=frozenset(registry.CHECKS),
-        tasks=frozenset(name for name, method in methods.items() if method.kind == "task" and name not in ("ask", "check", "run", "copy-settings")),
+        tasks=frozenset(name for name, method in METHODS.items() if method.kind == "task" and name not in ("ask", "check", "run", "copy-settings")),
         states={**{name: life.states for name, life in states.items()}, "new-node": kinds.lifecycle("node", NEW_NODE).states},
         goals={name: life.gates[-1] for name, life in states.items()},
         products=products,
         app_gates=states["app"].gates,
-        others={name: tuple(method.name for method in methods.values() if method.kind == name) for name in states if name not in _OWN_SYNTAX},
     )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any, Protocol
+from typing import Any
 
 from portkey_migrate.core.model.relays import DEFAULT_IMAGE
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING, STOPPED_NODE, Commands, Words
@@ -30,30 +30,6 @@ class Window:
 class Need:
     subject: str  # "app/vaultwarden"
     state: str
-
-
-class Entry(Protocol):
-    """What the engine needs to know from the plan about a subject of any kind."""
-
-    @property
-    def name(self) -> str: ...
-
-    @property
-    def method(self) -> str: ...
-
-    @property
-    def needs(self) -> tuple[Need, ...]: ...
-
-    @property
-    def outage(self) -> float:
-        """The longest downtime, in seconds. 0: no limit."""
-        ...
-
-    @property
-    def soak(self) -> float: ...
-
-    @property
-    def window(self) -> Window | None: ...
 
 
 @dataclass(frozen=True)
@@ -171,7 +147,7 @@ class Node:
 
 @dataclass(frozen=True)
 class Task:
-    """A subject that is defined where a phase names it: a task, or one of a kind without a section in the plan."""
+    """A subject that is defined where a phase names it."""
 
     name: str
     method: str
@@ -187,6 +163,10 @@ class Task:
     copies: tuple[str, ...] = ()  # the objects that it copies to Talos, as KIND/NAMESPACE/NAME
     runs: tuple[tuple[str, tuple[Words, ...]], ...] = ()  # the name and the `run` of each task in the plan that has one, set by the engine
     platforms: Mapping[str, Mapping[str, str]] = field(default_factory=dict, hash=False)  # as in `Plan.platforms`, set by the engine
+
+
+#: What the plan says about a subject. `outage` is its longest downtime; 0: no limit.
+Entry = App | Node | Task
 
 
 @dataclass(frozen=True)
@@ -259,7 +239,6 @@ class Plan:
     home: str  # the folder that holds phases/
     doubts: tuple[str, ...] = ()  # open questions about the plan, shown by `migrate lint`
     places: Mapping[str, str] = field(default_factory=dict)  # `doubts.0`, `source.pods` → file:line, for the warnings of `migrate lint`
-    others: Mapping[str, Task] = field(default_factory=dict)  # by id: subjects of a kind without a section in the plan
     etcd_snapshots: str = ""  # the folder on the operator's machine that keeps snapshots of both clusters' etcd
     database_dumps: str = ""  # the folder on the operator's machine that keeps dumps of databases
     notify: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # channel → the kinds of messages that it gets
@@ -294,13 +273,13 @@ class Plan:
         return {"source": self.source.products, "target": self.target.products}
 
     def entry(self, subject: str) -> Entry | None:
-        """The app, node, task or other subject with this id. Phases have none."""
+        """The app, node or task with this id. Phases have none."""
         return self._entries.get(subject)
 
     @cached_property
     def _entries(self) -> Mapping[str, Entry]:
         named: Mapping[str, Mapping[str, Entry]] = {"app": self.apps, "node": self.nodes, "task": self.tasks}
-        return {**{f"{kind}/{name}": one for kind, entries in named.items() for name, one in entries.items()}, **self.others}
+        return {f"{kind}/{name}": one for kind, entries in named.items() for name, one in entries.items()}
 
     def method_of(self, subject: str) -> str:
         """The method of a subject in the plan, or ""."""

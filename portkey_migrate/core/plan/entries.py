@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from functools import cache
 from ipaddress import ip_address, ip_interface
 from typing import Annotated, Any, Literal, Self
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, ValidationError, create_model
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, ValidationError
 
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.model.plan import PlatformNames
@@ -545,14 +544,3 @@ class PhaseFile(Entry):
     accept: dict[str, Text] = Field(
         default_factory=dict, description="Accepted warnings of `migrate lint`. The value says why, by whom and until when."
     )
-
-
-@cache
-def phase_file(others: tuple[str, ...]) -> type[PhaseFile]:
-    """The model of a phase whose items can also have a subject of the kinds `others`, and its method."""
-    if not others:
-        return PhaseFile
-    keys: dict[str, Any] = dict.fromkeys(others, (Name | None, None))
-    item: Any = create_model("ItemEntry", __base__=ItemEntry, method=(str | None, Field(None, description="How the subject is moved.")), **keys)
-    row = Annotated[list[item], BeforeValidator(_as_row, json_schema_input_type=item | list[item])]
-    return create_model("PhaseFile", __base__=PhaseFile, do=(Annotated[list[row], Field(min_length=1)], ...))

@@ -52,7 +52,6 @@ from portkey_migrate.core.plan.entries import (  # fmt: skip
     SelectorEntry,
     SourceEntry,
     TargetEntry,
-    phase_file,
 )
 from portkey_migrate.core.plan.faults import Fault, did_you_mean, messages
 from portkey_migrate.core.plan.names import Names
@@ -94,7 +93,6 @@ class _Loader:
         self.faults: list[Fault] = []
         self.hash = hashlib.sha256()
         self.tasks: dict[str, Task] = {}
-        self.others: dict[str, Task] = {}
         self.strategy: AllAtOnce | None = None
 
     def load(self) -> Plan | None:
@@ -116,12 +114,12 @@ class _Loader:
             return None  # every app or node in the phases would be reported as unknown
         migration = validate(MigrationFile, migration_document, self.faults)
         apps = validate(AppsFile, apps_document, self.faults)
-        files = [(name, doc, validate(phase_file(tuple(self.names.others)), doc, self.faults)) for name, doc in phase_documents]
+        files = [(name, doc, validate(PhaseFile, doc, self.faults)) for name, doc in phase_documents]
 
         self._products(migration, migration_document)
         self._machines(migration, migration_document)
         self._channels(migration, migration_document)
-        known = plan_names.by_kind(migration_document, apps_document, phase_documents, ("task", *self.names.others))
+        known = plan_names.by_kind(migration_document, apps_document, phase_documents)
         order = Order(self.names, known, [name for name, _ in phase_documents])
         entry = migration.all_at_once if migration is not None else None
         if entry is not None or plan_names.mapping(migration_document.value, "all-at-once"):  # also if it has a fault, which is reported already
@@ -132,7 +130,7 @@ class _Loader:
             made = set(made_apps) if kind == "app" else set(migration.nodes if migration else ())
             order.invalid |= {f"{kind}/{name}" for name in order.known[kind] if name not in made}
         if any(doc.value is None or file is None for _, doc, file in files):
-            order.invalid |= {f"{kind}/{name}" for kind in self.names.kinds if kind != "phase" for name in order.known[kind]}
+            order.invalid |= {f"{kind}/{name}" for kind in plan_names.KINDS if kind != "phase" for name in order.known[kind]}
         self.faults += order.faults()
         if migration is None or apps is None or self.faults:
             return None
@@ -156,7 +154,6 @@ class _Loader:
             home=str(self.folder),
             doubts=tuple(migration.doubts),
             places=_places(migration_document, len(migration.doubts)),
-            others=self.others,
             etcd_snapshots=migration.etcd_snapshots or "",
             database_dumps=migration.database_dumps or "",
             helper_images=migration.helper_images.model_dump(by_alias=True, exclude_none=True),
@@ -301,25 +298,22 @@ class _Loader:
     def _item(self, place: PlannedItem, entry: ItemEntry, order: Order) -> PhaseItem | None:
         """One item of `do`. Checks which of its keys can be combined. `place` does not have the state yet."""
         doc, loc = place.document, place.loc
-        kinds = ("app", "node", "task", *self.names.others)
+        kinds = ("app", "node", "task")
         given = [kind for kind in kinds if getattr(entry, kind) is not None]
         if len(given) != 1:
             self.faults.append(doc.fault(loc, f"should have exactly one of the keys {', '.join(kinds)}", " and ".join(given) or "none"))
             return None
         kind, name = given[0], getattr(entry, given[0])
-        inline = kind not in ("app", "node")  # defined by this item, and not in another file
         for key in (*_TASK_KEYS, *aliases.ITEM_KEYS, "needs"):
-            if getattr(entry, key) and (not inline or (key != "needs" and kind != "task")):
+            if getattr(entry, key) and kind != "task":
                 self.faults.append(doc.fault((*loc, key, KEY), _why_not_here(key, kind), repr(key)))
-        if not inline and name not in order.known[kind]:
+        if kind != "task" and name not in order.known[kind]:
             file = "apps.yaml" if kind == "app" else "migration.yaml"
             self.faults.append(doc.fault((*loc, kind), f"{file} has no {kind} with this name{did_you_mean(name, order.known[kind])}", repr(name)))
             return None
         subject = f"{kind}/{name}"
         if kind == "task":
             self._task(name, entry, doc, loc, order)
-        elif inline:
-            self._other(subject, entry, doc, loc, order)
         to = entry.to or self.names.goals[kind]
         if not order.check_state(kind, name, to, doc, (*loc, "to") if entry.to else (*loc, kind), self.faults):
             return None
@@ -374,18 +368,6 @@ class _Loader:
         if isinstance(entry.done, str) and entry.done in aliases.CHECKS:
             entry = entry.model_copy(update={"done": aliases.CHECKS[entry.done]})
         return entry, spelled
-
-    def _other(self, subject: str, entry: ItemEntry, doc: Document, loc: Loc, order: Order) -> None:
-        """A subject of a kind that is defined only by its item. The default is the first method of its kind."""
-        kind, _, name = subject.partition("/")
-        methods = self.names.others[kind]
-        method = getattr(entry, "method", None) or next(iter(methods), "")
-        if method not in methods:
-            self.faults.append(
-                doc.fault((*loc, "method"), f"unknown method{did_you_mean(method, methods)} (methods: {', '.join(methods)})", repr(method))
-            )
-        needs = order.read_needs(subject, entry.needs, doc, loc, self.faults)
-        self.others[subject] = Task(name, method, needs=needs, where=_where(doc, (*loc, kind)))
 
     def _check(self, name: str, doc: Document, loc: Loc) -> None:
         """Adds a fault if no check has this name."""

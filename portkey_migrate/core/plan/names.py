@@ -5,13 +5,16 @@ The names of subjects are read from the raw data. So invalid entries are include
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from portkey_migrate.core.plan import document, home
 from portkey_migrate.core.plan.document import Document
+
+#: The kinds of subjects that a phase or a `needs:` can name.
+KINDS = ("phase", "node", "app", "task")
 
 
 @dataclass(frozen=True)
@@ -28,38 +31,27 @@ class Names:
     states: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     #: By kind: the state to which a phase takes a subject without `to:`.
     goals: Mapping[str, str] = field(default_factory=lambda: {"app": "committed", "node": "joined", "task": "done"})
-    #: Kinds whose subjects are defined where a phase names them, and the methods of each.
-    others: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     #: The states in which a phase may leave an app. In any other one its users would be down, or its move unfinished.
     app_gates: tuple[str, ...] = ()
     #: The products that a cluster can have, by role: `gitops` and `ingress`.
     products: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
-    @property
-    def kinds(self) -> tuple[str, ...]:
-        """The kinds of subjects that a phase or a `needs:` can name."""
-        return ("phase", "node", "app", "task", *self.others)
 
-    def states_of(self, kind: str, *, new: bool = False) -> tuple[str, ...]:
-        return self.states.get("new-node" if new else kind, ())
-
-
-def by_kind(migration: Document, apps: Document, phases: Sequence[tuple[str, Document]], kinds: Iterable[str]) -> dict[str, dict[str, bool]]:
-    """Kind → name → whether it is a new machine. Subjects other than phases, nodes and apps are declared where a phase names them."""
-    found = {
+def by_kind(migration: Document, apps: Document, phases: Sequence[tuple[str, Document]]) -> dict[str, dict[str, bool]]:
+    """Kind → name → whether it is a new machine. Tasks are declared where a phase names them."""
+    return {
         "phase": dict.fromkeys((name for name, _ in phases), False),
         "node": {name: isinstance(node, dict) and node.get("new") is not None for name, node in mapping(migration.value, "nodes").items()},
         "app": dict.fromkeys(mapping(apps.value, "apps"), False),
+        "task": {item["task"]: False for _, phase in phases for item in _items(phase) if isinstance(item.get("task"), str)},
     }
-    items = [item for _, phase in phases for item in _items(phase)]
-    return found | {kind: {item[kind]: False for item in items if isinstance(item.get(kind), str)} for kind in kinds if kind not in found}
 
 
-def read_subject_names(folder: Path, kinds: Iterable[str]) -> list[str]:
+def read_subject_names(folder: Path) -> list[str]:
     """Each subject of the plan in `folder`, as `KIND/NAME`."""
     phases = folder / "phases"
     migration, apps = (_read(home.shared_file(phases, name)) for name in home.SHARED)
-    found = by_kind(migration, apps, [(path.stem, _read(path)) for path in home.phase_files(phases)], kinds)
+    found = by_kind(migration, apps, [(path.stem, _read(path)) for path in home.phase_files(phases)])
     return [f"{kind}/{name}" for kind, names in found.items() for name in names]
 
 

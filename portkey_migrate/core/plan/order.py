@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from portkey_migrate.core.model import Need
 from portkey_migrate.core.plan.document import KEY, Document, Loc
 from portkey_migrate.core.plan.faults import Fault, did_you_mean
-from portkey_migrate.core.plan.names import Names
+from portkey_migrate.core.plan.names import KINDS, Names
 
 
 @dataclass(frozen=True)
@@ -52,9 +52,9 @@ class Order:
         for subject, state in written.items():
             here = (*loc, "needs", subject)
             kind, _, name = subject.partition("/")
-            if kind not in self.names.kinds or not name:
-                close = did_you_mean(subject, [f"{k}/{n}" for k in self.names.kinds for n in self.known[k]])
-                faults.append(document.fault((*here, KEY), f"should be KIND/NAME{close} (kinds: {', '.join(self.names.kinds)})", repr(subject)))
+            if kind not in KINDS or not name:
+                close = did_you_mean(subject, [f"{k}/{n}" for k in KINDS for n in self.known[k]])
+                faults.append(document.fault((*here, KEY), f"should be KIND/NAME{close} (kinds: {', '.join(KINDS)})", repr(subject)))
             elif name not in self.known[kind]:
                 close = did_you_mean(name, self.known[kind])
                 faults.append(document.fault((*here, KEY), f"the plan has no {kind} with this name{close}", repr(subject)))
@@ -74,7 +74,7 @@ class Order:
 
     def states_of(self, subject: str) -> tuple[str, ...]:
         kind, _, name = subject.partition("/")
-        return self.names.states_of(kind, new=self.known[kind].get(name, False))
+        return self.names.states.get("new-node" if self.known[kind].get(name) else kind, ())
 
     def add(self, subject: str, item: PlannedItem, faults: list[Fault]) -> None:
         """Adds an item of a phase. A subject can be in one phase only, and each of its items must take it to a later state."""

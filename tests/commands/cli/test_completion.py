@@ -88,4 +88,4 @@ def test_plan_with_faults_gives_the_names_that_are_safe_in_a_shell(folder):
 
 
 def test_names_are_those_of_the_loaded_plan(repo):
-    assert set(names.read_subject_names(repo, KIND_NAMES)) == set(load_plan(repo).subjects())
+    assert set(names.read_subject_names(repo)) == set(load_plan(repo).subjects())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from graphlib import CycleError, TopologicalSorter
 
 from portkey_migrate.core.model import Need
 from portkey_migrate.core.plan.document import KEY, Document, Loc
@@ -132,27 +133,14 @@ class Order:
         return (items[0].phase, items[0].row) if items else None
 
     def _find_cycle(self) -> list[str]:
-        """The first cycle of needs, or an empty list. A phase also depends on its own items.
-
-        This is not recursive, because a chain of needs can be longer than Python's recursion limit.
-        """
-        depends_on: dict[str, list[str]] = {}
-        for one in self.dependencies:
-            depends_on.setdefault(one.subject, []).append(one.need.subject)
-        for subject, items in self.items.items():
-            depends_on.setdefault(f"phase/{items[0].phase_name}", []).append(subject)
-        done: set[str] = set()
-        for start in list(depends_on):
-            path = {start: iter(depends_on[start])} if start not in done else {}
-            while path:
-                last = next(reversed(path))
-                following = next(path[last], None)
-                if following is None:
-                    done.add(last)
-                    del path[last]
-                elif following in path:
-                    cycle = list(path)
-                    return cycle[cycle.index(following) :]
-                elif following not in done:
-                    path[following] = iter(depends_on.get(following, ()))
+        """The first cycle of needs, or an empty list. A phase also depends on its own items."""
+        needs = [(one.subject, one.need.subject) for one in self.dependencies]
+        needs += [(f"phase/{items[0].phase_name}", subject) for subject, items in self.items.items()]
+        graph = TopologicalSorter({subject: list[str]() for subject, _ in needs})  # the search begins at each of them in this order
+        for subject, needed in needs:
+            graph.add(needed, subject)
+        try:
+            graph.prepare()
+        except CycleError as error:
+            return list(error.args[1][:-1])
         return []

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import sqlite3
+from contextlib import closing
 from pathlib import Path
 
 from portkey_migrate.core.errors import NotAJournal
 from portkey_migrate.core.ports import Clock, Ids
-from portkey_migrate.journal import file
-from portkey_migrate.journal.lock import Flock, Holder, locked_error
+from portkey_migrate.journal import file, lock
+from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.read import holder_of, reading
 from portkey_migrate.journal.seal import Seal
 
@@ -17,25 +18,15 @@ def accept(state: Path, clock: Clock, ids: Ids) -> None:
     """Seals the journal with a new key. Older copies and copies on other machines are then no longer valid. Its format stays."""
     path = file.path_of(state)
     meta = file.read_metadata(path, None)
-    flock = Flock.take(state, Holder(ids.who(), ids.host(), ids.pid(), clock.now()))
-    if flock is None:
-        raise locked_error(state, holder_of(path))
-    try:
+    with lock.held(state, Holder(ids.who(), ids.host(), ids.pid(), clock.now()), lambda: holder_of(path)), file.writing(path):
         with reading(path) as reader:  # read-only: a writing connection would merge an unchecked -wal file
             _refuse_other_tables(reader, path)
-        db = file.connect(path)
-        try:
+        with closing(file.connect(path)) as db:
             seal = Seal(meta["lineage"], bytes.fromhex(ids.hex(64)))
             db.execute("BEGIN IMMEDIATE")
             seal.start(db)
             db.execute("COMMIT")
-        finally:
-            db.close()
         seal.store()
-    except (OSError, sqlite3.Error) as fault:
-        raise file.write_error(path, fault) from None
-    finally:
-        flock.release()
 
 
 def _refuse_other_tables(db: sqlite3.Connection, path: Path) -> None:

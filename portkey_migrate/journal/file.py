@@ -9,8 +9,8 @@ from __future__ import annotations
 import os
 import sqlite3
 import stat
-from collections.abc import Callable, Mapping
-from contextlib import closing
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote
@@ -90,6 +90,15 @@ def write_error(path: Path, fault: Exception) -> MigrateError:
     if isinstance(fault, OSError):
         text = fault.strerror or text
     return JournalUnwritable(f"{path} cannot be written", why=text)
+
+
+@contextmanager
+def writing(path: Path) -> Iterator[None]:
+    """Raises each error of SQLite or the system as its `write_error`."""
+    try:
+        yield
+    except (OSError, sqlite3.Error) as fault:
+        raise write_error(path, fault) from None
 
 
 def read_error(path: Path, fault: Exception) -> MigrateError:
@@ -188,8 +197,7 @@ def create(path: Path, meta: Mapping[str, str], start_seal: Callable[[sqlite3.Co
     for left in (new, new.with_name(new.name + "-journal")):
         left.unlink(missing_ok=True)  # left by a killed command
     os.close(os.open(new, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600))
-    db = sqlite3.connect(new, isolation_level=None)
-    try:
+    with closing(sqlite3.connect(new, isolation_level=None)) as db:
         db.execute("PRAGMA synchronous = EXTRA")
         db.execute(f"PRAGMA application_id = {APPLICATION_ID}")
         db.execute("BEGIN IMMEDIATE")
@@ -201,8 +209,6 @@ def create(path: Path, meta: Mapping[str, str], start_seal: Callable[[sqlite3.Co
             start_seal(db)
         db.execute("COMMIT")
         db.execute("PRAGMA journal_mode = WAL")  # so there is never a rollback journal beside it
-    finally:
-        db.close()
     new.rename(path)
     state_files.sync_folder(path.parent)
 
@@ -211,20 +217,17 @@ def connect(path: Path) -> sqlite3.Connection:
     """Opens the connection that writes. It reads the settings back, because SQLite ignores a setting that it cannot apply."""
     # timeout: the holder of state/lock is the only writer, apart from an operator with a sqlite3 shell.
     db = sqlite3.connect(uri(path, "mode=rw"), uri=True, isolation_level=None, check_same_thread=False, timeout=1.0)
-    try:
+    with ExitStack() as on_error:
+        on_error.callback(db.close)
         mode = db.execute("PRAGMA journal_mode = WAL").fetchone()[0]
         db.execute("PRAGMA synchronous = FULL")
         synchronous = db.execute("PRAGMA synchronous").fetchone()[0]
         db.execute("PRAGMA foreign_keys = ON")
         db.execute("PRAGMA temp_store = MEMORY")  # no temporary files outside state/, which only its owner can read
         fault = db.execute("PRAGMA quick_check(1)").fetchone()[0]
-    except BaseException:
-        db.close()
-        raise
-    if (mode, synchronous) != ("wal", 2):
-        db.close()
-        raise JournalUnwritable(f"{path} cannot be written safely", why=f"journal_mode is {mode} and synchronous {synchronous}, not wal and 2")
-    if fault != "ok":
-        db.close()
-        raise JournalUnusable(f"{path} is damaged", why=f"SQLite says: {fault}")
+        if (mode, synchronous) != ("wal", 2):
+            raise JournalUnwritable(f"{path} cannot be written safely", why=f"journal_mode is {mode} and synchronous {synchronous}, not wal and 2")
+        if fault != "ok":
+            raise JournalUnusable(f"{path} is damaged", why=f"SQLite says: {fault}")
+        on_error.pop_all()
     return db

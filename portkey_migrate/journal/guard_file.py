@@ -5,9 +5,7 @@ It is not in the journal, because only the command that holds the lock writes th
 
 from __future__ import annotations
 
-import fcntl
 import json
-import os
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from datetime import datetime
@@ -45,16 +43,8 @@ class GuardRecord(NamedTuple):
 @contextmanager
 def locked(state: Path) -> Iterator[bool]:
     """False: another `migrate guard` is running. Both would send the same messages."""
-    fd = state_files.opened(state / "guard.lock", os.O_RDWR | os.O_CREAT)
-    try:
-        try:
-            fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            yield False
-        else:
-            yield True
-    finally:
-        os.close(fd)
+    with state_files.locked(state / "guard.lock") as fd:
+        yield fd is not None
 
 
 def load(state: Path) -> GuardRecord:

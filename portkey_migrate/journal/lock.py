@@ -13,6 +13,8 @@ import fcntl
 import json
 import os
 import struct
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
@@ -75,54 +77,30 @@ def locked_error(state: Path, row: Holder | None) -> Locked:
     )
 
 
-class Flock:
-    """The lock, held from `take` until `release` or the end of the process."""
-
-    def __init__(self, fd: int) -> None:
-        self._fd = fd
-
-    @classmethod
-    def take(cls, state: Path, holder: Holder) -> Flock | None:
-        """Takes the lock without waiting. Returns None if someone else holds it."""
-        path = state / NAME
-        while True:
-            fd = state_files.opened(path, os.O_RDWR | os.O_CREAT)
-            try:
-                fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                if _is_same_file(fd, path):
-                    break
-            except BlockingIOError:
-                os.close(fd)
-                return None
-            except BaseException:
-                os.close(fd)
-                raise
-            os.close(fd)  # the file was removed meanwhile, so another process would lock a new one
-        try:
+@contextmanager
+def held(state: Path, holder: Holder, in_journal: Callable[[], Holder | None] = lambda: None) -> Iterator[None]:
+    """Holds the lock, or raises `Locked` without waiting. `in_journal`: reads the other holder for that error."""
+    while True:
+        with state_files.locked(state / NAME) as fd:
+            if fd is None:
+                raise locked_error(state, in_journal())
+            if not _is_same_file(fd, state / NAME):
+                continue  # the file was removed meanwhile, so another process would lock a new one
             os.fchmod(fd, 0o600)
             content = _text(holder)
             os.ftruncate(fd, 0)
             os.pwrite(fd, content, 0)
             if _HAS_OFD_LOCKS:
                 fcntl.fcntl(fd, fcntl.F_OFD_SETLK, struct.pack(_FLOCK, fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0))
-        except BaseException:
-            os.close(fd)
-            raise
-        return cls(fd)
-
-    def release(self) -> None:
-        if self._fd >= 0:
-            os.close(self._fd)
-            self._fd = -1
+            yield
+            return
 
 
 def _is_same_file(fd: int, path: Path) -> bool:
     try:
-        on_disk = path.stat()
+        return os.path.samestat(os.fstat(fd), path.stat())
     except FileNotFoundError:
         return False
-    opened = os.fstat(fd)
-    return (opened.st_dev, opened.st_ino) == (on_disk.st_dev, on_disk.st_ino)
 
 
 def is_held(state: Path) -> bool | None:

@@ -111,16 +111,12 @@ def _upgraded(image: bytes) -> bytes:
 def reading_as_stored(path: Path) -> Iterator[sqlite3.Connection]:
     """Like `reading`, with the tables of the file's own format."""
     file.read_metadata(path, None)
-    db: sqlite3.Connection | None = None
     try:
-        db = _connect(path)
-        file.metadata_of(db, path)
-        yield db
+        with closing(_connect(path)) as db:
+            file.metadata_of(db, path)
+            yield db
     except sqlite3.Error as fault:
         raise file.read_error(path, fault) from None
-    finally:
-        if db is not None:
-            db.close()
 
 
 def _connect(path: Path) -> sqlite3.Connection:

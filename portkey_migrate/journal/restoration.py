@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import sqlite3
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -11,8 +10,8 @@ from typing import Final
 
 from portkey_migrate.core.errors import JournalUnusable, NewerSchema, UnsafeFile
 from portkey_migrate.core.ports import Clock, Ids
-from portkey_migrate.journal import file, hmac_keys, state_files, trust
-from portkey_migrate.journal.lock import Flock, Holder, locked_error
+from portkey_migrate.journal import file, hmac_keys, lock, state_files, trust
+from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.journal.read import reading
 from portkey_migrate.journal.rows import Position
@@ -29,10 +28,7 @@ def install(state: Path, files: Mapping[str, bytes], newest_id: int, clock: Cloc
     path = file.path_of(state)
     file.refuse_network(state)
     state_files.make_folder(state)
-    flock = Flock.take(state, Holder(ids.who(), ids.host(), ids.pid(), clock.now()))
-    if flock is None:
-        raise locked_error(state, None)
-    try:
+    with lock.held(state, Holder(ids.who(), ids.host(), ids.pid(), clock.now())), file.writing(path):
         new = path.with_name(f"{path.name}.restored")
         for suffix in ("-wal", "-shm"):  # left by a killed restore
             new.with_name(new.name + suffix).unlink(missing_ok=True)
@@ -45,10 +41,6 @@ def install(state: Path, files: Mapping[str, bytes], newest_id: int, clock: Cloc
                 state_files.replace(state / name, content)
         new.rename(path)
         state_files.sync_folder(state)
-    except (OSError, sqlite3.Error) as fault:
-        raise file.write_error(path, fault) from None
-    finally:
-        flock.release()
     return replaced
 
 

@@ -6,10 +6,13 @@ user, for example a shell startup file. So only regular files that belong to thi
 
 from __future__ import annotations
 
+import fcntl
 import os
 import re
 import stat
+from collections.abc import Iterator
 from collections.abc import Set as AbstractSet
+from contextlib import contextmanager
 from pathlib import Path
 
 from portkey_migrate.core.errors import UnsafeFile
@@ -62,6 +65,21 @@ def opened(path: Path, flags: int) -> int:
         os.close(fd)
         raise
     return fd
+
+
+@contextmanager
+def locked(path: Path) -> Iterator[int | None]:
+    """The descriptor of a lock file. None: somebody else has the lock. It lasts until each process that has inherited it has ended."""
+    fd = opened(path, os.O_RDWR | os.O_CREAT)
+    try:
+        try:
+            fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            yield None
+        else:
+            yield fd
+    finally:
+        os.close(fd)
 
 
 def read(path: Path) -> bytes:

@@ -6,9 +6,8 @@ one sync. If the process dies before a held write is committed, the next command
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
@@ -19,18 +18,19 @@ from sqlalchemy import Connection
 
 from portkey_migrate import __version__
 from portkey_migrate.core.cluster.names import key_prefix
-from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, WrongCluster
+from portkey_migrate.core.errors import JournalUnusable, MigrateError, WrongCluster
 from portkey_migrate.core.model import Change, Direction, Plan
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.ports import Clock, Ids
-from portkey_migrate.journal import file, hmac_keys, state_files, statements, trust
+from portkey_migrate.journal import file, hmac_keys, lock, state_files, statements, trust
 from portkey_migrate.journal.commit import Commits, require_one_row
 from portkey_migrate.journal.earlier_releases.upgrade import upgrade
 from portkey_migrate.journal.for_restores import ForRestores
 from portkey_migrate.journal.formats import stamped
-from portkey_migrate.journal.lock import Flock, Holder, is_held, locked_error
+from portkey_migrate.journal.lock import Holder, is_held, locked_error
 from portkey_migrate.journal.outages import outages
 from portkey_migrate.journal.queries import rollback_recipe, row, subject
+from portkey_migrate.journal.read import holder_of
 from portkey_migrate.journal.rows import (
     CheckRecord,
     NewRow,
@@ -66,7 +66,7 @@ def create_journal(path: Path, world: str, ids: Ids) -> None:
 class Journal(ForRestores):
     """The journal, open for writing. Only one process can have it open."""
 
-    def __init__(self, state: Path, commits: Commits, flock: Flock, meta: Mapping[str, str], clock: Clock, ids: Ids) -> None:
+    def __init__(self, state: Path, commits: Commits, flock: ExitStack, meta: Mapping[str, str], clock: Clock, ids: Ids) -> None:
         self.state, self.who, self.lineage, self.world = state, ids.who(), meta["lineage"], meta["world"]
         super().__init__(commits)
         self._flock, self._meta, self._clock = flock, meta, clock
@@ -80,26 +80,23 @@ class Journal(ForRestores):
         """Raises `Locked` if another command holds the lock. It does not take the lock."""
         path = file.path_of(state)
         if is_held(state):
-            raise _locked_error(state, path)
+            raise locked_error(state, _holder_if_readable(path))
 
     @staticmethod
     def exists(state: Path, world: str) -> bool:
         """Whether a journal exists. Raises an error if this command cannot use it. Writes nothing."""
         path = file.path_of(state)
-        try:
+        with file.writing(path):
             if not path.exists():
                 return False
             trust.refuse_unknown(path, file.read_metadata(path, world))
-        except (OSError, sqlite3.Error) as fault:
-            raise file.write_error(path, fault) from None
         return True
 
     @classmethod
     def open(cls, state: Path, *, world: str, clock: Clock, ids: Ids, committed: Callable[[], None] = lambda: None) -> Journal:
         """Takes the lock and opens, upgrades or creates the journal. Raises `Locked` without waiting. An unusable file is not changed."""
         state, path = Path(state), file.path_of(Path(state))
-        flock: Flock | None = None
-        try:
+        with file.writing(path), ExitStack() as flock, ExitStack() as on_error:
             file.refuse_network(state)
             if state.exists():
                 file.refuse_unwritable(state)
@@ -109,9 +106,7 @@ class Journal(ForRestores):
                 file.refuse_unwritable(path)
             state_files.make_folder(state)
             holder = Holder(ids.who(), ids.host(), ids.pid(), clock.now())
-            flock = Flock.take(state, holder)
-            if flock is None:
-                raise _locked_error(state, path)  # noqa: TRY301 - the handler below releases the lock for all errors
+            flock.enter_context(lock.held(state, holder, lambda: _holder_if_readable(path)))
             state_files.ignore_in_git(state)
             if not path.exists():
                 create_journal(path, world, ids)
@@ -119,37 +114,20 @@ class Journal(ForRestores):
             if path.stat().st_mode & 0o077:
                 path.chmod(0o600)
             seal = verified_seal(path, meta)  # before SQLite can write, because it would merge a malicious -wal file
-            db = file.connect(path)
-            try:
-                older_copy = upgrade(db, path, seal)
-            except BaseException:
-                db.close()
-                raise
-            commits = Commits(db, path, committed, seal)
-        except (OSError, sqlite3.Error) as fault:
-            _release(flock)
-            raise file.write_error(path, fault) from None
-        except BaseException:
-            _release(flock)
-            raise
-        journal = cls(state, commits, flock, meta, clock, ids)
-        journal.older_copy = older_copy
-        try:
+            db = on_error.enter_context(closing(file.connect(path)))
+            older_copy = upgrade(db, path, seal)
+            commits = on_error.enter_context(closing(Commits(db, path, committed, seal)))
             cells = {"who": holder.who, "host": holder.host, "pid": holder.pid, "since": when(holder.since)}
             commits.write(lambda db: db.execute(statements.TAKE_LOCK, cells))
-        except BaseException:
-            journal.close()
-            raise
+            on_error.pop_all()
+            journal = cls(state, commits, flock.pop_all(), meta, clock, ids)
+        journal.older_copy = older_copy
         return journal
 
     def close(self) -> None:
         """Commits held writes and releases the lock. After a failed write it only releases the lock."""
-        try:
+        with self._flock, file.writing(self._commits.path):
             self._commits.close()
-        except sqlite3.Error as fault:
-            raise file.write_error(self._commits.path, fault) from None
-        finally:
-            self._flock.release()
 
     def __enter__(self) -> Self:
         return self
@@ -429,18 +407,14 @@ class Journal(ForRestores):
         """Replaces the rollback runbook of a subject, unless it is unchanged."""
         if self._pages.get(subject_id) == page:
             return
-        try:
+        with file.writing(state_files.page_of(self.state, subject_id)):
             state_files.write_runbook(self.state, subject_id, self._commits.seal.signed(page) if self._commits.seal else page)
-        except OSError as fault:
-            raise file.write_error(state_files.page_of(self.state, subject_id), fault) from None
         self._pages[subject_id] = page
 
     def remove_runbook(self, subject_id: str) -> None:
         self._pages.pop(subject_id, None)
-        try:
+        with file.writing(state_files.page_of(self.state, subject_id)):
             state_files.remove_runbook(self.state, subject_id)
-        except OSError as fault:
-            raise file.write_error(state_files.page_of(self.state, subject_id), fault) from None
 
     def subjects_with_unsigned_runbook(self) -> list[Subject]:
         """Those whose runbook this journal's key has not signed: it is from before `migrate trust`, or another program has changed it."""
@@ -461,19 +435,11 @@ class Journal(ForRestores):
         db.execute(statements.ADD_TRANSITION, {**values, "version": version})
 
 
-def _release(flock: Flock | None) -> None:
-    if flock is not None:
-        flock.release()
-
-
-def _locked_error(state: Path, path: Path) -> Locked:
-    """The error for a held lock, with the holder from the journal if it can be read."""
-    from portkey_migrate.journal.read import holder_of
-
+def _holder_if_readable(path: Path) -> Holder | None:
     try:
-        return locked_error(state, holder_of(path))
+        return holder_of(path)
     except MigrateError:
-        return locked_error(state, None)
+        return None
 
 
 def _next(db: Connection) -> int:

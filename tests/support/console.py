@@ -148,7 +148,7 @@ class Console:
             killed = False
         finally:
             if killed:
-                journal._flock.release()  # nothing more is committed
+                journal._flock.close()  # nothing more is committed
                 journal._commits.db.close()
             else:
                 journal.close()

@@ -88,7 +88,7 @@ class Harness:
         except MigrateError as error:
             return error
         finally:
-            journal._flock.release()  # as when a process is killed: nothing more is committed
+            journal._flock.close()  # as when a process is killed: nothing more is committed
             journal._commits.db.close()
 
     def ports(self) -> Ports:

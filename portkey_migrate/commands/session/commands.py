@@ -8,7 +8,6 @@ The values of K3s reach Helm through its standard input, and are hidden in its o
 from __future__ import annotations
 
 import base64
-import fcntl
 import os
 import re
 import tempfile
@@ -281,17 +280,12 @@ class Commands:
         """Locks the task. The kernel releases the lock when the last process that has inherited it ends."""
         state_files.make_folder(self._runs)  # also refuses a link, which a cloned repository can contain
         path = self._runs / f"{task}.lock"
-        fd = state_files.opened(path, os.O_RDWR | os.O_CREAT)
-        try:
-            try:
-                fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
+        with state_files.locked(path) as fd:
+            if fd is None:
                 pids = _users_of(path)
                 what = f"a command of {task} is still running: process {', '.join(pids) or 'unknown'}"
-                raise Blocked(what, why="an earlier `migrate` has started it. Wait until it has ended, or end it") from None
+                raise Blocked(what, why="an earlier `migrate` has started it. Wait until it has ended, or end it")
             yield fd
-        finally:
-            os.close(fd)
 
     @contextmanager
     def _log(self, task: str) -> Iterator[tuple[TextIO, Path]]:

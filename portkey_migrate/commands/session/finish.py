@@ -109,12 +109,10 @@ class Finisher:
             if app.state == "committed":
                 Reclaim(self.subjects.full_lifecycle(app), app, "reclaimed", self.journal).fire()
         ending, report = self._recorded(), self.state / REPORT
-        try:
+        with file.writing(report):
             state_files.replace(report, formats.render(ending, "markdown", Terminal()).encode())
             for folder in self._folders():
                 shutil.rmtree(folder)
-        except OSError as fault:
-            raise file.write_error(report, fault) from None
         lines = (_FINISHED, *(f"Warning: {warning}." for warning in ending.warnings), f"What was removed and what stays: {report}")
         return Outcome(FINISH_TASK, "done", lines=lines)
 

@@ -95,7 +95,7 @@ class Computer:
         except MigrateError as error:
             return error
         finally:
-            journal._flock.release()  # as when a process is killed: nothing more is committed
+            journal._flock.close()  # as when a process is killed: nothing more is committed
             journal._commits.db.close()
 
     def install(self, name: str) -> None:

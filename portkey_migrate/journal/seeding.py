@@ -76,7 +76,7 @@ class Seeding:
             for (kind, name), cells in known.items()
             if (place := wanted.get((kind, name), {**cells, "position": NOT_IN_PLAN})) != cells
         ]
-        self.nothing = not (self.new or self.moved or db.scalar(statements.PLAN_SUMMARY) != self.summary)
+        self.nothing = not (self.new or self.moved or db.scalar(statements.META_VALUE, {"its_name": "plan"}) != self.summary)
 
     def write(self, db: Connection) -> None:
         """Writes the differences, within an open database transaction."""
@@ -84,4 +84,4 @@ class Seeding:
             db.execute(statements.ADD_SUBJECT, self.new)
         if self.moved:
             db.execute(statements.UPDATE_SUBJECT, self.moved)
-        db.execute(statements.SET_PLAN_SUMMARY, {"value": self.summary})
+        db.execute(statements.SET_META, {"name": "plan", "value": self.summary})

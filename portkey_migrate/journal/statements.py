@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from sqlalchemy import ColumnElement, Executable, Integer, Select
+from sqlalchemy import ColumnElement, Integer, Select
 from sqlalchemy.dialects import sqlite
 from sqlmodel import and_, bindparam, case, cast, col, delete, func, insert, select, text, update
 
@@ -37,20 +37,11 @@ def _if_given(column: Any) -> ColumnElement[Any]:
     return func.coalesce(bindparam(column.key), column)
 
 
-def _set_meta(**name: str) -> Executable:
-    """Adds or replaces one value of the metadata."""
-    add = sqlite.insert(Meta).values(name) if name else sqlite.insert(Meta)
-    return add.on_conflict_do_update(index_elements=["name"], set_={"value": add.excluded.value})
-
-
 # ---- meta and lock ----
 
 #: After a restore: the subjects that were not compared with the clusters yet, and the last id that a new transition must not get.
 UNRESTORED, SKIPPED_IDS = "unrestored", "skipped-ids"
-PLAN_SUMMARY: Final = select(Meta.value).where(Meta.name == "plan")
-SET_PLAN_SUMMARY: Final = _set_meta(name="plan")
-SET_TAKEOVERS: Final = _set_meta(name="takeovers")
-SET_META: Final = _set_meta()
+SET_META: Final = sqlite.insert(Meta).on_conflict_do_update(index_elements=["name"], set_={"value": sqlite.insert(Meta).excluded.value})
 META_VALUE: Final = select(Meta.value).where(_its(Meta.name))
 _TAKEOVERS = select(cast(col(Meta.value), Integer)).where(Meta.name == "takeovers")
 _PARTS_OF_POSITION = _TAKEOVERS, select(func.sum(Rows.attempt)), select(func.max(Transitions.id))
@@ -115,14 +106,10 @@ _ROW = _its(Rows.transition, Rows.n)
 _UPDATE_ATTEMPT = update(Rows).where(_ROW, _its(Rows.attempt))
 ROW: Final = _select(Rows, Row).where(_ROW)
 ROWS: Final = _select(Rows, Row).where(_its(Rows.transition)).order_by(col(Rows.n))
-SUBJECTS_WITH_TEXT_IN_A_CHANGE: Final = (
-    _select(Subjects, Subject)
-    .where(
-        (col(Subjects.kind) + "/" + Subjects.name).in_(
-            select(Transitions.subject).join(Rows, col(Rows.transition) == Transitions.id).where(func.instr(Rows.change, bindparam("its_text")) > 0)
-        )
+SUBJECTS_WITH_TEXT_IN_A_CHANGE: Final = SUBJECTS.where(
+    (col(Subjects.kind) + "/" + Subjects.name).in_(
+        select(Transitions.subject).join(Rows, col(Rows.transition) == Transitions.id).where(func.instr(Rows.change, bindparam("its_text")) > 0)
     )
-    .order_by(col(Subjects.position) < 0, col(Subjects.position), Subjects.kind, Subjects.name)
 )
 ADD_ROW: Final = insert(Rows).values(attempt=0, sent_under="", reply="")
 NEXT_ATTEMPT: Final = _UPDATE_ATTEMPT.values(

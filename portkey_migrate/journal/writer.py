@@ -154,7 +154,7 @@ class Journal(ForRestores):
     def record_takeover(self, takeovers_of_others: int) -> None:
         """Makes this copy newer than all others that have had that many takeovers."""
         takeovers = max(takeovers_of_others, self.position().takeovers) + 1
-        self._commits.write(lambda db: db.execute(statements.SET_TAKEOVERS, {"value": str(takeovers)}))
+        self._set_meta("takeovers", str(takeovers))
 
     # ---- pins ----
 

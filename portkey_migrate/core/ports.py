@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import IO, Any, Protocol, TypedDict
 
+from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.model.answers import Certificate
 
@@ -173,7 +174,7 @@ class Authorization(TypedDict):
 
 
 class System(Protocol):
-    """A system with an API, for example a cluster, Ceph or Proxmox."""
+    """A system with an API, for example a cluster, Ceph or Proxmox. One without lists or manual commands can inherit these methods."""
 
     def read(self, ref: Ref) -> Observation:
         """Reads one object. Raises `Unreachable` if the system does not answer."""
@@ -181,7 +182,7 @@ class System(Protocol):
 
     def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
         """All objects of a kind (in a namespace) and the version of the list, for a watch. Raises `Unreachable`."""
-        ...
+        raise UnknownName(f"{type(self).__name__} has no list of {kind} {namespace}")
 
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
         """Waits until an object of that kind changes after version `since`, until the watch ends, or for `timeout` seconds."""
@@ -198,7 +199,7 @@ class System(Protocol):
 
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         """The commands that make the change and show its result, for the rollback runbook."""
-        ...
+        return []
 
 
 @dataclass(frozen=True)

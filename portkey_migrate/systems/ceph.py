@@ -6,17 +6,16 @@ facts/ceph#exit-codes-and-json).
 
 from __future__ import annotations
 
-import builtins
 import errno
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any, cast
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused, UnknownName, Unreachable
+from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused, Unreachable
 from portkey_migrate.core.model import Change, Observation, Ref
-from portkey_migrate.core.ports import Authorization, CommandResult, RunCommand
+from portkey_migrate.core.ports import Authorization, CommandResult, RunCommand, System
 from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain
 
 CONNECT = "5"  # seconds to reach a monitor; the default is 300
@@ -37,7 +36,7 @@ def capabilities(pools: Sequence[str], *, removes_entries: bool) -> dict[str, st
     return {"mon": monitors, "osd": ", ".join(f"profile rbd pool={pool}" for pool in pools) or "profile rbd"}
 
 
-class Ceph:
+class Ceph(System):
     """Snapshots of RBD images, and the blocklist of the OSDs."""
 
     def __init__(self, run: RunCommand, rbd: Sequence[str], ceph: Sequence[str]) -> None:
@@ -54,13 +53,10 @@ class Ceph:
                 return Observation({"name": snapshot}, str(one["id"]), str(one["id"]))
         return Observation(None)
 
-    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
-        raise UnknownName(f"Ceph has no list of {kind} {namespace}")
-
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
         """Ceph has no watch: the caller polls."""
 
-    def send(self, change: Change, seen: Observation, token: str) -> str:
+    def send(self, change: Change, observed: Observation, token: str) -> str:
         argv = self._argv(change)
         ran = self._run(argv, _TIMEOUT)
         if ran.code == 0:
@@ -92,12 +88,12 @@ class Ceph:
             raise Unreachable(f"the permissions in Ceph cannot be read: {_error_line(ran)}", hint="migrate preflight")
         return {"allowed": ran.code == 0, "reason": _error_line(ran) if ran.code else ""}
 
-    def manual_commands(self, change: Change) -> builtins.list[builtins.list[str]]:
+    def manual_commands(self, change: Change) -> list[list[str]]:
         if change.ref.kind == "Blocklist":
             return [list(self._argv(change)), [*self._ceph, "osd", "blocklist", "ls"]]
         return [list(self._argv(change)), [*self._rbd, "snap", "ls", _image_spec(change.ref.namespace, change.ref.name.partition("@")[0])]]
 
-    def _argv(self, change: Change) -> builtins.list[str]:
+    def _argv(self, change: Change) -> list[str]:
         if change.ref.kind == "Blocklist":
             address = _address(change.ref.name)
             action = ["rm", address] if change.after is None else ["add", address, _BLOCKED_FOR]

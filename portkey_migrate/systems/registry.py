@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import Any, NamedTuple, cast
+from typing import NamedTuple, cast
 from urllib.parse import urlencode
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import UnknownName, Unreachable
 from portkey_migrate.core.model import Change, Observation, Ref
-from portkey_migrate.core.ports import HttpReply, Transport
+from portkey_migrate.core.ports import HttpReply, System, Transport
 
 REGISTRY = "registry"
 _TIMEOUT = 30.0  # seconds; the Image Factory builds an image when it is first asked for, and goes on if the client leaves
@@ -49,8 +49,8 @@ def parse(name: str) -> Image | None:
 
 
 @dataclass
-class Registry:
-    """Implements `ports.System`. It has no objects."""
+class Registry(System):
+    """It has no objects."""
 
     transport: Transport
 
@@ -90,17 +90,11 @@ class Registry:
     def read(self, ref: Ref) -> Observation:
         raise UnknownName(f"a registry has no {ref.kind}")
 
-    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
-        raise UnknownName(f"a registry has no list of {kind}")
-
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
         raise UnknownName(f"a registry has no list of {kind}")
 
     def send(self, change: Change, observed: Observation, token: str) -> str:
         raise UnknownName("`migrate` changes nothing in a registry")
-
-    def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
-        return []
 
 
 def registry_of(context: Context) -> Registry:

@@ -19,11 +19,11 @@ from pathlib import Path
 from typing import Any, NamedTuple, TextIO, cast
 
 from portkey_migrate.apps.platform.installation import CHART, Outcome
-from portkey_migrate.core.errors import Blocked, Interrupted, NoReply, NoTarget, NotServed, SendRefused, UnknownName, Unreachable, Usage
+from portkey_migrate.core.errors import Blocked, Interrupted, NoReply, NoTarget, NotServed, SendRefused, Unreachable, Usage
 from portkey_migrate.core.model import Change, Observation, Ref, flatten
 from portkey_migrate.core.model.tasks import PLACEHOLDER, Words
 from portkey_migrate.core.plan import secrets
-from portkey_migrate.core.ports import TIMED_OUT, Attended, Ports
+from portkey_migrate.core.ports import TIMED_OUT, Attended, Ports, System
 from portkey_migrate.core.text import shell_line, shell_word, visible
 from portkey_migrate.journal import state_files
 from portkey_migrate.moves.engine.hooks import EventHandler
@@ -73,8 +73,8 @@ class _Run(NamedTuple):
 
 
 @dataclass
-class Commands:
-    """Implements `ports.System`. Each object is a task of the plan."""
+class Commands(System):
+    """Each object is a task of the plan."""
 
     ports: Ports
     settings: Settings
@@ -90,9 +90,6 @@ class Commands:
         """Raises `Blocked` while a process of an earlier run is alive."""
         with self._lock(ref.name):
             return Observation(None)
-
-    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
-        raise UnknownName(f"there is no list of {kind}")
 
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
         """Nothing reports a change: the caller polls."""

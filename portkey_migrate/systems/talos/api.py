@@ -6,16 +6,15 @@ Commands go to that address and never to the virtual one, which is gone whenever
 
 from __future__ import annotations
 
-import builtins
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, cast
+from typing import cast
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Conflict, NoReply, SendRefused, UnknownName, Unreachable
 from portkey_migrate.core.model import Change, Observation, Plan, Ref
 from portkey_migrate.core.model.stored_values import decode
-from portkey_migrate.core.ports import TIMED_OUT, Clock, RunCommand
+from portkey_migrate.core.ports import TIMED_OUT, Clock, RunCommand, System
 from portkey_migrate.systems.talos import network
 from portkey_migrate.systems.talos import talosctl as talos_talosctl
 from portkey_migrate.systems.talos.configuration import Setup
@@ -46,8 +45,8 @@ def state_of(machine: MachineStatus) -> str:
     return "does not answer as a Talos machine" if machine["stage"] == "absent" else f"is {machine['stage']}"
 
 
-class Talos(Talosctl):
-    """All objects are created by one command of `talosctl`."""
+class Talos(Talosctl, System):
+    """All objects are created by one command of `talosctl`. No rollback runbook contains changes of Talos."""
 
     def __init__(
         self, run: RunCommand, clock: Clock, plan: Plan, *, talosctl: Sequence[str], credentials: Path, backup: Path | None, snapshots: Path
@@ -76,9 +75,6 @@ class Talos(Talosctl):
         else:
             raise UnknownName(f"Talos has no {ref.kind}")
         return Observation(_EXISTS, uid, uid) if uid else Observation(None)
-
-    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
-        raise UnknownName(f"Talos has no list of {kind} {namespace}")
 
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
         """Only waits, because each command of `talosctl` is a process of its own."""
@@ -122,10 +118,6 @@ class Talos(Talosctl):
             case _:
                 raise UnknownName(f"Talos cannot {change.call} a {ref.kind}")
         return ref.namespace
-
-    def manual_commands(self, change: Change) -> builtins.list[builtins.list[str]]:
-        """No rollback runbook contains changes of Talos."""
-        return []
 
     def _create_file(self, ref: Ref, command: Sequence[str]) -> str:
         """Writes what the command prints to the file of this object. Returns its uid."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import reduce
 from typing import Any
 
 import click
@@ -59,3 +60,11 @@ def confirmations(command: Command) -> Command:
     command = click.option("--confirm", metavar="NAME", default="", help="Answers one question that asks for a typed name.")(command)
     help_ = "Answers yes/no questions, such as the start of a downtime. Not questions that ask for a typed name."
     return click.option("-y", "--yes", is_flag=True, help=help_)(command)
+
+
+def of_a_change(*, events: bool = False) -> Callable[[Command], Command]:
+    """The options of a verb that changes the migration. `events`: it can also report its progress as JSON."""
+    help_ = "Format of the progress on stderr."
+    progress: Callable[[Command], Command] = click.option("--events", type=click.Choice(["text", "jsonl"]), default="text", help=help_)
+    in_the_help = (confirmations, clusters, output("table", "wide", "json", "yaml", "name"), *([progress] if events else []), utc, folders)
+    return lambda command: reduce(lambda decorated, add: add(decorated), reversed(in_the_help), command)

@@ -13,12 +13,7 @@ from portkey_migrate.commands.cli import completion, options, run_command, subje
 @subjects.argument()
 @click.option("--to", metavar="STATE", shell_complete=completion.states, help="Move to this state, also past a gate.")
 @click.option("--dry-run", is_flag=True, help="Show every step with its undo and change nothing, like `migrate plan`.")
-@options.confirmations
-@options.clusters
-@options.output("table", "wide", "json", "yaml", "name")
-@click.option("--events", type=click.Choice(["text", "jsonl"]), default="text", help="Format of the progress on stderr.")
-@options.utc
-@options.folders
+@options.of_a_change(events=True)
 def command(subject: tuple[str, ...], to: str | None, dry_run: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
     """Continues the open phase, or moves one subject, until a gate.
 

@@ -11,12 +11,7 @@ from portkey_migrate.commands.cli import options, printing, run_command
 
 @click.command("finish")
 @click.option("--dry-run", is_flag=True, help="Run the checks and show the list, and change nothing.")
-@options.confirmations
-@options.clusters
-@options.output("table", "wide", "json", "yaml", "name")
-@click.option("--events", type=click.Choice(["text", "jsonl"]), default="text", help="Format of the progress on stderr.")
-@options.utc
-@options.folders
+@options.of_a_change(events=True)
 def command(dry_run: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
     """Ends the migration: removes everything temporary, and with it every rollback.
 

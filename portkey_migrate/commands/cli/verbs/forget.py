@@ -11,11 +11,7 @@ from portkey_migrate.commands.cli import options, run_command, subjects
 
 @click.command("forget")
 @subjects.argument("app NAME", required=True)
-@options.confirmations
-@options.clusters
-@options.output("table", "wide", "json", "yaml", "name")
-@options.utc
-@options.folders
+@options.of_a_change()
 def command(subject: tuple[str, ...], **values: Any) -> int:
     """Drops an app that was deleted, so that the plan can end without it.
 

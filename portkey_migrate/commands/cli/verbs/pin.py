@@ -21,11 +21,7 @@ from portkey_migrate.core.errors import Usage
     allow_from_autoenv=False,
     help="With --replace: accept a server whose TLS certificate cannot be verified.",
 )
-@options.confirmations
-@options.clusters
-@options.output("table", "wide", "json", "yaml", "name")
-@options.utc
-@options.folders
+@options.of_a_change()
 def command(replace: bool, unverified: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
     """Shows the two clusters of this migration. Every command refuses other clusters.
 

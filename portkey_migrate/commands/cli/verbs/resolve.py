@@ -12,11 +12,7 @@ from portkey_migrate.commands.cli import options, run_command
 @click.command("resolve")
 @click.argument("row", metavar="ROW")
 @click.option("--as", "as_", type=click.Choice(["done", "undone"]), required=True, help="done: it took effect. undone: it did not, run it again.")
-@options.confirmations
-@options.clusters
-@options.output("table", "wide", "json", "yaml", "name")
-@options.utc
-@options.folders
+@options.of_a_change()
 def command(row: str, as_: Literal["done", "undone"], **values: Any) -> int:
     """Records the result of a step that `migrate` cannot check.
 

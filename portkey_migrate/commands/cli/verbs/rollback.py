@@ -25,12 +25,7 @@ from portkey_migrate.core.errors import Usage
 @click.option("--overwrite", is_flag=True, help="Copy volumes back without saving what that replaces on K3s, if there is no room for it.")
 @click.option("--talos-is-off", is_flag=True, help="State that Talos, or the machine of the app, is switched off. Nothing is copied back.")
 @click.option("--from-snapshots", is_flag=True, help="With `all`, as the last resort: stop all VMs, and restore those of K3s from their snapshots.")
-@options.confirmations
-@options.clusters
-@options.output("table", "wide", "json", "yaml", "name")
-@click.option("--events", type=click.Choice(["text", "jsonl"]), default="text", help="Format of the progress on stderr.")
-@options.utc
-@options.folders
+@options.of_a_change(events=True)
 def command(subject: tuple[str, ...], to: str | None, dry_run: bool, from_snapshots: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
     """Rolls back an app, a node, a task or a phase; `all` rolls back everything.
 

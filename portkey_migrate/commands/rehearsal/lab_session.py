@@ -14,12 +14,11 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate.commands.rehearsal import lab_sockets, run, subjects
-from portkey_migrate.commands.rehearsal.processes import LAB, STATE
+from portkey_migrate.commands.rehearsal.processes import LAB, STATE, control_request
 from portkey_migrate.commands.rehearsal.rehearse import SCENARIOS_ARE_LISTED, refuse_unknown_names
 from portkey_migrate.core.errors import Unreachable, Usage
-from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.plan.faults import did_you_mean
-from portkey_migrate.lab.connection.frames import Frame, Unpacker, pack
+from portkey_migrate.lab.connection.frames import pack
 
 _START_TIMEOUT = 300.0  # seconds of real time for the start of a lab, on a busy machine too
 _END_TIMEOUT = 300.0  # seconds of real time for its end
@@ -94,22 +93,12 @@ def ask(action: str, **parameters: Any) -> Any:
     path = os.environ.get(LAB)
     if not path:
         raise Usage("no lab runs in this shell", why=f"{LAB} is not set", hint="migrate lab up")
-    connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    unpacker = Unpacker()
-    frames: list[Frame] = []
     try:
-        connection.connect(lab_sockets.control_of(path))
-        connection.sendall(pack({"do": action, **parameters}))
-        while not frames:
-            data = connection.recv(1 << 18)
-            if not data:
-                raise ConnectionError("closed")
-            frames += unpacker.feed(data)
+        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
+            connection.connect(lab_sockets.control_of(path))
+            header, body = control_request(connection, action, parameters)
     except OSError as error:
         raise Unreachable("the lab does not answer", why=f"{path}: {error}", hint="migrate lab up") from None
-    finally:
-        connection.close()
-    header, body = frames[0]
     if "error" in header:
         raise Usage(f"the lab refused: {header['error']}", hint="migrate lab verdict")
     return json.loads(body) if body else None
@@ -157,42 +146,10 @@ def verdict() -> dict[str, Any]:
     plan = subjects.load_plan(run.session_home())
     entries = subjects.read_subjects(Path(os.environ.get(STATE, "")))
     moved = [subject for subject, entry in entries.items() if subject.startswith("app/") and entry.state != "planned"]
-    apps = []
-    for subject in moved:
-        app = plan.apps.get(subject.partition("/")[2])
-        if app is not None:
-            apps.append(
-                {
-                    "name": app.name,
-                    "method": app.method,
-                    "strategy": app.strategy,
-                    "state": entries[subject].state,
-                    "outage_budget_seconds": app.outage,
-                }
-            )
+    apps = [run.app_to_judge(app, entries[subject].state) for subject in moved if (app := plan.apps.get(subject.partition("/")[2]))]
     machines = any(subject.startswith("node/") for subject in entries)
     result = ask("verdict", request={"apps": apps, "machines": machines, "leave_behind": dict(plan.leave_behind)})
-    stats = ask("stats")
-    return {
-        "apiVersion": API_VERSION,
-        "kind": "Rehearsal",
-        "subject": "",
-        "seed": stats["seed"],
-        "world": stats["name"],
-        "request": {},
-        "verdict": result["verdict"],
-        "reasons": result["reasons"],
-        "blocked_by": [],
-        "refusal": "",
-        "apps": result["apps"],
-        "fingerprint": ask("fingerprint"),
-        "differences": [],
-        "faults": stats["faults"],
-        "crashes": {"points": 0, "recovered": 0, "parked": 0, "double_effects": result["double_effects"], "by_sigkill": 0, "failed": []},
-        "virtual_seconds": round(stats["now"] - stats["since"], 3),
-        "wall_seconds": 0.0,
-        "api_calls": stats["api_calls"],
-    }
+    return run.document_of(result, ask("stats"), ask("fingerprint"))
 
 
 def down() -> None:

@@ -17,7 +17,7 @@ import sys
 import tempfile
 import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, get_args
 
@@ -101,6 +101,16 @@ def _fork(work: Callable[[], int], log: IO[str]) -> int:
         os._exit(code)
 
 
+def control_request(connection: socket.socket, action: str, parameters: Mapping[str, Any]) -> Frame:
+    """Sends one request to a lab, and returns its reply."""
+    connection.sendall(pack({"do": action, **parameters}))
+    unpacker = Unpacker()
+    while data := connection.recv(_CHUNK):
+        for frame in unpacker.feed(data):
+            return frame
+    raise ConnectionError("closed")
+
+
 @dataclass
 class Lab:
     """A running lab, and the connection for control requests."""
@@ -109,22 +119,14 @@ class Lab:
     path: str  # the socket for `migrate`
     connection: socket.socket
     log: Path
-    _frames: list[Frame] = field(default_factory=list)
-    _unpacker: Unpacker = field(default_factory=Unpacker)
 
     def ask(self, action: str, **parameters: Any) -> Any:
         """Sends one control request. It is answered while all threads of `migrate` wait."""
         try:
-            self.connection.sendall(pack({"do": action, **parameters}))
-            while not self._frames:
-                data = self.connection.recv(_CHUNK)
-                if not data:
-                    raise ConnectionError("closed")
-                self._frames += self._unpacker.feed(data)
+            header, body = control_request(self.connection, action, parameters)
         except OSError:
             log_text = self.log.read_text() if self.log.exists() else ""
             raise LabEnded("the lab's process has ended", trace=log_text.strip()[-2000:], hint="migrate lab up") from None
-        header, body = self._frames.pop(0)
         if "error" in header:
             raise LabEnded(f"the lab could not {action}: {header['error']}", trace=header.get("trace", "")[-2000:], hint="migrate lint")
         return json.loads(body) if body else None

@@ -18,7 +18,7 @@ from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.journal import state_files
 
 if TYPE_CHECKING:
-    from portkey_migrate.core.model import Plan
+    from portkey_migrate.core.model import App, Plan
     from portkey_migrate.lab.scenarios.scenario import Scenario
     from portkey_migrate.lab.world import Simulation
 
@@ -369,8 +369,12 @@ def apps_to_judge(rehearsal: RunningRehearsal) -> list[dict[str, Any]]:
     for subject in dict.fromkeys(name for name in names if name.startswith("app/")):
         app = rehearsal.plan.apps[subject.partition("/")[2]]
         state = entries[subject].state if subject in entries else subjects.lifecycle(subject).first
-        out.append({"name": app.name, "method": app.method, "strategy": app.strategy, "state": state, "outage_budget_seconds": app.outage})
+        out.append(app_to_judge(app, state))
     return out
+
+
+def app_to_judge(app: App, state: str) -> dict[str, Any]:
+    return {"name": app.name, "method": app.method, "strategy": app.strategy, "state": state, "outage_budget_seconds": app.outage}
 
 
 def result_document(rehearsal: RunningRehearsal, start: float) -> dict[str, Any]:
@@ -392,7 +396,7 @@ def result_document(rehearsal: RunningRehearsal, start: float) -> dict[str, Any]
         "machines": moves_machines(subject),
         "leave_behind": dict(rehearsal.plan.leave_behind),
     }
-    judgement = rehearsal.lab.ask("verdict", request={**request, "machines": moves_machines(subject)})
+    judgement = rehearsal.lab.ask("verdict", request=request)
     for app, app_with_state in zip(judgement["apps"], apps, strict=True):
         app["waits"] = waits_during_outages(rehearsal.commands, f"app/{app['name']}")
         app["state"] = app_with_state["state"]
@@ -404,31 +408,33 @@ def result_document(rehearsal: RunningRehearsal, start: float) -> dict[str, Any]
     if subject in moving and not rehearsal.blocked_by:
         reasons.append(f"{subject} has an unfinished transition")
     outcome = "blocked" if rehearsal.blocked_by and not reasons else "not-clean" if reasons else "clean"
+    document = document_of(judgement, stats, rehearsal.lab.ask("fingerprint"))
+    document.update(subject=subject, seed=rehearsal.request.seed, world=rehearsal.request.world, request=rehearsal.request.options)
+    document.update(verdict=outcome, reasons=reasons, blocked_by=rehearsal.blocked_by, refusal=rehearsal.refusal, differences=differences)
+    document["crashes"]["by_sigkill"] = int(rehearsal.killed)
+    return document | {"wall_seconds": round(time.perf_counter() - start, 3)}
+
+
+def document_of(judgement: dict[str, Any], stats: dict[str, Any], fingerprint: Any) -> dict[str, Any]:
+    """A Rehearsal with what the lab knows by itself."""
     return {
         "apiVersion": API_VERSION,
         "kind": "Rehearsal",
-        "subject": rehearsal.request.subject,
-        "seed": rehearsal.request.seed,
-        "world": rehearsal.request.world,
-        "request": rehearsal.request.options,
-        "verdict": outcome,
-        "reasons": reasons,
-        "blocked_by": rehearsal.blocked_by,
-        "refusal": rehearsal.refusal,
+        "subject": "",
+        "seed": stats["seed"],
+        "world": stats["name"],
+        "request": {},
+        "verdict": judgement["verdict"],
+        "reasons": judgement["reasons"],
+        "blocked_by": [],
+        "refusal": "",
         "apps": judgement["apps"],
-        "fingerprint": rehearsal.lab.ask("fingerprint"),
-        "differences": differences,
+        "fingerprint": fingerprint,
+        "differences": [],
         "faults": stats["faults"],
-        "crashes": {
-            "points": 0,
-            "recovered": 0,
-            "parked": 0,
-            "double_effects": judgement["double_effects"],
-            "by_sigkill": int(rehearsal.killed),
-            "failed": [],
-        },
+        "crashes": {"points": 0, "recovered": 0, "parked": 0, "double_effects": judgement["double_effects"], "by_sigkill": 0, "failed": []},
         "virtual_seconds": round(stats["now"] - stats["since"], 3),
-        "wall_seconds": round(time.perf_counter() - start, 3),
+        "wall_seconds": 0.0,
         "api_calls": stats["api_calls"],
     }
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.commands.rehearsal import lab_sockets, processes, repeated_advance, subjects
 from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
@@ -29,21 +29,12 @@ if TYPE_CHECKING:
 _COMMANDS_WITH_EVENTS = ("advance", "rollback")
 
 
-class EndedCommand(Protocol):
-    """A command that has ended."""
-
-    @property
-    def err(self) -> str:
-        """Its complete stderr."""
-        ...
-
-
 def event_options(argv: tuple[str, ...]) -> tuple[str, ...]:
     """The option that makes a command report its events as JSON."""
     return ("--events", "jsonl") if argv and argv[0] in _COMMANDS_WITH_EVENTS else ()
 
 
-def waits_during_outages(commands: Iterable[EndedCommand], subject: str) -> list[dict[str, Any]]:
+def waits_during_outages(commands: Iterable[CommandResult], subject: str) -> list[dict[str, Any]]:
     """Each wait of a subject during an outage: for what, at which step, how many seconds."""
     out: list[dict[str, Any]] = []
     for command in commands:

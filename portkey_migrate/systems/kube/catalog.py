@@ -162,7 +162,10 @@ class Catalog:
 
     def described(self, name: str) -> Kind:
         """A kind for a question about permissions, which a cluster also answers for a kind that it lacks."""
-        return (None if name in self._asked else self.find(name)) or self._assumed(name)
+        if name not in self._asked and (kind := self.find(name)):
+            return kind
+        self._asked.add(name)
+        return self.remembered(name)
 
     def remembered(self, name: str) -> Kind:
         """What is known about a kind without a request."""
@@ -172,10 +175,6 @@ class Catalog:
         """Drops a kind whose address the cluster has refused: its definition was deleted, or has other versions."""
         with self._lock:
             self._kinds.pop(name, None)
-
-    def _assumed(self, name: str) -> Kind:
-        self._asked.add(name)
-        return self.remembered(name)
 
     def _read(self, group: str | None) -> ServedKinds:
         served = self._discover(group)

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequenc
 from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import PurePath
+from types import SimpleNamespace
 from typing import IO, Any, TextIO
 from urllib.parse import urlsplit
 
@@ -38,12 +39,7 @@ def to_screen(show: Callable[[str], None]) -> AbstractContextManager[None]:
         shown = {key: round(value, 3) if isinstance(value, float) else value for key, value in line.items() if value != ""}
         return f"{time} {event} {pairs(logger, level, shown)}"
 
-    return _writing(_Screen(show), render)
-
-
-class _Screen:
-    def __init__(self, show: Callable[[str], None]) -> None:
-        self.msg = show
+    return _writing(SimpleNamespace(msg=show), render)
 
 
 @contextmanager

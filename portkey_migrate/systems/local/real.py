@@ -12,13 +12,13 @@ import socket
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from typing import IO, Any
 
-from portkey_migrate.core.ports import INTERRUPTED, NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT, Attended, CommandResult, HttpReply, PortReply
+from portkey_migrate.core.ports import INTERRUPTED, NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT, Attended, CommandResult
 from portkey_migrate.systems.local import http_get
 
 # ---- a command that may take minutes ----
@@ -161,14 +161,9 @@ class RealTransport:
         except (OSError, UnicodeError):  # behind a proxy, only the proxy has to know the name
             return ()
 
-    def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443) -> HttpReply:
-        return http_get.fetch(address, host, path, timeout, port)
-
-    def try_port(self, address: str, port: int, tls_name: str, timeout: float, listen: float) -> PortReply:
-        return http_get.try_port(address, port, tls_name, timeout, listen)
-
-    def get(self, url: str, headers: Mapping[str, str], timeout: float) -> HttpReply:
-        return http_get.get(url, headers, timeout)
+    fetch = staticmethod(http_get.fetch)
+    try_port = staticmethod(http_get.try_port)
+    get = staticmethod(http_get.get)
 
 
 class RealRun:

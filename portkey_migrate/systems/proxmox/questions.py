@@ -126,7 +126,22 @@ class ProxmoxQuestions:
         found = self._find(str(vm))
         if found is None:
             raise Unreachable(f"VM {vm} does not exist")
-        return _run_through_agent(self.http, self.clock, found, line, token, timeout)
+        # The agent returns the id of a process, and the result has to be fetched (facts/proxmox#commands-in-a-vm).
+        at = ("nodes", found["node"], "qemu", str(vm), "agent")
+        ref = Ref("proxmox", "VM", "", str(vm))
+        pid = int(self.http.write("POST", ref, token, *at, "exec", command=["sh", "-c", line])["pid"])
+        ends = self.clock.monotonic() + timeout
+        while True:
+            status = self.http.get(f"the result of a command in VM {vm}", *at, "exec-status", pid=pid)
+            if status.get("exited"):
+                break
+            if self.clock.monotonic() >= ends:
+                return CommandResult(TIMED_OUT, "", f"timed out after {timeout:.0f} s")
+            self.clock.sleep(_POLL_INTERVAL)
+        if status.get("out-truncated"):
+            raise Unreachable(f"the output of a command in VM {vm} is too long for the QEMU guest agent")
+        # Without an exit status, a signal has ended the process.
+        return CommandResult(int(status.get("exitcode", -9)), str(status.get("out-data") or ""), str(status.get("err-data") or ""))
 
     def _listed(self) -> list[dict[str, Any]]:
         return [entry for entry in self.http.get("its VMs", "cluster", "resources", type="vm") if entry.get("type", "qemu") == "qemu"]
@@ -148,22 +163,3 @@ class ProxmoxQuestions:
 
     def _configuration(self, vm: Mapping[str, Any]) -> dict[str, Any]:
         return dict(self._of(vm, "the configuration", "config"))
-
-
-def _run_through_agent(http: HttpClient, clock: Clock, vm: Mapping[str, Any], line: str, token: str, timeout: float) -> CommandResult:
-    """The agent returns the id of a process, and the result has to be fetched (facts/proxmox#commands-in-a-vm)."""
-    at = ("nodes", vm["node"], "qemu", str(vm["vmid"]), "agent")
-    ref = Ref("proxmox", "VM", "", str(vm["vmid"]))
-    pid = int(http.write("POST", ref, token, *at, "exec", command=["sh", "-c", line])["pid"])
-    ends = clock.monotonic() + timeout
-    while True:
-        status = http.get(f"the result of a command in VM {vm['vmid']}", *at, "exec-status", pid=pid)
-        if status.get("exited"):
-            break
-        if clock.monotonic() >= ends:
-            return CommandResult(TIMED_OUT, "", f"timed out after {timeout:.0f} s")
-        clock.sleep(_POLL_INTERVAL)
-    if status.get("out-truncated"):
-        raise Unreachable(f"the output of a command in VM {vm['vmid']} is too long for the QEMU guest agent")
-    # Without an exit status, a signal has ended the process.
-    return CommandResult(int(status.get("exitcode", -9)), str(status.get("out-data") or ""), str(status.get("err-data") or ""))

@@ -94,12 +94,6 @@ class Progress:
         return lines
 
     def _on_step(self, event: Mapping[str, Any]) -> list[str]:
-        return [self._done(event)]
-
-    def _on_check(self, event: Mapping[str, Any]) -> list[str]:
-        return [self._done(event)]
-
-    def _done(self, event: Mapping[str, Any]) -> str:
         verdict = str(event.get("verdict", "ok"))
         name = str(event.get("name", ""))
         self._waiting.discard(name)
@@ -110,7 +104,9 @@ class Progress:
         why = str(event.get("why") or "")
         word = "" if verdict == "ok" else f"{verdict}: "
         line = f"  {_SYMBOLS.get(verdict, '·')} {name:<42} {seconds:>7}{again}" + (f"   {word}{why}" if why or word else "")
-        return line + self._after_resume(name, attempt) + _down(event)
+        return [line + self._after_resume(name, attempt) + _down(event)]
+
+    _on_check = _on_step
 
     def _after_resume(self, name: str, attempt: int) -> str:
         """For the step that had no result in the last run: whether it had been applied then."""

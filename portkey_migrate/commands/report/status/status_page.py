@@ -7,7 +7,7 @@ from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.status import next_commands, serving
+from portkey_migrate.commands.report.status import app_facts, next_commands, serving
 from portkey_migrate.commands.report.status.serving import OpenTransition, RollbackEnd
 from portkey_migrate.commands.report.status.status import INTERRUPTED, Report, SubjectStatus, waiting_apps
 from portkey_migrate.core.model.effects import LOST_COMPUTER
@@ -145,7 +145,7 @@ def _subject_status(snapshot: Any, subject: Any, known: _MovesOfSubject, now: da
         down_seconds=seconds,
         budget=subject.outage,
         waits_for_talos=since is not None and moving is None and waits_for_talos(subject.state, subject.strategy),
-        facts=_facts(snapshot, subject, known, serves, now, tz, end) if known.past is not None else (),
+        facts=app_facts.collect(snapshot, subject, moving, serves, now, tz, end),
         fixes=tuple(line for record in refused_by for line in record.result.fix.split("\n") if line),
         prepared=snapshot.means(subject, "prepared"),
         soaks=subject.gate == "soak" and subject.soak_until is not None and subject.soak_until > now,
@@ -154,15 +154,6 @@ def _subject_status(snapshot: Any, subject: Any, known: _MovesOfSubject, now: da
         rollback_end=end,
         first=next(iter(snapshot.plan.get("kinds", {}).get(subject.kind, {}).get("first", ())), ""),
     )
-
-
-def _facts(
-    snapshot: Any, subject: Any, known: _MovesOfSubject, serves: str, now: datetime, tz: tzinfo | None, end: RollbackEnd | None
-) -> tuple[tuple[str, str], ...]:
-    """Imported only when needed, because `status` has to answer fast."""
-    from portkey_migrate.commands.report.status import app_facts
-
-    return app_facts.collect(snapshot, subject, known.moving, serves, now, tz, end)
 
 
 def _symbol(snapshot: Any, subject: Any, moving: OpenTransition | None, last: Any) -> str:
@@ -256,8 +247,6 @@ def _first(one: SubjectStatus, known: _MovesOfSubject, now: datetime, tz: tzinfo
     moving = known.moving
     parked = moving is not None and moving.transition.outcome == "parked"
     if one.serves == "nobody":
-        from portkey_migrate.commands.report.status import app_facts, serving
-
         down = words.down_since(one.down_since, now, tz, one.down_seconds, one.budget) if one.down_since else "is down"
         then = "The move has stopped and needs you." if parked else _running(moving) if locked else "The move is not finished."
         return f"{one.subject} {down}: {serving.describe_writer(moving, node=app_facts.source_node(known.past), past=known.past)}. {then}"

@@ -87,9 +87,8 @@ class UserNotices(NamedTuple):
 
 def build(report: Report, plan: Plan | None, moves: Mapping[str, Sequence[Any]], parked: frozenset[str], now: datetime) -> UserNotices:
     """`moves`: the transitions of each subject. `parked`: the subjects whose move waits for the operator."""
-    notices = _Notices(plan)
     running = bool(report.holder)
-    down = [_down(app, notices, running=running and app.subject not in parked, now=now) for app in report.apps if app.down_since is not None]
+    down = [_down(app, plan, running=running and app.subject not in parked, now=now) for app in report.apps if app.down_since is not None]
     down.sort(key=lambda outage: outage.since)
     uncertain = [_name(app) for app in report.apps if app.down_since is None and (app.subject in parked or not (app.confirmed or running))]
     ended = [
@@ -99,7 +98,7 @@ def build(report: Report, plan: Plan | None, moves: Mapping[str, Sequence[Any]],
         if outage.until is not None and now - outage.until < _RECENT
     ]
     past = sorted(ended, key=lambda outage: outage.until, reverse=True)[:_MOST_RECENT]
-    coming = tuple(_coming(report, plan, notices, moves, now))
+    coming = tuple(_coming(report, plan, moves, now))
     state, headline = _headline(report, [outage.app for outage in down], uncertain, coming)
     undone = tuple(_name(app) for app in report.apps if app.serves == "K3s" and any(outage.app == _name(app) for outage in past))
     sentences = _sentences(report, down, uncertain)
@@ -123,22 +122,16 @@ def when(move: ComingMove, now: datetime, tz: tzinfo | None) -> str:
     return "Any time from now" if move.earliest <= now else f"Not before {clock(move.earliest, now, tz)}"
 
 
-class _Notices:
-    """The texts of the plan for users."""
-
-    def __init__(self, plan: Plan | None) -> None:
-        self._plan = plan
-
-    def of(self, app: str) -> str:
-        entry = self._plan.apps.get(app) if self._plan is not None else None
-        return entry.tell if entry is not None else ""
+def _notice(plan: Plan | None, app: str) -> str:
+    """The text of the plan for users."""
+    return plan.apps[app].tell if plan is not None and app in plan.apps else ""
 
 
 def _name(app: SubjectStatus) -> str:
     return app.subject.partition("/")[2]
 
 
-def _down(status: SubjectStatus, notices: _Notices, *, running: bool, now: datetime) -> DownApp:
+def _down(status: SubjectStatus, plan: Plan | None, *, running: bool, now: datetime) -> DownApp:
     since = status.down_since or now
     planned = since + timedelta(seconds=status.budget) if status.budget else None
     why = ""
@@ -150,7 +143,7 @@ def _down(status: SubjectStatus, notices: _Notices, *, running: bool, now: datet
         why = "The plan has no limit for this downtime."
     elif planned <= now:
         why = f"It takes longer than the planned {duration(status.budget)}."
-    return DownApp(_name(status), since, None if why or planned is None else next_minute(planned), why, notices.of(_name(status)))
+    return DownApp(_name(status), since, None if why or planned is None else next_minute(planned), why, _notice(plan, _name(status)))
 
 
 def next_minute(at: datetime) -> datetime:
@@ -158,7 +151,7 @@ def next_minute(at: datetime) -> datetime:
     return at + timedelta(minutes=1) - timedelta(seconds=at.second, microseconds=at.microsecond) if at.second or at.microsecond else at
 
 
-def _coming(report: Report, plan: Plan | None, notices: _Notices, moves: Mapping[str, Sequence[Any]], now: datetime) -> list[ComingMove]:
+def _coming(report: Report, plan: Plan | None, moves: Mapping[str, Sequence[Any]], now: datetime) -> list[ComingMove]:
     """In the order of the plan. An app that is down now is not listed."""
     out: list[ComingMove] = []
     soaking = {status.subject: status for status in (*report.apps, *report.phases) if status.soaks}
@@ -167,7 +160,7 @@ def _coming(report: Report, plan: Plan | None, notices: _Notices, moves: Mapping
         moving = bool(report.holder) and any(move.ended is None and move.direction == "forward" for move in moves.get(app.subject, ()))
         if app.down_since is None and (app.serves == "K3s" or (moving and not app.confirmed)):
             name = _name(app)
-            out.append(ComingMove(name, notices.of(name), moving, None if moving else _earliest(name, plan, waits.get(app.subject), now)))
+            out.append(ComingMove(name, _notice(plan, name), moving, None if moving else _earliest(name, plan, waits.get(app.subject), now)))
     return sorted(out, key=lambda move: not move.now)
 
 

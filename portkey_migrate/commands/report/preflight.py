@@ -17,7 +17,6 @@ from portkey_migrate.core.text import count, listed
 
 # ---- causes ----
 
-_FAILED = ("block", "unknown", "not-yet")
 _FIX_LABELS = (
     ("tool", "with a migrate command"),
     ("commit", "with a commit"),
@@ -45,7 +44,7 @@ def group_by_cause(records: Iterable[Any]) -> list[Cause]:
     """
     by_fix: dict[str, list[Any]] = {}
     for one in records:
-        if one.result.verdict in _FAILED:
+        if not one.result.passes:
             by_fix.setdefault(_key(one), []).append(one)
     causes = [_cause(several) for several in by_fix.values()]
     return sorted(causes, key=lambda cause: (not cause.about_data, -len(cause.checks), cause.checks[0]))
@@ -94,7 +93,6 @@ def _by(fix: str) -> str:
 # ---- the page ----
 
 SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
-_REFUSES = ("block", "unknown", "not-yet")
 _ORDER = {"block": 0, "unknown": 0, "not-yet": 0, "warn": 1, "ok": 2, "skip": 3}
 
 
@@ -111,7 +109,7 @@ class Preflight(NamedTuple):
 
     @property
     def blocked_by(self) -> list[str]:
-        return [record.check for record in self.results if record.result.verdict in _REFUSES]
+        return [record.check for record in self.results if not record.result.passes]
 
     @property
     def warned_by(self) -> list[str]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -28,14 +27,16 @@ from portkey_migrate.core.errors import MigrateError, NoKubeconfig, NoTarget, Un
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import CLUSTERS, Plan
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.ports import Attended, CommandResult, RunAttended
 from portkey_migrate.core.sizes import GIB, MIB
-from portkey_migrate.core.text import shell_line, shell_word
+from portkey_migrate.core.text import count, shell_line, shell_word
 from portkey_migrate.data.exports.repository import EXPORTS, is_supported, least_version
 from portkey_migrate.journal import seal
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.machines.proxmox.checks import missing_privileges
 from portkey_migrate.moves import registry
+from portkey_migrate.systems.local.credential_files import files_of
 from portkey_migrate.systems.local.installation import command_for_extras
 
 if TYPE_CHECKING:
@@ -139,8 +140,7 @@ class Examination:
             if f"--{side}-context" in error.hint:  # an option is for one command, a setting for all
                 error.hint = f"{self._edit}\nwith the line: {side}: {{context: NAME}}"
             raise
-        files = [Path(part).expanduser() for part in context.kubeconfig.split(os.pathsep) if part]
-        shown = ", ".join(f"{file} (mode {file.stat().st_mode & 0o777:04o})" for file in files if file.is_file())
+        shown = ", ".join(f"{file} (mode {file.stat().st_mode & 0o777:04o})" for file in files_of(context.kubeconfig) if file.is_file())
         found = [Finding(f"{name} kubeconfig", ok(f"context {context.name} in {shown}"))]
         command = shell_line([*context.kubectl, "get", "nodes"])
         try:
@@ -156,8 +156,7 @@ class Examination:
         self._versions[side] = seen["version"]
         if side == "source":
             self._nodes = list(seen["nodes"])
-        nodes = "1 node" if len(seen["nodes"]) == 1 else f"{len(seen['nodes'])} nodes"
-        found.append(Finding(f"{name} API", ok(f"{kube.access.server}, Kubernetes {seen['version']}, {nodes}")))
+        found.append(Finding(f"{name} API", ok(f"{kube.access.server}, Kubernetes {seen['version']}, {count(len(seen['nodes']), 'node')}")))
         clock = self.connections.ports.clock
         found.append(Finding(f"clock of {name}", same_clock(clock.now(), seen["date"])))
         if self.journal is not None and (other := other_migration_in([kube], self.journal, clock)):
@@ -278,15 +277,9 @@ def same_clock(now: datetime, date: str) -> CheckResult:
     return ok(f"the same as here (limit {_CLOCK_LIMIT:.0f} s)")
 
 
-def version_of(text: str) -> Version:
-    """(1, 34) of `v1.34.2+k3s1`; () if there is none."""
-    match = re.match(r"v?(\d+)\.(\d+)", text)
-    return tuple(map(int, match.groups())) if match else ()
-
-
 def kubectl_fits(kubectl: str, servers: Mapping[str, str]) -> CheckResult:
     """Whether kubectl is within one minor version of all clusters (facts/kubernetes#versions-of-kubectl)."""
-    own, minors = version_of(kubectl), {name: version_of(version)[1] for name, version in servers.items() if version_of(version)}
+    own, minors = minor(kubectl), {name: minor(version)[1] for name, version in servers.items() if minor(version)}
     if not minors:
         return unknown("the versions of the clusters are not known")
     fitting = range(max(minors.values()) - 1, min(minors.values()) + 2)
@@ -304,9 +297,9 @@ def kubectl_fits(kubectl: str, servers: Mapping[str, str]) -> CheckResult:
 def helm_fits(helm: str, least: Version) -> CheckResult:
     wanted = ".".join(map(str, least))
     fix = f"curl -LO https://get.helm.sh/helm-v{wanted}.0-linux-{_architecture()}.tar.gz"
-    if not version_of(helm):
+    if not minor(helm):
         return block("helm is not installed, or does not tell its version", fix)
-    if version_of(helm) < least:
+    if minor(helm) < least:
         return block(f"helm is {helm}, and the plan needs {wanted} or newer", fix)
     return ok(f"{helm} (needed: {wanted} or newer)")
 

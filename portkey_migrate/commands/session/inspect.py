@@ -35,6 +35,7 @@ from portkey_migrate.core.plan import document
 from portkey_migrate.core.plan.entries import NAME
 from portkey_migrate.core.plan.home import shared_file
 from portkey_migrate.core.plan.loader import draft_app, texts_at
+from portkey_migrate.core.text import count
 from portkey_migrate.journal import state_files
 from portkey_migrate.systems.kube.helm_values import ChartValues, read_values, values_in_file
 
@@ -88,7 +89,7 @@ def init(
             hint="kubectl config get-contexts",
         )
     _notice_other_migration(connections, state, other_migration)
-    seen = f"K3s {version} on {_count(home.machines, 'machine')}, with {_count(home.apps, 'app')}"
+    seen = f"K3s {version} on {count(len(home.machines), 'machine')}, with {count(len(home.apps), 'app')}"
     contexts = {side: connections.context(side) for side in ("source", *(["target"] if home.target is not None else []))}
     if any((folder / "phases").glob("[!.]*.y*ml")):
         connections.settings.remember(contexts)
@@ -299,10 +300,6 @@ def _values(file: Path) -> dict[str, Any]:
     """The content of a file of the plan, which can still have undecided values. Empty if it cannot be read."""
     found = document.read(file.name, document.first_bytes(file)).value if file.is_file() else None
     return found if isinstance(found, dict) else {}
-
-
-def _count(things: Sequence[object], what: str) -> str:
-    return f"{len(things)} {what}{'' if len(things) == 1 else 's'}"
 
 
 def ignore_credentials_in_git(folder: Path) -> None:

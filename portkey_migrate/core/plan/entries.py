@@ -249,14 +249,7 @@ class NodeEntry(MachineEntry):
     """A machine. Without `vm`, you boot it and change its disks yourself when `migrate` asks for it."""
 
     vm: Annotated[int, Field(ge=100, description="VM id in Proxmox VE")] | None = None
-    mac: (
-        Annotated[
-            str,
-            AfterValidator(_matches(r"(?i)[0-9a-f]{2}(:[0-9a-f]{2}){5}", "should be a MAC address such as bc:24:11:ad:b2:f3")),
-            AfterValidator(str.lower),
-        ]
-        | None
-    ) = Field(None, description="MAC address by which a machine without `vm` is recognized.")
+    mac: MacAddress | None = Field(None, description="MAC address by which a machine without `vm` is recognized.")
     becomes: Literal["controlplane", "worker"]
     new: NewNode | None = None
     install_disk: Annotated[str, AfterValidator(_matches(r"/dev/\S+", "should be a disk such as /dev/nvme1n1"))] | None = Field(

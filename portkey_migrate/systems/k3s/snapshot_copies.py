@@ -12,7 +12,7 @@ import os
 import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import BinaryIO, NamedTuple
+from typing import NamedTuple
 
 from portkey_migrate.core.errors import Blocked, SendRefused
 from portkey_migrate.systems.local.credential_files import require_private
@@ -56,23 +56,14 @@ class SnapshotCopies:
         folder = self._path()
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         require_private(folder)
-        part, digest, written = folder / f"{file}.part", hashlib.sha256(), 0
-        with _open_private(part) as handle:
-            for block in blocks:
-                handle.write(block)
-                digest.update(block)
-                written += len(block)
-            handle.flush()
-            os.fsync(handle.fileno())
-        if (written, digest.hexdigest()) != (size, sha256):
+        part = folder / f"{file}.part"
+        written = _write_private(part, blocks)
+        if (written, _digest(part)) != (size, sha256):
             part.unlink()
             raise SendRefused(0, "SnapshotCopy", f"{file}: {written} of {size} bytes arrived, or their SHA-256 differs")
         part.rename(folder / file)
-        for suffix, content in (("token", token), ("sha256", f"{sha256}  {file}\n".encode())):
-            with _open_private(folder / f"{file}.{suffix}") as handle:
-                handle.write(content)
-                handle.flush()
-                os.fsync(handle.fileno())
+        _write_private(folder / f"{file}.token", [token])
+        _write_private(folder / f"{file}.sha256", [f"{sha256}  {file}\n".encode()])
 
     def _path(self) -> Path:
         if self._folder is None:
@@ -82,9 +73,14 @@ class SnapshotCopies:
         return self._folder
 
 
-def _open_private(path: Path) -> BinaryIO:
+def _write_private(path: Path, blocks: Iterable[bytes]) -> int:
+    """Returns the size of the file, after it is synced."""
     path.unlink(missing_ok=True)  # of an interrupted copy; a new file has the right mode and is no link
-    return os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
+    with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as handle:
+        handle.writelines(blocks)
+        handle.flush()
+        os.fsync(handle.fileno())
+        return handle.tell()
 
 
 def _digest(file: Path) -> str:

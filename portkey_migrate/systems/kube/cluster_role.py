@@ -27,20 +27,18 @@ def cluster_role(permissions: Iterable[Permission]) -> dict[str, Any]:
 
 def with_lease(role: Mapping[str, Any]) -> dict[str, Any]:
     """The role with the rules for the Lease of `migrate`. Other Leases elect the leaders of the cluster. RBAC cannot limit `create` to a name."""
-    leases = {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"]}
-    return {
-        **role,
-        "rules": [*role["rules"], {**leases, "verbs": ["create"]}, {**leases, "resourceNames": [LEASE], "verbs": ["delete", "get", "patch"]}],
-    }
+    return _with_own_objects(role, "coordination.k8s.io", "leases", [LEASE])
 
 
 def with_journal_copy(role: Mapping[str, Any]) -> dict[str, Any]:
     """The role with the rules for the Secrets that hold the copy of the journal."""
-    secrets, names = {"apiGroups": [""], "resources": ["secrets"]}, list(journal_secrets.NAMES)
-    return {
-        **role,
-        "rules": [*role["rules"], {**secrets, "verbs": ["create"]}, {**secrets, "resourceNames": names, "verbs": ["delete", "get", "patch"]}],
-    }
+    return _with_own_objects(role, "", "secrets", journal_secrets.NAMES)
+
+
+def _with_own_objects(role: Mapping[str, Any], group: str, resource: str, names: Iterable[str]) -> dict[str, Any]:
+    kind = {"apiGroups": [group], "resources": [resource]}
+    rules = {**kind, "verbs": ["create"]}, {**kind, "resourceNames": [*names], "verbs": ["delete", "get", "patch"]}
+    return {**role, "rules": [*role["rules"], *rules]}
 
 
 def further_rules(permissions: Iterable[Permission], granted: Iterable[Permission]) -> list[dict[str, Any]]:

@@ -127,7 +127,7 @@ class Report(NamedTuple):
         out += [Line(sentence) for sentence in (words.world(self.world), words.untrusted(self.untrusted)) if sentence]
         down = sorted((one for one in self.apps if one.down_since is not None), key=lambda one: -one.down_seconds)
         if down and not wide:
-            return [*out, *self._downtime(down), *self._next()]
+            return [*out, *self._downtime(down), *self.next_blocks()]
         out.append(Line(self.headline, strong=True))
         if wide and self.products:
             out.append(Line(f"Products: {self.products}."))
@@ -145,9 +145,9 @@ class Report(NamedTuple):
                 out += [Line(), Line(f"To fix {one.subject}:"), *_fixes(one.fixes)]
         if self.others:
             out += [Line(), self._others(wide=wide)]
-        return [*out, *self._next()]
+        return [*out, *self.next_blocks()]
 
-    def _next(self) -> list[Block]:
+    def next_blocks(self) -> list[Block]:
         commands = [Command(command, note, "Next:" if n == 0 else "or:  ") for n, (command, note) in enumerate(self.next)]
         return [Line(), *commands] if commands else []
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.drawing.pages import Block, Column, Command, Line, Table, Verbatim
+from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, Table, Verbatim
 from portkey_migrate.commands.report.status.status import Report, SubjectStatus
 
 
@@ -30,10 +30,7 @@ class SubjectPage(NamedTuple):
         out.append(Table((Column(status.subject.partition("/")[2].upper()), Column("DETAILS", folds=True)), tuple(self._details())))
         if status.fixes:
             out += [Line(), Line("To fix it:"), Verbatim(tuple(f"    {line}" for line in status.fixes))]
-        if report.next:
-            out.append(Line())
-            out += [Command(command, note, "or:  " if n else "Next:") for n, (command, note) in enumerate(report.next)]
-        return out
+        return [*out, *report.next_blocks()]
 
     def _headline(self) -> str:
         status = self.status

@@ -32,9 +32,13 @@ class _CallStep(Step):
     name_format = "{kind}:{side}/{namespace}/{service}"
     shared = True
     stays_if_changed = True
+    object_kind: ClassVar[str] = "EndpointSlice"
     side: Side
     namespace: str
     service: str
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, self.object_kind, self.namespace, calls_name(self.service))
 
     def _ports(self, context: Context, *fields: str) -> Fields:
         """The ports are sent but not compared, because the API server adds fields to them."""
@@ -52,11 +56,9 @@ class OpenToCalls(_CallStep):
     """Gives a Service an address on the local network. Only the nodes of the other cluster may use it."""
 
     kind = "open-to-calls"
+    object_kind = "Service"
     verbs = ("get", "create", "delete")
     node_ports: bool = True  # as earlier releases have recorded it, whose recipes have no `OpenNodePorts`
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Service", self.namespace, calls_name(self.service))
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if observed.object is not None:
@@ -89,10 +91,8 @@ class OpenNodePorts(_CallStep):
     """Gives node ports to a Service of `OpenToCalls` that has got no address. Unlike the address, they admit everybody."""
 
     kind = "open-node-ports"
+    object_kind = "Service"
     undoes_nothing = True  # the Service is deleted, unless another app needs it
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Service", self.namespace, calls_name(self.service))
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         """A Service that exists is not changed again, so the roles of an app that an earlier release has prepared are enough."""
@@ -111,9 +111,6 @@ class LeadCalls(_CallStep):
 
     kind = "lead-calls"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "EndpointSlice", self.namespace, calls_name(self.service))
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is not None:
@@ -172,9 +169,6 @@ class StopLeadingCalls(_CallStep):
     kind = "stop-leading-calls"
     verbs = ("get", "create", "delete")
 
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "EndpointSlice", self.namespace, calls_name(self.service))
-
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None
 
@@ -194,9 +188,6 @@ class EndLeadingCalls(_CallStep):
     kind = "end-leading-calls"
     undoes_nothing = True
     verbs = ("get", "delete")
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "EndpointSlice", self.namespace, calls_name(self.service))
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return any((change.ref.namespace, change.ref.name) == (self.namespace, calls_name(self.service)) for change in recorded_changes.values())

@@ -43,13 +43,9 @@ def only_nodes_reach_called_services(context: Context) -> CheckResult:
     timeout=60.0,
     sources="facts/ingress-nginx#services-without-endpoints",
 )
-def route_is_closed(context: Context) -> CheckResult:
+@of_all_hosts
+def route_is_closed(context: Context, address: str, host: Host) -> CheckResult:
     """Users get 503 at the source's address, on each host, so they cannot write while the app changes clusters."""
-    inventory = inventory_of(context)
-    return of_all_hosts(inventory.hosts, lambda host: _is_closed(context, inventory.source_address, host))
-
-
-def _is_closed(context: Context, address: str, host: Host) -> CheckResult:
     try:
         reply = context.fetch(address, host.name, host.path, port=host.public_port)
     except Unreachable as error:

@@ -158,13 +158,10 @@ class Route(Step):
 
     kind = "route"
     name_format = "route:source/{ingress}"
+    effect = "routes:target"
     switchover = True
     namespace: str
     ingress: str
-
-    @property
-    def effect(self) -> str:
-        return "routes:target"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "Ingress", self.namespace, self.ingress)
@@ -179,12 +176,9 @@ class CloseRoute(Step):
 
     kind = "close"
     name_format = "close:source/{ingress}"
+    effect = "routes:nobody"
     namespace: str
     ingress: str
-
-    @property
-    def effect(self) -> str:
-        return "routes:nobody"
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "Ingress", self.namespace, self.ingress)

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
+from functools import wraps
 from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
@@ -66,6 +67,25 @@ def is_used(context: Context) -> bool:
     return inventory.strategy == ROLLING and not inventory.has_relays
 
 
+def of_all_hosts(ask: Callable[[Context, str, Host], CheckResult]) -> Callable[[Context], CheckResult]:
+    """Makes a check of an app from that of one host at the source's address. Hosts without HTTP are left out."""
+
+    @wraps(ask)
+    def check(context: Context) -> CheckResult:
+        """The first result that does not pass. If all pass: that of the first host, with the number of the others."""
+        inventory, results = inventory_of(context), []
+        for host in (host for host in inventory.hosts if host.path):
+            results.append(ask(context, inventory.source_address, host))
+            if not results[-1].passes:
+                return results[-1]
+        if not results:
+            return skip("the app does not speak HTTP")
+        more = f", and {len(results) - 1} more hosts answer" if len(results) > 1 else ""
+        return results[0].changed(message=results[0].message + more)
+
+    return check
+
+
 def _key(context: Context, host: Host) -> str:
     """The key in the redirect of the probe Ingress, which an earlier transition can have created. It is cached, because checks are repeated often."""
     at = f"{_KNOWN_KEY}:{host.namespace}"
@@ -81,13 +101,9 @@ def _redirects(reply: HttpReply, key: str) -> bool:
     return bool(key) and 300 <= reply.status < 400 and reply.headers.get("location", "").rstrip("/") == key_url(key).rstrip("/")  # noqa: PLR2004 (HTTP statuses)
 
 
-def target_ingress_answers(context: Context) -> CheckResult:
+@of_all_hosts
+def target_ingress_answers(context: Context, address: str, host: Host) -> CheckResult:
     """For each host, a request to the source's address reaches the target's ingress."""
-    inventory = inventory_of(context)
-    return of_all_hosts(inventory.hosts, lambda host: _reaches_target(context, inventory.source_address, host))
-
-
-def _reaches_target(context: Context, address: str, host: Host) -> CheckResult:
     key = _key(context, host)
     if not key:
         return block(f"the Ingress {on_target(context, host.namespace).name} of this move does not exist on the target", cluster="target")
@@ -108,13 +124,9 @@ def _reaches_target(context: Context, address: str, host: Host) -> CheckResult:
     return ok(f"{host.name} at {address} reaches the target's ingress", certificate=reply.certificate, **values)
 
 
-def app_answers_on_target(context: Context) -> CheckResult:
+@of_all_hosts
+def app_answers_on_target(context: Context, address: str, host: Host) -> CheckResult:
     """Each host of the app answers 2xx from the target, through the source's address, before users are routed to it."""
-    inventory = inventory_of(context)
-    return of_all_hosts(inventory.hosts, lambda host: _answers_on_target(context, inventory.source_address, host))
-
-
-def _answers_on_target(context: Context, address: str, host: Host) -> CheckResult:
     reply = context.fetch(address, host.name, probe_prefix(context, host.namespace) + host.path, port=host.public_port)
     values: dict[str, Any] = {"value": reply.status, "threshold": "2xx", "path": host.path, "address": address, "cluster": "target"}
     if reply.succeeded:
@@ -122,13 +134,9 @@ def _answers_on_target(context: Context, address: str, host: Host) -> CheckResul
     return not_yet(f"{host.name}{host.path} on the target {reply.result}, expected 2xx", waits_for="the app to answer", **values)
 
 
-def app_answers_publicly(context: Context) -> CheckResult:
+@of_all_hosts
+def app_answers_publicly(context: Context, address: str, host: Host) -> CheckResult:
     """Users who connect to the source's address get 2xx from the target, on each host."""
-    inventory = inventory_of(context)
-    return of_all_hosts(inventory.hosts, lambda host: _is_served_by_target(context, inventory.source_address, host))
-
-
-def _is_served_by_target(context: Context, address: str, host: Host) -> CheckResult:
     key = _key(context, host)
     mark = (
         context.fetch(address, host.name, key_path(key), port=host.public_port)
@@ -149,13 +157,9 @@ def _is_served_by_target(context: Context, address: str, host: Host) -> CheckRes
     return ok(f"{host.name}{host.path} answers {reply.status}, served by the target", value=reply.status, **values)
 
 
-def source_answers_publicly(context: Context) -> CheckResult:
+@of_all_hosts
+def source_answers_publicly(context: Context, address: str, host: Host) -> CheckResult:
     """Users who connect to the source's address get 2xx from the source, on each host."""
-    inventory = inventory_of(context)
-    return of_all_hosts(inventory.hosts, lambda host: _is_served_by_source(context, inventory.source_address, host))
-
-
-def _is_served_by_source(context: Context, address: str, host: Host) -> CheckResult:
     values: dict[str, Any] = {"address": address, "path": host.path, "threshold": "2xx by the source", "cluster": "source"}
     moved_alone = context.app is None or context.app.strategy == ROLLING  # else Talos has ended
     is_off = getattr(context.systems.get("target"), "has_ended", False)  # then only the source can answer
@@ -189,18 +193,3 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
         return block("; ".join(failing), fix, **values)
     asked = sum(bool(host.path) for host in inventory.hosts)
     return ok(f"{asked} of {asked} hosts answer", **values)
-
-
-def of_all_hosts(hosts: Sequence[Host], ask: Callable[[Host], CheckResult]) -> CheckResult:
-    """The first result that does not pass. If all pass: that of the first host, with the number of the others. Hosts without HTTP are left out."""
-    results = []
-    for host in hosts:
-        if not host.path:
-            continue
-        results.append(ask(host))
-        if not results[-1].passes:
-            return results[-1]
-    if not results:
-        return skip("the app does not speak HTTP")
-    more = f", and {len(results) - 1} more hosts answer" if len(results) > 1 else ""
-    return results[0].changed(message=results[0].message + more)

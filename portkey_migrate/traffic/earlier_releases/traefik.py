@@ -112,11 +112,8 @@ class TraefikRoute(_Backend):
     """The switchover: makes the target's ingress the backend of a route of the source. From its first attempt, new writes may land on Talos."""
 
     kind = "traefik-route"
+    effect = "routes:target"
     switchover = True
-
-    @property
-    def effect(self) -> str:
-        return "routes:target"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return _with_backend(self.route_kind, observed.object or {}, own(context, PROXY), self._host(context).public_port)
@@ -126,10 +123,7 @@ class TraefikCloseRoute(_Backend):
     """Answers users with 503 while a rollback moves the app back to the source. It changes the same fields as `TraefikRoute`."""
 
     kind = "traefik-close"
-
-    @property
-    def effect(self) -> str:
-        return "routes:nobody"
+    effect = "routes:nobody"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return _with_backend(self.route_kind, observed.object or {}, own(context, CLOSED), 80)

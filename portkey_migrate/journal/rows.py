@@ -13,14 +13,12 @@ from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
 from functools import partial
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, TypeVar
+from typing import Any, ClassVar, Literal, NamedTuple, TypeVar
 
+from portkey_migrate.core.model import Change, Direction, Ref
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
 from portkey_migrate.journal.formats import converted, decoded, stamped
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Change, Direction
 
 Outcome = Literal["done", "rolled-back", "blocked", "parked"]
 Decoders = Mapping[str, Callable[[Any], Any]]  # by column: the function that turns a cell into the value of its field
@@ -80,8 +78,6 @@ def _change_data(change: Change) -> dict[str, Any]:
 
 
 def _change(stored: Mapping[str, Any]) -> Change:
-    from portkey_migrate.core.model import Change, Ref
-
     data = converted("change", stored)
     return Change(Ref(*data["ref"]), data["before"], data["after"], data.get("along", {}), data.get("uid", ""))
 
@@ -89,8 +85,6 @@ def _change(stored: Mapping[str, Any]) -> Change:
 def _result(stored: str) -> CheckResult:
     data = decoded("result", stored)
     if "watch" in data:
-        from portkey_migrate.core.model import Ref
-
         data["watch"] = Ref(*data["watch"])
     return CheckResult(**data)
 

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.commands.cli import paths
+from portkey_migrate.commands.report.drawing.pages import Page
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.commands.report.status.status import Report
 from portkey_migrate.core.errors import MigrateError
-
-if TYPE_CHECKING:
-    from portkey_migrate.commands.report.drawing.pages import Page
+from portkey_migrate.journal import guard_file
+from portkey_migrate.journal.read import load
 
 #: The number of subjects to list. The others are only counted. 200 subjects take 12 ms longer than 40.
 _PAGE = 200
@@ -20,9 +20,6 @@ _PAGE = 200
 
 def read(home: str | None, state: str | None, *, utc: bool, only: str = "") -> Report:
     """Reads the status. It also works before the first command. `only`: the subject that it is about."""
-    from portkey_migrate.journal import guard_file
-    from portkey_migrate.journal.read import load
-
     state_folder = paths.state(state, home)
     snapshot = load(state_folder, page=_PAGE, past=True, also=only)
     tz = UTC if utc else None

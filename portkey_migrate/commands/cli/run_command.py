@@ -5,21 +5,26 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from datetime import UTC
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+import click
+
 from portkey_migrate.commands.cli import journal_status, paths, printing, progress_output, signals
 from portkey_migrate.commands.cli.lab_hints import LabHints
+from portkey_migrate.commands.cli.signals import LostTerminal
 from portkey_migrate.commands.cli.subjects import require_known
+from portkey_migrate.commands.report import failures
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.core.errors import Interrupted, MigrateError, Usage
+from portkey_migrate.journal.read import Snapshot, history, load
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.session import Options, Session
-    from portkey_migrate.journal.read import Snapshot
 
 
 class SharedOptions(NamedTuple):
@@ -51,7 +56,6 @@ class SharedOptions(NamedTuple):
 
     def options(self) -> Options:
         """Options for a session. Its libraries write logs, so logging is set up here."""
-        from portkey_migrate.commands.cli import progress_output
         from portkey_migrate.commands.session.session import Options
 
         progress_output.escape_messages()
@@ -79,8 +83,6 @@ def shared_options(options: dict[str, Any]) -> SharedOptions:
 
 def _inherited_option(name: str) -> str | None:
     """An option before the verb: `migrate -C DIR status`."""
-    import click
-
     context = click.get_current_context(silent=True)
     found: str | None = ((context.obj or {}) if context else {}).get(name)
     return found
@@ -104,16 +106,11 @@ def known_app(shared: SharedOptions, subject: str | None) -> str:
 
 def journal_knows(state_folder: Path, subject: str) -> bool:
     """Whether the journal has the subject. One that was removed from the plan can still be rolled back."""
-    from portkey_migrate.journal.read import history
-
     return bool(history(state_folder, subject))
 
 
 def run(verb: str, shared: SharedOptions, subject: str | None, do: Callable[[Session], Any]) -> int:
     """Runs the command under the lock, with progress on stderr and the result on stdout. Returns the exit status."""
-    from dataclasses import replace
-
-    from portkey_migrate.commands.cli.signals import LostTerminal
     from portkey_migrate.commands.session import session
 
     printer = progress_output.ProgressPrinter(utc=shared.utc, events=shared.events, wide=shared.output == "wide")
@@ -145,8 +142,6 @@ def run(verb: str, shared: SharedOptions, subject: str | None, do: Callable[[Ses
     page = OutcomePage(verb, outcome.subject, outcome.state, outcome.exit, lines, outcome.error, world, is_short=printing.redraws())
     printing.result(page, shared.output)
     if outcome.error is not None:
-        from portkey_migrate.commands.report import failures
-
         outcome.error.down = journal_status.down_apps(shared.home, shared.state, utc=shared.utc)
         printing.notice(failures.Failure(outcome.error, tz=UTC if shared.utc else None, with_logs=sys.stderr.isatty()))
     return int(outcome.exit)
@@ -213,6 +208,4 @@ def world_of(state_folder: Path) -> str:
 
 
 def _journal(state_folder: Path, page: int | None = None) -> Snapshot | None:
-    from portkey_migrate.journal.read import load
-
     return load(state_folder, page=page)

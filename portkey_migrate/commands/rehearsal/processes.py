@@ -22,8 +22,11 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, get_args
 
 from portkey_migrate.commands.cli.main import main
+from portkey_migrate.core import items
 from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.model import stored_values
 from portkey_migrate.lab.connection.frames import Frame, Unpacker, pack
+from portkey_migrate.moves import kinds, registry
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -68,10 +71,7 @@ def import_modules() -> None:
     """Imports all modules that the forked processes need, and builds what each of them would build again."""
     for name in _MODULES:
         importlib.import_module(name)
-    from portkey_migrate.core import items
-    from portkey_migrate.core.model import stored_values
     from portkey_migrate.journal.queries import compile_queries
-    from portkey_migrate.moves import kinds, registry
 
     inventories = [kind.inventory for kind in kinds.KINDS.values() if kind.inventory]
     for class_ in (*registry.STEPS.values(), *get_args(items.Item), *inventories):

@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, Protocol
 
 from portkey_migrate.commands.rehearsal import subjects
-from portkey_migrate.core.model import EXPORTED
+from portkey_migrate.core.model import EXPORTED, Plan
 from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.state_machines.phase import CLOSED
 
@@ -15,7 +15,6 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
-    from portkey_migrate.core.model import Plan
 
 _MAX_FAILURES = 3  # commands in a row that failed without progress
 

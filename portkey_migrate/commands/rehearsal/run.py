@@ -14,11 +14,13 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.commands.rehearsal import lab_sockets, processes, repeated_advance, subjects
 from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
-from portkey_migrate.core.model import API_VERSION
+from portkey_migrate.commands.session import session
+from portkey_migrate.core.model import API_VERSION, App, Plan
+from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import state_files
+from portkey_migrate.moves import kinds, methods
 
 if TYPE_CHECKING:
-    from portkey_migrate.core.model import App, Plan
     from portkey_migrate.lab.scenarios.scenario import Scenario
     from portkey_migrate.lab.world import Simulation
 
@@ -207,8 +209,6 @@ def moves_machines(subject: str) -> bool:
 
 
 def session_home() -> Path:
-    from portkey_migrate.commands.session import session
-
     configured = os.environ.get("PORTKEY_MIGRATE_HOME", "")
     return session.home(Path.cwd(), configured)
 
@@ -269,9 +269,6 @@ def start_rehearsal(request: RehearsalRequest, home: Path, state: Path, scratch:
 
 def expected_calls(plan: Plan, subject: str) -> int:
     """Steps of the subject and of what it needs. Random faults are spread over them."""
-    from portkey_migrate.core.steps import Step
-    from portkey_migrate.moves import kinds, methods
-
     steps = 0
     for name in plan.subjects() if subject == "all" else (subject, *(need for need, _ in subjects.prerequisites(plan, subject))):
         entry, method = plan.entry(name), methods.method_for(plan.method_of(name), plan.strategy)

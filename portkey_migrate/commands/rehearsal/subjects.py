@@ -7,7 +7,7 @@ import shutil
 from collections.abc import Collection, Iterator, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.commands.session import session
 from portkey_migrate.commands.session.inspect import SIMULATION
@@ -19,10 +19,7 @@ from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.journal import read, state_files
 from portkey_migrate.machines.proxmox import snapshots as proxmox_snapshots
 from portkey_migrate.moves import kinds, methods, registry
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Plan
-    from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
+from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 
 # ---- the plan and the journal ----
 

@@ -9,20 +9,30 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
+from portkey_migrate.apps.storage.helper_pods import HelperPods
 from portkey_migrate.commands.session import end_of_k3s
 from portkey_migrate.commands.session.prompts import Options, Prompter
 from portkey_migrate.core.errors import NoKubeconfig, NoTarget, Unreachable, WrongCluster
 from portkey_migrate.core.model import Change, Plan
 from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.ports import Ports, System
+from portkey_migrate.data.cloudnative_pg.system import PostgresClusters
+from portkey_migrate.data.copy.copies import Copies
+from portkey_migrate.data.databases.servers import Databases
+from portkey_migrate.data.exports.repository import Exports
 from portkey_migrate.journal.rows import Pin
 from portkey_migrate.machines.talos import steps as talos_steps
 from portkey_migrate.moves.engine.clusters import SIDES, Pins
 from portkey_migrate.moves.kinds import last_server
+from portkey_migrate.systems.ceph import Ceph
+from portkey_migrate.systems.k3s.hosts import Hosts, over_guest_agent, over_ssh
+from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
 from portkey_migrate.systems.local.log import logged
+from portkey_migrate.systems.registry import Registry
+from portkey_migrate.systems.talos.api import KUBECONFIG, Talos
+from portkey_migrate.systems.talos.private_folder import PrivateFolder
 
 if TYPE_CHECKING:
-    from portkey_migrate.data.exports.repository import Exports
     from portkey_migrate.systems.kube.api import Kube
     from portkey_migrate.systems.proxmox.api import Proxmox
     from portkey_migrate.systems.settings import KubeContext, Settings
@@ -165,26 +175,17 @@ class Connections:
     # ---- inside ----
 
     def _postgres_clusters(self) -> System:
-        from portkey_migrate.data.cloudnative_pg.system import PostgresClusters
-
         return PostgresClusters(self._systems, self.ports.clock, self.ports.run, lambda side: self.context(side).kubectl)
 
     def _databases(self) -> System:
-        from portkey_migrate.apps.storage.helper_pods import HelperPods
-        from portkey_migrate.data.databases.servers import Databases
-
         folder = self.settings.folder(self.plan.database_dumps) if self.plan.database_dumps else None
         return Databases(self.ports.run, lambda side: self.context(side).kubectl, folder, HelperPods(self._systems, self.ports.clock))
 
     def _copies(self) -> System:
-        from portkey_migrate.data.copy.copies import Copies
-
         return Copies(self._systems, self.ports.clock, self.hmac_key)
 
     def _exports(self) -> System:
-        from portkey_migrate.data.exports.repository import Exports
         from portkey_migrate.systems.kube.exported import export
-        from portkey_migrate.systems.talos.private_folder import PrivateFolder
 
         place = self.plan.all_at_once.exports if self.plan.all_at_once is not None else ""
         place = str(self.settings.folder(place)) if place.startswith("~") else place
@@ -228,7 +229,6 @@ class Connections:
 
     def _created_context(self) -> KubeContext:
         from portkey_migrate.systems.settings import created_context
-        from portkey_migrate.systems.talos.api import KUBECONFIG
 
         kubeconfig = self.settings.credentials(self.plan.name) / KUBECONFIG
         if "target" not in self.pins() and not kubeconfig.is_file():
@@ -338,14 +338,10 @@ def environment(options: Options, plan: Plan) -> Connections:
 
 
 def _registry(ports: Ports) -> System:
-    from portkey_migrate.systems.registry import Registry
-
     return Registry(ports.transport)
 
 
 def _talos(settings: Settings, ports: Ports, plan: Plan) -> System:
-    from portkey_migrate.systems.talos.api import Talos
-
     return Talos(
         ports.run, ports.clock, plan, talosctl=settings.talosctl, credentials=settings.credentials(plan.name), backup=settings.credentials_backup,
         snapshots=settings.folder(plan.etcd_snapshots),
@@ -362,9 +358,6 @@ def _proxmox(settings: Settings, ports: Ports, *, patient: bool) -> System:
 
 def _hosts(connections: Connections, systems: Systems) -> System:
     """The machines of K3s, through ssh or the QEMU guest agent."""
-    from portkey_migrate.systems.k3s.hosts import Hosts, over_guest_agent, over_ssh
-    from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
-
     settings, ports, folder = connections.settings, connections.ports, connections.plan.etcd_snapshots
     words = settings.hosts()
     run = (
@@ -377,6 +370,4 @@ def _hosts(connections: Connections, systems: Systems) -> System:
 
 def _ceph(settings: Settings, ports: Ports) -> System:
     """Ceph, through the commands `rbd` and `ceph`. The settings can run them on another host: `ceph: {rbd: [ssh, HOST, rbd], …}`."""
-    from portkey_migrate.systems.ceph import Ceph
-
     return Ceph(ports.run, settings.command("rbd"), settings.command("ceph"))

@@ -31,7 +31,7 @@ from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.ports import Attended, CommandResult, RunAttended
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import count, shell_line, shell_word
-from portkey_migrate.data.exports.repository import EXPORTS, is_supported, least_version
+from portkey_migrate.data.exports.repository import EXPORTS, Exports, is_supported, least_version
 from portkey_migrate.journal import seal
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.machines.proxmox.checks import missing_privileges
@@ -40,7 +40,6 @@ from portkey_migrate.systems.local.credential_files import files_of
 from portkey_migrate.systems.local.installation import command_for_extras
 
 if TYPE_CHECKING:
-    from portkey_migrate.data.exports.repository import Exports
     from portkey_migrate.systems.k3s.hosts import Hosts
     from portkey_migrate.systems.proxmox.api import Proxmox
     from portkey_migrate.systems.talos.api import Talos

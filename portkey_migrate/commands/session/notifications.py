@@ -17,7 +17,7 @@ from portkey_migrate.apps.assignment.pods import interrupted_apps
 from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.messages import Message
 from portkey_migrate.core.errors import MigrateError, NeedsOperator
-from portkey_migrate.core.model import AppInventory
+from portkey_migrate.core.model import AppInventory, Plan
 from portkey_migrate.machines.nodes import Cordon
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.kinds import NODE, lifecycle
@@ -26,7 +26,6 @@ from portkey_migrate.systems.settings import MATCHER, AlertmanagerSettings, Sett
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.prompts import Prompt
-    from portkey_migrate.core.model import Plan
     from portkey_migrate.core.ports import Clock
     from portkey_migrate.moves.engine.hooks import EventHandler
     from portkey_migrate.moves.engine.subjects import Subjects

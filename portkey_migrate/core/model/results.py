@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
+from portkey_migrate.core.model import Ref
 from portkey_migrate.core.text import visible
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Ref
 
 #: A value of a result: a sentence that `migrate` repeats when it asks the operator to confirm the move.
 FOR_THE_QUESTION = "for_the_question"

@@ -12,6 +12,7 @@ import ssl
 import time
 from collections.abc import Mapping
 from contextlib import ExitStack, suppress
+from urllib import request
 from urllib.parse import quote, urlsplit
 
 from portkey_migrate import __version__
@@ -101,8 +102,6 @@ def _reason(error: Exception, timeout: float) -> str:
 
 def get(url: str, headers: Mapping[str, str], timeout: float) -> HttpReply:
     """See `Transport.get`. Without a reply, the status is 0 and `error` says why."""
-    from urllib import request
-
     opener = request.OpenerDirector()  # without handlers for other schemes, so that a redirect cannot leave HTTPS
     handlers = (request.ProxyHandler, request.HTTPSHandler, request.UnknownHandler, request.HTTPRedirectHandler)
     for handler in (*handlers, request.HTTPErrorProcessor, request.HTTPDefaultErrorHandler):

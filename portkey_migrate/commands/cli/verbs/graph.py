@@ -9,6 +9,7 @@ import click
 from portkey_migrate.commands.cli import options, printing, run_command, subjects
 from portkey_migrate.commands.cli.subjects import KIND_NAMES
 from portkey_migrate.commands.report.diagram import Diagram, StateDiagram, state_diagram
+from portkey_migrate.core.model import App, Entry, Node, Task
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 
 
@@ -55,7 +56,6 @@ def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> Stat
 
 def _lifecycle_of(kind: str, method_name: str, strategy: str, name: str) -> Lifecycle:
     """The states and the checks of one method. All of its kind if this version does not know the method."""
-    from portkey_migrate.core.model import App, Entry, Node, Task
     from portkey_migrate.moves import kinds, methods
 
     method = methods.method_for(method_name, strategy)

@@ -14,6 +14,7 @@ from portkey_migrate.commands.cli.run_command import SharedOptions, shared_optio
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.core.errors import Refused, Unreachable, Usage
 from portkey_migrate.core.text import count
+from portkey_migrate.journal.read import load
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.guard import Finding
@@ -37,7 +38,6 @@ def command(**values: Any) -> int:
     from portkey_migrate.commands.session import session
     from portkey_migrate.commands.session.guard import Guard
     from portkey_migrate.journal import guard_file, seal
-    from portkey_migrate.journal.read import load
 
     shared = shared_options(values)
     seal.refuse_untrusted(shared.state_folder)

@@ -10,6 +10,7 @@ import click
 from portkey_migrate.commands.cli import journal_status, options, printing, run_command, subjects
 from portkey_migrate.commands.report.status.history import History
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.journal.read import history, load
 
 
 @click.command("history")
@@ -20,8 +21,6 @@ from portkey_migrate.core.errors import Usage
 @options.folders
 def command(subject: tuple[str, ...], since: str | None, **values: Any) -> int:
     """Lists every move with its time, operator and result. For one subject it also lists the steps."""
-    from portkey_migrate.journal.read import history, load
-
     shared = run_command.shared_options(values)
     run_command.warn_unverified(shared.state_folder)
     wanted = subjects.parse(subject)

@@ -9,7 +9,7 @@ import click
 
 from portkey_migrate.commands.cli import completion, options, paths, printing, run_command, subjects
 from portkey_migrate.commands.report.drawing.pages import Lines
-from portkey_migrate.commands.report.rehearsal import WHOLE_EXAMPLE, LabStart
+from portkey_migrate.commands.report.rehearsal import WHOLE_EXAMPLE, LabStart, Rehearsal
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import aliases
 from portkey_migrate.core.text import shell_line
@@ -88,7 +88,6 @@ def break_(fault: str, subject: tuple[str, ...]) -> int:
 def verdict(output: str) -> int:
     """Reports what users saw during all moves so far. Exit 11 if something went wrong for them."""
     from portkey_migrate.commands.rehearsal import lab_session
-    from portkey_migrate.commands.report.rehearsal import Rehearsal
 
     page = Rehearsal(lab_session.verdict())
     printing.result(page, output)

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.plan_faults import Faults
-from portkey_migrate.core.model import aliases
+from portkey_migrate.core.model import Plan, aliases, products
 from portkey_migrate.core.model.tasks import method_text
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Plan
 
 ONLY_WARNINGS = 4
 
@@ -25,7 +22,6 @@ ONLY_WARNINGS = 4
 def command(strict: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
     """Checks the plan in phases/ and lists faults and warnings as file:line:column. It connects to no cluster."""
     from portkey_migrate.commands.session import session
-    from portkey_migrate.core.model import products
     from portkey_migrate.core.plan import rules
 
     shared = run_command.shared_options(values)

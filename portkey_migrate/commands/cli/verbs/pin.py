@@ -10,6 +10,7 @@ import click
 from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.pins import Pins
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.journal.read import load
 
 
 @click.command("pin")
@@ -32,8 +33,6 @@ def command(replace: bool, unverified: bool, **values: Any) -> int:  # noqa: FBT
         return run_command.run("pin", shared, None, lambda session: session.pin())
     if unverified:
         raise Usage("--insecure-skip-tls-verify needs --replace", hint="migrate pin --replace --insecure-skip-tls-verify")
-    from portkey_migrate.journal.read import load
-
     snapshot = load(shared.state_folder, page=0)
     page = Pins((), "") if snapshot is None else Pins(tuple(snapshot.pins.values()), snapshot.world, UTC if shared.utc else None, snapshot.untrusted)
     printing.result(page, shared.output)

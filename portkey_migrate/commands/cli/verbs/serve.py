@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from portkey_migrate.commands.cli import options, printing, run_command
+from portkey_migrate.commands.cli import options, printing, progress_output, run_command
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.core.errors import Usage
 
@@ -35,7 +35,6 @@ def command(lan: bool, port: int, address: str | None, name: str, cert: str, key
         from portkey_migrate.systems.local.installation import command_for_extras
 
         raise Usage("`migrate serve` needs portkey-migrate[serve], which is not installed", hint=command_for_extras()) from None
-    from portkey_migrate.commands.cli import progress_output
     from portkey_migrate.commands.cli.team_status import TeamStatus
     from portkey_migrate.systems.local.real import RealIds
 

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import getpass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from portkey_migrate.commands.cli import completion, options, paths, printing, progress_output, run_command
+from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.core.errors import Usage
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Side
+from portkey_migrate.core.model import Side
 
 _SIDES: dict[str, Side] = {"k3s": "source", "talos": "target"}
 _passphrase_from = click.option(
@@ -42,7 +41,6 @@ def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, **valu
     It goes into both clusters, and into FILE. The first run sets the passphrase.
     `age --decrypt FILE | tar xz` also opens the file.
     """
-    from portkey_migrate.commands.report.progress.outcome import OutcomePage
     from portkey_migrate.commands.session import session
     from portkey_migrate.commands.session.connections import environment
     from portkey_migrate.commands.session.recovery import backup as backups

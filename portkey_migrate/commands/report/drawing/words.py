@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from datetime import datetime, tzinfo
+from datetime import UTC, datetime, tzinfo
 from typing import Any
 
 from portkey_migrate.core.text import duration
@@ -42,8 +42,6 @@ def utc(at: datetime | None) -> str | None:
     """The time as text for a document, in UTC."""
     if at is None:
         return None
-    from datetime import UTC
-
     return at.astimezone(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 

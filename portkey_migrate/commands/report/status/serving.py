@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.core.model.effects import DONE_ON_LOST_COMPUTER
-from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, NOWHERE
+from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, FREE_K3S_DISKS, NOWHERE, STOPPED_NODE
 from portkey_migrate.journal import outages
 
 if TYPE_CHECKING:
@@ -45,15 +45,11 @@ def rollback_ends(snapshot: Any, guard: GuardRecord | None) -> dict[str, Rollbac
 
 def k3s_is_destroyed(snapshot: Any) -> bool:
     """Whether the disks of K3s are gone, with which it could start again."""
-    from portkey_migrate.core.model.tasks import FREE_K3S_DISKS
-
     return snapshot.k3s_is_destroyed or any(one.method == FREE_K3S_DISKS and snapshot.means(one, "done") for one in snapshot.subjects)
 
 
 def last_machine(snapshot: Any) -> Any | None:
     """The node with which K3s has ended. None: K3s still has a machine."""
-    from portkey_migrate.core.model.tasks import STOPPED_NODE
-
     machines = [one for one in snapshot.subjects if one.kind == "node" and one.method in ("convert", STOPPED_NODE)]
     if any(snapshot.means(one, "first") or one.state == "drained" for one in machines):
         return None

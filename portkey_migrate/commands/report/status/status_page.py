@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime, tzinfo
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.status import app_facts, next_commands, serving
@@ -14,10 +14,7 @@ from portkey_migrate.core.model.effects import LOST_COMPUTER
 from portkey_migrate.core.model.tasks import FINISH_TASK, NOWHERE, method_text, waits_for_talos
 from portkey_migrate.core.text import age, listed
 from portkey_migrate.journal import outages
-from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN
-
-if TYPE_CHECKING:
-    from portkey_migrate.journal.guard_file import GuardRecord
+from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord
 
 _GATES = {"operator": "ready for the next step", "soak": "soaking"}
 #: Effects that a check of an app's data confirms. They are the evidence of the first line.

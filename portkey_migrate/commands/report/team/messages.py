@@ -8,17 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from datetime import datetime, timedelta, tzinfo
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Line
 from portkey_migrate.commands.report.team.user_notices import ComingMove, clock, next_minute
+from portkey_migrate.core.model import Plan
 from portkey_migrate.core.plan.times import next_span
 from portkey_migrate.core.text import count
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Plan
 
 _MINUTE = 60
 

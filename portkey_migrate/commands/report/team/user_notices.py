@@ -7,18 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta, tzinfo
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.status.status import Report, SubjectStatus
-from portkey_migrate.core.model import NEW_NODE
+from portkey_migrate.core.model import NEW_NODE, Plan
 from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.text import count, duration, listed
 from portkey_migrate.journal import outages
 from portkey_migrate.moves.kinds import lifecycle
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Plan
 
 #: An outage that ended earlier is only in the history.
 _RECENT = timedelta(days=1)

@@ -39,7 +39,6 @@ from portkey_migrate.systems.proxmox import proxmox_of
 
 if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.journal.rows import Subject, Transition
     from portkey_migrate.journal.writer import Journal
     from portkey_migrate.moves.engine.subjects import Subjects
 

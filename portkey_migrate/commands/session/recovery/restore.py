@@ -37,7 +37,7 @@ from portkey_migrate.core.errors import (
     Usage,
     WrongCluster,
 )
-from portkey_migrate.core.model import CLUSTERS
+from portkey_migrate.core.model import CLUSTERS, Side
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.data.exports.journal_snapshots import JournalSnapshots
 from portkey_migrate.journal import archive, encryption, restoration, state_files
@@ -55,7 +55,6 @@ from portkey_migrate.systems.talos.api import KUBECONFIG
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.prompts import Options
     from portkey_migrate.commands.session.session import Session
-    from portkey_migrate.core.model import Side
     from portkey_migrate.moves.engine.hooks import EventHandler
     from portkey_migrate.systems.kube.api import Kube
 

@@ -29,14 +29,13 @@ from portkey_migrate.systems.k3s.hosts import Hosts, over_guest_agent, over_ssh
 from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
 from portkey_migrate.systems.local.log import logged
 from portkey_migrate.systems.registry import Registry
+from portkey_migrate.systems.settings import KubeContext, Settings, created_context, load_settings
 from portkey_migrate.systems.talos.api import KUBECONFIG, Talos
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.api import Kube
     from portkey_migrate.systems.proxmox.api import Proxmox
-    from portkey_migrate.systems.settings import KubeContext, Settings
-
 LAB = "PORTKEY_MIGRATE_LAB"  # the lab's socket, set by the operator or by a rehearsal
 
 
@@ -105,10 +104,10 @@ class Connections:
         makers["proxmox"] = lambda: _proxmox(self.settings, self.ports, patient=self.patient)
         makers["hosts"] = lambda: _hosts(self, self._systems)
         makers["databases"] = self._databases
-        makers["cloudnative-pg"] = self._postgres_clusters
-        makers["copies"] = self._copies
+        makers["cloudnative-pg"] = lambda: PostgresClusters(self._systems, self.ports.clock, self.ports.run, lambda side: self.context(side).kubectl)
+        makers["copies"] = lambda: Copies(self._systems, self.ports.clock, self.hmac_key)
         makers["talos"] = lambda: _talos(self.settings, self.ports, self.plan)
-        makers["registry"] = lambda: _registry(self.ports)
+        makers["registry"] = lambda: Registry(self.ports.transport)
         makers["exports"] = self._exports
 
     def use(self, journal: Any, *, finishes: bool = False) -> None:
@@ -157,8 +156,6 @@ class Connections:
 
     def created_kube(self, kubeconfig: Path) -> Kube:
         """A connection to the target with a kubeconfig that Talos has made, wherever that file is."""
-        from portkey_migrate.systems.settings import created_context
-
         return self._kube("target", created_context(kubeconfig))
 
     def system(self, name: str) -> System:
@@ -174,24 +171,16 @@ class Connections:
 
     # ---- inside ----
 
-    def _postgres_clusters(self) -> System:
-        return PostgresClusters(self._systems, self.ports.clock, self.ports.run, lambda side: self.context(side).kubectl)
-
     def _databases(self) -> System:
         folder = self.settings.folder(self.plan.database_dumps) if self.plan.database_dumps else None
         return Databases(self.ports.run, lambda side: self.context(side).kubectl, folder, HelperPods(self._systems, self.ports.clock))
 
-    def _copies(self) -> System:
-        return Copies(self._systems, self.ports.clock, self.hmac_key)
-
     def _exports(self) -> System:
         from portkey_migrate.systems.kube.exported import export
 
-        place = self.plan.all_at_once.exports if self.plan.all_at_once is not None else ""
-        place = str(self.settings.folder(place)) if place.startswith("~") else place
         restic, backup = self.settings.words("exports", "restic"), self.settings.credentials_backup
         return Exports(
-            self._systems, self.ports.clock, self.ports.run, restic, place, PrivateFolder(self.settings.credentials(self.plan.name)),
+            self._systems, self.ports.clock, self.ports.run, restic, repository_of(self), PrivateFolder(self.settings.credentials(self.plan.name)),
             lambda: self.ports.ids.hex(32), lambda: export(self._kubes["source"]), PrivateFolder(backup) if backup is not None else None,
         )  # fmt: skip
 
@@ -228,8 +217,6 @@ class Connections:
         return tuple(SIDES) if self.settings.names_target or "target" in self.pins() else ("source",)
 
     def _created_context(self) -> KubeContext:
-        from portkey_migrate.systems.settings import created_context
-
         kubeconfig = self.settings.credentials(self.plan.name) / KUBECONFIG
         if "target" not in self.pins() and not kubeconfig.is_file():
             self._refuse_target()
@@ -277,7 +264,7 @@ class Connections:
         makers = self._systems.makers
         makers["target"] = self._refuse_target
         self._systems.update({"source": end_of_k3s.Gone(), **systems})
-        self._systems["ceph"] = _ceph(self.settings, self.ports)
+        self._systems["ceph"] = Ceph(self.ports.run, self.settings.command("rbd"), self.settings.command("ceph"))
         if self.make_commands is not None:
             makers["commands"] = self.make_commands
 
@@ -316,8 +303,6 @@ class Connections:
 
 def environment(options: Options, plan: Plan) -> Connections:
     """Connects to the lab if its socket is in the environment, else to the real systems. The plan's name selects the settings."""
-    from portkey_migrate.systems.settings import load_settings
-
     socket = os.environ.get(LAB)
     if socket:
         from portkey_migrate.lab.connection.client import Lab
@@ -337,8 +322,10 @@ def environment(options: Options, plan: Plan) -> Connections:
     return Connections("real", logged(ports), load_settings(plan.name, options), plan, talos_is_off=options.talos_is_off)
 
 
-def _registry(ports: Ports) -> System:
-    return Registry(ports.transport)
+def repository_of(connections: Connections) -> str:
+    """The address of the repository for exports; "" if the plan has none."""
+    place = connections.plan.all_at_once.exports if connections.plan.all_at_once is not None else ""
+    return str(connections.settings.folder(place)) if place.startswith("~") else place
 
 
 def _talos(settings: Settings, ports: Ports, plan: Plan) -> System:
@@ -366,8 +353,3 @@ def _hosts(connections: Connections, systems: Systems) -> System:
         else over_guest_agent(cast("Proxmox", systems["proxmox"]).run, {node.name: node.vm for node in connections.plan.nodes.values()})
     )
     return Hosts(run, ports.clock.sleep, SnapshotCopies(settings.folder(folder) if folder else None), words)
-
-
-def _ceph(settings: Settings, ports: Ports) -> System:
-    """Ceph, through the commands `rbd` and `ceph`. The settings can run them on another host: `ceph: {rbd: [ssh, HOST, rbd], …}`."""
-    return Ceph(ports.run, settings.command("rbd"), settings.command("ceph"))

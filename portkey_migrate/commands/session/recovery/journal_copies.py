@@ -11,6 +11,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from portkey_migrate.commands.session.connections import Connections, repository_of
 from portkey_migrate.commands.session.end_of_k3s import is_finished
 from portkey_migrate.commands.session.leases import is_under_way
 from portkey_migrate.commands.session.other_migrations import kubes_of
@@ -27,7 +28,6 @@ from portkey_migrate.moves.engine.waiting import holding
 from portkey_migrate.systems.kube.journal_secrets import JournalSecrets, StoredCopy
 
 if TYPE_CHECKING:
-    from portkey_migrate.commands.session.connections import Connections
     from portkey_migrate.journal.writer import Journal
     from portkey_migrate.moves.engine.clusters import Connected
     from portkey_migrate.moves.engine.hooks import EventHandler
@@ -219,12 +219,6 @@ class JournalCopies:
                 if path.is_file() and path.stat().st_size <= _LARGEST_FILE and self.journal.state not in path.parents:
                     small.append(path)
         return files | _read(archive.PLAN, home, small)
-
-
-def repository_of(connections: Connections) -> str:
-    """The address of the repository for exports; "" if the plan has none."""
-    place = connections.plan.all_at_once.exports if connections.plan.all_at_once is not None else ""
-    return str(connections.settings.folder(place)) if place.startswith("~") else place
 
 
 def _read(name: str, folder: Path, paths: Iterable[Path]) -> dict[str, bytes]:

@@ -85,10 +85,7 @@ def refusing_checks(error: dict[str, Any]) -> list[str]:
     """The check that an error names, at the beginning or after the name of a step."""
     if error.get("check"):
         return [str(error["check"])]
-    checks_by_id = registry.CHECKS
-    return [
-        part for part in str(error.get("what", "")).replace("\n", " ").split(": ") if part.split(" ")[-1] in checks_by_id and part in checks_by_id
-    ][:1]
+    return [part for part in str(error.get("what", "")).replace("\n", " ").split(": ") if part in registry.CHECKS][:1]
 
 
 # ---- the operator's own clusters ----

@@ -33,8 +33,7 @@ def command(subject: tuple[str, ...], since: str | None, **values: Any) -> int:
             if known
             else run_command.known_subject(shared, wanted)
         )
-    now = journal_status.now_of(journal) if journal is not None else datetime.now(UTC)  # noqa: TID251 - only the time of a screen
-    after = _parse_since(since, now)
+    after = _parse_since(since, journal_status.now_of(journal))
     entries = history(shared.state_folder, wanted, after)
     world, untrusted = (journal.world, journal.untrusted) if journal is not None else ("", "")
     printing.result(History(wanted or "", entries, world, UTC if shared.utc else None, untrusted, after), shared.output)

@@ -26,11 +26,9 @@ def collect(
 ) -> tuple[tuple[str, str], ...]:
     """Every fact of one app as (topic, text). `end`: since when it can no longer be rolled back without loss."""
     past = snapshot.past.get(subject.id)
-    if past is None:
+    if past is None or subject.state == "forgotten":
         return ()
     facts, reversible = _RecordedFacts(past, now, tz), not (snapshot.finish or snapshot.means(subject, "one_way"))
-    if subject.state == "forgotten":
-        return ()
     if not reversible:  # the path through K3s and the snapshots that the rows tell of are gone
         known = (("data", _data(facts, subject, moving, serves, begun=True)), ("rollback", "not possible"), ("backup", _backup(facts)))
         return tuple((topic, text) for topic, text in (*known, ("last move", _last_move(facts))) if text)

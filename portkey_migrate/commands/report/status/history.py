@@ -73,9 +73,8 @@ class History(NamedTuple):
 
     def _transition(self, one: Any, latest: datetime) -> tuple[str, ...]:
         way = f"{one.leaves} -> {one.reaches}" + (" (rollback)" if one.direction == "back" else "")
-        who = getattr(one, "who", "")
         why = one.error or one.why
-        text = f"{way}{f' by {who}' if who else ''}, {_OUTCOMES.get(one.outcome, str(one.outcome))}" + (f": {why}" if why else "")
+        text = f"{way}{f' by {one.who}' if one.who else ''}, {_OUTCOMES.get(one.outcome, str(one.outcome))}" + (f": {why}" if why else "")
         took = duration((one.ended - one.begun).total_seconds()) if one.ended else "-"
         symbol = _SYMBOLS.get(one.outcome, "◐")
         return (symbol, str(one.id), words.clock(one.begun, latest, self.tz), took, text if self.subject else f"{one.subject} {text}")
@@ -95,11 +94,7 @@ class History(NamedTuple):
 
 
 def _result(row: Any) -> dict[str, Any]:
-    """The result of a row as a dict. `row.result` is a `CheckResult`, or a dict already."""
-    result = row.result
-    if result is None:
-        return {}
-    return dict(result) if isinstance(result, dict) else {"verdict": result.verdict, "why": result.message, "values": dict(result.values)}
+    return {} if row.result is None else {"verdict": row.result.verdict, "why": row.result.message, "values": dict(row.result.values)}
 
 
 def _entry(one: Any) -> dict[str, Any]:
@@ -118,7 +113,7 @@ def _move(one: Any, rows: Sequence[Any]) -> dict[str, Any]:
         "direction": one.direction,
         "method": one.method,
         "strategy": one.strategy,
-        "who": getattr(one, "who", ""),
+        "who": one.who,
         "byItself": bool(one.by_itself),
         "begun": words.utc(one.begun),
         "ended": words.utc(one.ended),

@@ -58,6 +58,12 @@ def secret(name: str, namespace: str, revision: int, status: str, chart: Chart, 
     return {"kind": "Secret", "metadata": metadata, "type": TYPE, "data": {"release": base64.b64encode(packed).decode()}}
 
 
+def revisions(secrets: Iterable[Object], name: str) -> list[Object]:
+    """The Secrets of a release among those of its namespace, oldest first."""
+    own = [secret for secret in secrets if secret.get("type") == TYPE and secret["metadata"]["labels"]["name"] == name]
+    return sorted(own, key=lambda secret: int(secret["metadata"]["labels"]["version"]))
+
+
 def content(secret_object: Object) -> Object:
     """The chart of a stored release and the time of its last change, for this lab's own `helm`."""
     packed = base64.b64decode(base64.b64decode(secret_object["data"]["release"]))

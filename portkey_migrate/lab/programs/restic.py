@@ -95,25 +95,8 @@ class Restic(Program):
         one = Snapshot("", self.options.host, self.options.tag, world.now, self.seconds, *self.size, self.content)
         one = exports(world).save(world, self.repository, one)
         files, size = self.size
-        self._write(
-            message_type="summary",
-            files_new=files,
-            files_changed=0,
-            files_unmodified=0,
-            dirs_new=1,
-            dirs_changed=0,
-            dirs_unmodified=0,
-            data_blobs=files,
-            tree_blobs=2,
-            data_added=size,
-            data_added_packed=size,
-            total_files_processed=files,
-            total_bytes_processed=size,
-            total_duration=self.seconds,
-            backup_start=timestamp(world.now - self.seconds),
-            backup_end=timestamp(world.now),
-            snapshot_id=one.id,
-        )
+        times = {"backup_start": timestamp(world.now - self.seconds), "backup_end": timestamp(world.now)}
+        self._write(message_type="summary", total_files_processed=files, total_bytes_processed=size, snapshot_id=one.id, **times)
 
     def _restored(self, world: Simulation) -> None:
         if exports(world).damaged:

@@ -7,10 +7,8 @@ import signal
 import sys
 from pathlib import Path
 
-from portkey_migrate.lab import copies
 from portkey_migrate.lab.connection import kubeconfig
 from portkey_migrate.lab.connection.server import Server, StuckError
-from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.worlds import catalog as worlds
 
 
@@ -21,16 +19,12 @@ def main(argv: list[str] | None = None) -> int:
     parser.add_argument("--state", required=True, type=Path, help="folder of the journal")
     parser.add_argument("--world", default="portkey")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--copy", type=Path, help="start from a saved world")
-    parser.add_argument("--scenario", help="apply this scenario at the start")
     parser.add_argument(
         "--by-hand", action="store_true", help="let the operator answer questions, serve kubectl, and tolerate a `migrate` that hangs"
     )
     options = parser.parse_args(argv)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is meant for `migrate`
-    world = copies.load(options.copy) if options.copy else worlds.make(options.world, options.seed)
-    if options.scenario:
-        scenarios.apply(world, options.scenario)
+    world = worlds.make(options.world, options.seed)
     options.state.mkdir(mode=0o700, parents=True, exist_ok=True)
     server = Server(world, options.socket, options.state, by_hand=options.by_hand)
     kubeconfig.write(world, Path(options.socket).parent, server.https)

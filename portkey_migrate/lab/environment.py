@@ -107,21 +107,16 @@ class Environment:
     def notify_controllers(self, cluster: str, kind: str, namespace: str, name: str, old: Object | None, new: Object | None) -> None:
         """Reports a change in a store to the controllers that it concerns, and wakes them when they are due."""
         for one in self.controllers:
-            if one.cluster == cluster and kind in one.watched_kinds:
-                due = one.enqueue_change(self.world, kind, namespace, name, old, new)
-                if due is not None:
-                    self.world.wake(one.name, due)
+            if one.cluster == cluster and kind in one.kinds:
+                one.notice(self.world, kind, old, new)
 
     def add_controller(self, controller: Controller) -> None:
         """Adds a controller: it receives all later changes, and first every object that exists."""
         self.controllers.append(controller)
-        self.world.add(cast("Any", controller))  # its `kinds` are empty, so only `notify_controllers` wakes it
-        for kind in sorted(controller.watched_kinds):
+        self.world.add(controller)
+        for kind in sorted(controller.kinds):
             for obj in self.world.store.list(controller.cluster, kind):
-                metadata = obj["metadata"]
-                due = controller.enqueue_change(self.world, kind, metadata.get("namespace", ""), metadata["name"], None, obj)
-                if due is not None:
-                    self.world.wake(controller.name, due)
+                controller.notice(self.world, kind, None, obj)
 
     def remove_controller(self, name: str) -> None:
         """Removes a controller. Events that it has planned do nothing then."""

@@ -26,7 +26,6 @@ class Controller(Protocol):
     """A controller of a cluster. It must be picklable."""
 
     name: str
-    kinds: tuple[str, ...]  # a change of one of these kinds wakes it
 
     def reconcile(self, world: Simulation, now: float) -> float | None:
         """Reads and writes through `world.store` with `Writer(self.name)`. Returns when to run again even if nothing changes."""
@@ -51,7 +50,6 @@ class Simulation:
         self.store = Store(self, self.rng("uid"))
         self.store.listeners.append(self._on_change)
         self.controllers: dict[str, Controller] = {}
-        self._controllers_by_kind: dict[str, list[str]] = {}
         self._due: dict[str, float] = {}  # controller → time of its next run
         self.parts: dict[str, Any] = {}  # other parts by name: environment, pods, operator, ceph …; events can name them
         self.tokens: dict[str, dict[str, Any]] = {}
@@ -129,14 +127,11 @@ class Simulation:
 
     def add(self, controller: Controller) -> None:
         self.controllers[controller.name] = controller
-        for kind in controller.kinds:
-            self._controllers_by_kind.setdefault(kind, []).append(controller.name)
         self.wake(controller.name, self.now)
 
     def remove(self, name: str) -> None:
         """Removes a controller. Its events that are still planned do nothing."""
-        for kind in self.controllers.pop(name).kinds:
-            self._controllers_by_kind[kind].remove(name)
+        del self.controllers[name]
         self._due.pop(name, None)
 
     def wake(self, name: str, when: float) -> None:
@@ -155,8 +150,6 @@ class Simulation:
             self.wake(name, next_time)
 
     def _on_change(self, cluster: str, kind: str, namespace: str, name: str, old: Any, new: Any) -> None:
-        for controller in self._controllers_by_kind.get(kind, ()):
-            self.wake(controller, self.now)
         for call in self.calls.values():
             if (
                 call.watching

@@ -17,7 +17,7 @@ import pytest
 PLACES: dict[str, tuple[str, ...]] = {
     "apprise": ("systems/message_sender.py", "commands/session/notifications.py"),
     "click": ("commands/cli/",),
-    "cronsim": ("apps/storage/volsync.py",),
+    "cronsim": ("apps/storage/volsync.py", "lab/controllers/jobs.py"),
     "cryptography": ("systems/kube/certificates.py", "systems/local/certificate_details.py"),
     "jinja2": ("commands/web/",),
     "kubernetes": ("systems/kube/",),

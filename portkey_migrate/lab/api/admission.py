@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
+from portkey_migrate.lab.api.fields import amount
 from portkey_migrate.lab.api.message import Refused, forbidden
 from portkey_migrate.lab.api.selectors import label_matcher
 from portkey_migrate.lab.objects.kinds import KINDS
@@ -199,14 +200,6 @@ _ENDED = ("Succeeded", "Failed")
 _ALIASES = frozenset({"Pod", "Service", "Secret", "ConfigMap", "PersistentVolumeClaim", "ResourceQuota"})
 #: Kinds that no quota counts (kubernetes pkg/quota/v1/install/registry.go:43).
 _IGNORED = frozenset({"Event"})
-_SUFFIX = {"": 1.0, "k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "Ki": 1024.0, "Mi": 1024.0**2, "Gi": 1024.0**3, "Ti": 1024.0**4, "m": 1e-3}
-
-
-def quantity(text: str | float) -> float:
-    """A quantity as a number: `5`, `10Gi`, `250m`."""
-    text = str(text)
-    bare = text.rstrip("kKMGTim")
-    return float(bare) * _SUFFIX[text[len(bare) :]]
 
 
 def count_objects(store: Store, cluster: str, kind: str, quota: Object) -> int:
@@ -247,8 +240,8 @@ def quota_refusal(store: Store, cluster: str, kind: str, obj: Object) -> str:
         hard = quota.get("status", {}).get("hard") or {}
         limited = [name for name in names if name in hard and _is_in_scope(quota, kind, obj)]
         count = count_objects(store, cluster, kind, quota) if limited else 0
-        if over := [name for name in limited if count + 1 > quantity(hard[name])]:
-            requested, used = (",".join(f"{name}={amount}" for name in over) for amount in (1, count))
+        if over := [name for name in limited if count + 1 > amount(hard[name])]:
+            requested, used = (",".join(f"{name}={number}" for name in over) for number in (1, count))
             limits = ",".join(f"{name}={hard[name]}" for name in over)
             return f"exceeded quota: {quota['metadata']['name']}, requested: {requested}, used: {used}, limited: {limits}"
     return ""

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from portkey_migrate.lab.api.message import Refused, Response, bad_request, invalid, json_response, no_such_resource, required_value
-from portkey_migrate.lab.api.rights import AccessRequest, User, may_read_path
+from portkey_migrate.lab.api.message import Response, bad_request, invalid, json_response, no_such_resource, required_value
+from portkey_migrate.lab.api.rights import AccessRequest, User
 from portkey_migrate.lab.objects.kinds import CUSTOM, Kind
 from portkey_migrate.lab.objects.store import Object
 
@@ -48,14 +48,7 @@ def discovery_response(path: str, release: str, kinds: Sequence[Kind]) -> Respon
             raise no_such_resource()
     if path.startswith(("/apis/", "/openapi")):
         return NO_GROUP
-    if path.startswith("/api"):
-        raise no_such_resource()
-    if path == "/":
-        return json_response(
-            200,
-            {"paths": ["/api", "/api/v1", "/apis", *(f"/apis/{group}" for group in groups if group), "/healthz", "/livez", "/readyz", "/version"]},
-        )
-    raise Refused(404, "NotFound", "the server could not find the requested resource", {})
+    raise no_such_resource()
 
 
 def _version(release: str) -> dict[str, Any]:
@@ -164,31 +157,14 @@ def review_permissions(kind: str, user: User, body: Object) -> Response:
 
 def _access(user: User, body: Object) -> Response:
     spec = body.get("spec") or {}
-    if not spec.get("resourceAttributes") and not spec.get("nonResourceAttributes"):
-        message = "exactly one of nonResourceAttributes or resourceAttributes must be specified"
-        raise invalid("SelfSubjectAccessReview", "authorization.k8s.io", "", [required_value("spec.resourceAttributes", message)])
-    if path := spec.get("nonResourceAttributes"):
-        allowed, role = may_read_path(user, path.get("path", "")), "system:discovery"
-    else:
-        attributes = spec["resourceAttributes"]
-        request = AccessRequest(*(attributes.get(key, "") for key in ("verb", "group", "resource", "namespace", "name", "subresource")))
-        allowed, role = (
-            user.is_allowed(request),
-            "cluster-admin" if any(rule.verbs == ("*",) and rule.resources == ("*",) for rule in user.rules) else "portkey-migrate",
-        )
-    status: dict[str, Any] = {"allowed": allowed}
-    if allowed:
-        status["reason"] = f'RBAC: allowed by ClusterRoleBinding "{role}" of ClusterRole "{role}" to {_subject(user)}'
+    attributes = spec.get("resourceAttributes")
+    if not attributes:
+        raise invalid("SelfSubjectAccessReview", "authorization.k8s.io", "", [required_value("spec.resourceAttributes")])
+    request = AccessRequest(*(attributes.get(key, "") for key in ("verb", "group", "resource", "namespace", "name", "subresource")))
+    status = {"allowed": True, "reason": f'RBAC: allowed by the role of "{user.name}"'} if user.is_allowed(request) else {"allowed": False}
     return json_response(
         201, {"kind": "SelfSubjectAccessReview", "apiVersion": "authorization.k8s.io/v1", "metadata": {}, "spec": spec, "status": status}
     )
-
-
-def _subject(user: User) -> str:
-    if user.name.startswith("system:serviceaccount:"):
-        _, _, namespace, name = user.name.split(":", 3)
-        return f'ServiceAccount "{namespace}/{name}"'
-    return f'User "{user.name}"'
 
 
 def _rules(user: User, body: Object) -> Response:
@@ -202,8 +178,7 @@ def _rules(user: User, body: Object) -> Response:
             if rule.names:
                 one["resourceNames"] = list(rule.names)
             rules.append(one)
-    paths = [{"verbs": ["get"], "nonResourceURLs": ["/healthz", "/livez", "/readyz", "/version", "/api", "/api/*", "/apis", "/apis/*", "/openapi/*"]}]
-    status = {"resourceRules": rules, "nonResourceRules": paths, "incomplete": False}
+    status = {"resourceRules": rules, "nonResourceRules": [], "incomplete": False}
     return json_response(
         201, {"kind": "SelfSubjectRulesReview", "apiVersion": "authorization.k8s.io/v1", "metadata": {}, "spec": {}, "status": status}
     )

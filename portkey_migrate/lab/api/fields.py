@@ -10,7 +10,7 @@ import re
 from decimal import Decimal
 from typing import Any
 
-from portkey_migrate.lab.api.message import Cause, invalid_value, required_value, unsupported_value
+from portkey_migrate.lab.api.message import Cause, forbidden_value, invalid_value, required_value, unsupported_value
 from portkey_migrate.lab.objects.store import GRACE, Object
 
 # ---- names ----
@@ -189,7 +189,7 @@ def service_errors(obj: Object, old: Object | None) -> list[Cause]:
     if spec.get("type") == "ExternalName" and not spec.get("externalName"):
         out.append(required_value("spec.externalName"))
     if spec.get("type") == "ExternalName" and (spec.get("clusterIP") or spec.get("clusterIPs")):
-        out.append(Cause("FieldValueForbidden", "spec.clusterIPs", "Forbidden: may not be set for ExternalName services"))
+        out.append(forbidden_value("spec.clusterIPs", "may not be set for ExternalName services"))
     if spec.get("type") not in ("ClusterIP", "NodePort", "LoadBalancer", "ExternalName"):
         out.append(unsupported_value("spec.type", spec.get("type"), ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")))
     if old is not None and old["spec"].get("clusterIP") and spec.get("type") != "ExternalName" and spec.get("clusterIP") != old["spec"]["clusterIP"]:
@@ -297,7 +297,7 @@ def volume_errors(obj: Object, old: Object | None) -> list[Cause]:
     spec, out = obj.get("spec") or {}, []
     if old is not None and any(spec.get(source) != old["spec"].get(source) for source in _SOURCES):
         at = "spec.persistentvolumesource"
-        out.append(Cause("FieldValueForbidden", at, f"Forbidden: {at} is immutable after creation"))
+        out.append(forbidden_value(at, f"{at} is immutable after creation"))
     if not spec.get("accessModes"):
         out.append(required_value("spec.accessModes"))
     if not spec.get("capacity"):
@@ -324,11 +324,7 @@ def claim_errors(obj: Object, old: Object | None) -> list[Cause]:
             is_.pop("volumeName", None)  # the binder sets the volume of a claim once
         if was != is_:
             out.append(
-                Cause(
-                    "FieldValueForbidden",
-                    "spec",
-                    "Forbidden: spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims",
-                )
+                forbidden_value("spec", "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims")
             )
         return out
     if not spec.get("accessModes"):

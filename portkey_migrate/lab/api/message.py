@@ -180,7 +180,11 @@ def invalid(noun: str, group: str, name: str, causes: list[Cause]) -> Refused:
 
 def invalid_value(field_: str, value: Any, reason: str) -> Cause:
     """An `Invalid value` in the API's words: strings in quotes, numbers without."""
-    return Cause("FieldValueInvalid", field_, f"Invalid value: {json.dumps(value)}: {reason}")
+    return Cause("FieldValueInvalid", field_, f"Invalid value: {json.dumps(value, separators=(',', ':'))}: {reason}")
+
+
+def forbidden_value(field_: str, reason: str) -> Cause:
+    return Cause("FieldValueForbidden", field_, f"Forbidden: {reason}")
 
 
 def required_value(field_: str, reason: str = "") -> Cause:

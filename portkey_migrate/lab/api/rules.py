@@ -10,10 +10,8 @@ facts/argo-cd#operations and facts/simplifications#kubernetes-api.
 from __future__ import annotations
 
 import base64
-import binascii
 import hashlib
 import itertools
-import json
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
@@ -33,7 +31,7 @@ from portkey_migrate.lab.api.fields import (
     with_pod_defaults,
     with_volume_defaults,
 )
-from portkey_migrate.lab.api.message import Cause, bad_request, invalid, invalid_value, required_value
+from portkey_migrate.lab.api.message import Cause, Refused, bad_request, forbidden_value, invalid, invalid_value, required_value
 from portkey_migrate.lab.objects.kinds import Kind
 from portkey_migrate.lab.objects.store import Object, Store, timestamp
 
@@ -57,53 +55,36 @@ def _namespace(obj: Object) -> Object:
 def _secret(obj: Object) -> Object:
     """StringData overrides data and is not stored. Invalid base64 is a 400 and not a 422 (measured)."""
     data = dict(obj.get("data") or {})
-    for key, value in data.items():
+    for value in data.values():
         if not isinstance(value, str):
-            kind = "number" if isinstance(value, int | float) else type(value).__name__
-            raise bad_request(
-                f'Secret in version "v1" cannot be handled as a Secret: json: cannot unmarshal {kind} into Go struct field Secret.data of type []uint8'  # noqa: E501 - one text or table row, as it is read
-            )
+            raise _wrong_type("Secret", value, "Secret.data of type []uint8")
         try:
             base64.b64decode(value, validate=True)
-        except (binascii.Error, ValueError):
-            raise bad_request(
-                f'Secret in version "v1" cannot be handled as a Secret: illegal base64 data at input byte {_first_invalid_byte(value)}'
-            ) from None
-        data[key] = value
+        except ValueError:
+            raise bad_request('Secret in version "v1" cannot be handled as a Secret: illegal base64 data') from None
     for key, value in (obj.get("stringData") or {}).items():
         data[key] = base64.b64encode(str(value).encode()).decode()
     out = {key: value for key, value in with_missing_fields(obj, type="Opaque").items() if key not in ("data", "stringData")}
     return {**out, "data": data} if data else out
 
 
-def _first_invalid_byte(text: str) -> int:
-    """The position at which Go's decoder stops: the first invalid byte, or the end if the padding is missing."""
-    alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
-    bare = text.rstrip("=")
-    return next((n for n, char in enumerate(bare) if char not in alphabet), len(text) if len(bare) == len(text) else len(bare))
+def _wrong_type(kind: str, value: Any, field: str) -> Refused:
+    """The refusal of Go's decoder."""
+    noun = {str: "string", bool: "bool", dict: "object", list: "array"}.get(type(value), "number")
+    return bad_request(f'{kind} in version "v1" cannot be handled as a {kind}: json: cannot unmarshal {noun} into Go struct field {field}')
 
 
 def _configmap(obj: Object) -> Object:
     for value in (obj.get("data") or {}).values():
         if not isinstance(value, str):
-            noun = (
-                "bool"
-                if isinstance(value, bool)
-                else "number"
-                if isinstance(value, int | float)
-                else "object"
-                if isinstance(value, dict)
-                else "array"
-            )
-            raise bad_request(
-                f'ConfigMap in version "v1" cannot be handled as a ConfigMap: json: cannot unmarshal {noun} into Go struct field ConfigMap.data of type string'  # noqa: E501 - one text or table row, as it is read
-            )
+            raise _wrong_type("ConfigMap", value, "ConfigMap.data of type string")
     return {key: value for key, value in obj.items() if key not in ("data", "binaryData") or value}
 
 
 def _workload(obj: Object) -> Object:
     spec = obj.get("spec") or {}
-    _check_integer(obj, spec, "replicas")
+    if spec.get("replicas") is not None and type(spec["replicas"]) is not int:
+        raise _wrong_type(obj["kind"], spec["replicas"], f"{obj['kind']}Spec.spec.replicas of type int32")
     template = spec.get("template") or {}
     spec = with_missing_fields(spec, replicas=1)
     spec["template"] = {**template, "metadata": template.get("metadata") or {}, "spec": with_pod_defaults(template.get("spec") or {})}
@@ -121,16 +102,6 @@ def _workload(obj: Object) -> Object:
         )
         spec = with_missing_fields({**spec, "updateStrategy": update}, revisionHistoryLimit=10, podManagementPolicy="OrderedReady")
     return {**obj, "spec": spec}
-
-
-def _check_integer(obj: Object, spec: Object, name: str) -> None:
-    value = spec.get(name)
-    if value is not None and (isinstance(value, bool) or not isinstance(value, int)):
-        noun = "string" if isinstance(value, str) else "bool" if isinstance(value, bool) else "number"
-        kind = obj.get("kind", "")
-        raise bad_request(
-            f'{kind} in version "v1" cannot be handled as a {kind}: json: cannot unmarshal {noun} into Go struct field {kind}Spec.spec.{name} of type int32'  # noqa: E501 - one text or table row, as it is read
-        )
 
 
 def _pod(obj: Object) -> Object:
@@ -285,7 +256,7 @@ def _secret_errors(obj: Object, old: Object | None) -> list[Cause]:
     if obj.get("type") == "kubernetes.io/tls":
         out += [required_value(f"data[{key}]") for key in ("tls.crt", "tls.key") if key not in data]
     if old is not None and old.get("immutable") and (data != old.get("data") or not obj.get("immutable")):
-        out.append(Cause("FieldValueForbidden", "data", "Forbidden: field is immutable when `immutable` is set"))
+        out.append(forbidden_value("data", "field is immutable when `immutable` is set"))
     return out
 
 
@@ -315,15 +286,9 @@ def _workload_errors(obj: Object, old: Object | None) -> list[Cause]:
     labels = (spec.get("template", {}).get("metadata") or {}).get("labels") or {}
     match_labels = (selector or {}).get("matchLabels") or {}
     if not selector or not match_labels.items() <= labels.items():
-        out.append(
-            Cause(
-                "FieldValueInvalid",
-                "spec.template.metadata.labels",
-                f"Invalid value: {json.dumps(labels, separators=(',', ':'))}: `selector` does not match template `labels`",
-            )
-        )
+        out.append(invalid_value("spec.template.metadata.labels", labels, "`selector` does not match template `labels`"))
     if old is not None and old["spec"].get("selector") != selector:
-        out.append(Cause("FieldValueInvalid", "spec.selector", f"Invalid value: {json.dumps(selector, separators=(',', ':'))}: field is immutable"))
+        out.append(invalid_value("spec.selector", selector, "field is immutable"))
     return out + pod_errors("spec.template.spec", spec.get("template", {}).get("spec") or {})
 
 

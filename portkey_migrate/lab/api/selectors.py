@@ -1,4 +1,4 @@
-"""Label and field selectors. The error messages are the API's.
+"""Label and field selectors.
 
 Reproduces facts/kubernetes#lists.
 """
@@ -10,13 +10,16 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 
-from portkey_migrate.lab.api.message import Refused, bad_request
+from portkey_migrate.lab.api.message import bad_request
 from portkey_migrate.lab.objects.kinds import Kind
 from portkey_migrate.lab.objects.store import Object
 
 Matches = Callable[[Object], bool]
 
-_TOKEN = re.compile(r"\s*(==|!=|=|!|\(|\)|,|<|>|[^\s=!,()<>]+)")
+_REQUIREMENT = re.compile(
+    r"(?P<absent>!?)(?P<key>[\w./-]+)(?:\s*(?P<sign>==?|!=)\s*(?P<value>[\w.-]*)|\s+(?P<word>in|notin)\s*\((?P<values>[^()]*)\))?"
+)
+_OUTSIDE_PARENTHESES = re.compile(r",(?![^()]*\))")
 _COMMON_FIELDS = ("metadata.name", "metadata.namespace")
 _SUPPORTED_FIELDS: dict[str, tuple[str, ...]] = {
     "Pod": (
@@ -35,72 +38,19 @@ _SUPPORTED_FIELDS: dict[str, tuple[str, ...]] = {
     "ReplicaSet": ("status.replicas",),
     "Job": ("status.successful",),
     "Event": ("involvedObject.kind", "involvedObject.namespace", "involvedObject.name", "involvedObject.uid", "reason", "type", "source"),
-    "Certificate": (),
 }
-
-
-def _unparsable(found: str, expected: str) -> Refused:
-    return bad_request(f"unable to parse requirement: found '{found}', expected: {expected}")
-
-
-class _Reader:
-    """Reads one selector, token by token."""
-
-    def __init__(self, text: str) -> None:
-        self.tokens = _TOKEN.findall(text)
-        self.at = 0
-
-    @property
-    def token(self) -> str:
-        return self.tokens[self.at] if self.at < len(self.tokens) else ""
-
-    def take(self) -> str:
-        token = self.token
-        self.at += 1
-        return token
-
-    def values(self) -> frozenset[str]:
-        if self.take() != "(":
-            raise _unparsable(self.tokens[self.at - 1] if self.at <= len(self.tokens) else "", "'('")
-        out: set[str] = set()
-        while True:
-            out.add("" if self.token in (",", ")") else self.take())
-            token = self.take()
-            if token == ")":  # noqa: S105 - a paging or a parsing token
-                return frozenset(out)
-            if token != ",":  # noqa: S105 - a paging or a parsing token
-                raise _unparsable(token, "',' or ')'")
 
 
 @lru_cache(maxsize=512)
 def parse_labels(text: str) -> tuple[tuple[str, str, frozenset[str]], ...]:
     """A label selector as requirements (key, operator, values). Raises a 400."""
-    reader, out = _Reader(text), []
-    while reader.token:
-        negated = reader.token == "!" and bool(reader.take())  # noqa: S105 - a paging or a parsing token
-        key = reader.take()
-        if not key or key in (",", "(", ")", "=", "==", "!="):
-            raise _unparsable(key, "!, identifier, or 'end of string'")
-        operator = reader.token
-        values: frozenset[str] = frozenset()
-        if negated:
-            operator = "!"
-        elif operator in ("", ","):
-            operator = "exists"
-        elif operator in ("in", "notin"):
-            reader.take()
-            values = reader.values()
-        elif operator in ("=", "==", "!=", "<", ">"):
-            reader.take()
-            values = frozenset(("" if reader.token in ("", ",") else reader.take(),))
-            operator = "=" if operator == "==" else operator
-        else:
-            raise _unparsable(operator, "in, notin, =, ==, !=, gt, lt, ',' or 'end of string'")
-        out.append((key, operator, values))
-        if reader.token == "":
-            break
-        if reader.take() != "," or not reader.token:
-            raise _unparsable(reader.token, "',' or 'end of string'")
+    out = []
+    for term in _OUTSIDE_PARENTHESES.split(text) if text else ():
+        found = _REQUIREMENT.fullmatch(term.strip())
+        if found is None or (found["absent"] and (found["sign"] or found["word"])):
+            raise bad_request(f"unable to parse requirement: {term}")
+        operator = found["absent"] or found["sign"] or found["word"] or "exists"
+        out.append((found["key"], operator, frozenset(value.strip() for value in (found["value"] or found["values"] or "").split(","))))
     return tuple(out)
 
 
@@ -111,14 +61,9 @@ def _matches_labels(requirement: tuple[str, str, frozenset[str]], object_labels:
         return value is not None
     if operator == "!":
         return value is None
-    if operator in ("=", "in"):
-        return value is not None and value in values
     if operator in ("!=", "notin"):  # an object without the label matches too
-        return value is None or value not in values
-    (bound,) = values
-    if value is None or not value.lstrip("-").isdigit() or not bound.lstrip("-").isdigit():
-        return False
-    return int(value) > int(bound) if operator == ">" else int(value) < int(bound)
+        return value not in values
+    return value in values
 
 
 def label_matcher(selector: dict[str, Any] | None) -> Matches:
@@ -152,9 +97,7 @@ def parse_fields(kind: Kind, text: str) -> list[tuple[str, bool, str]]:
             raise bad_request(f"invalid selector: '{text}'; can't understand '{term}'")
         path, operator, value = match.groups()
         if path not in supported:
-            if kind.kind == "Pod":
-                raise bad_request(f"field label not supported: {path}")
-            if kind.crd:
+            if kind.kind == "Pod" or kind.crd:
                 raise bad_request(f"field label not supported: {path}")
             raise bad_request(f'"{path}" is not a known field selector: only ' + ", ".join(f'"{one}"' for one in supported))
         out.append((path, operator != "!=", value))
@@ -164,11 +107,9 @@ def parse_fields(kind: Kind, text: str) -> list[tuple[str, bool, str]]:
 class Selection:
     """Both selectors of one request. Picklable, because an open watch is part of a copy of the simulation."""
 
-    def __init__(self, kind: Kind, label_text: str = "", field_text: str = "", name: str = "") -> None:
+    def __init__(self, kind: Kind, label_text: str = "", field_text: str = "") -> None:
         self.labels = parse_labels(label_text)
         self.fields = parse_fields(kind, field_text)
-        if name:
-            self.fields.append(("metadata.name", True, name))
 
     def __call__(self, obj: Object) -> bool:
         if self.labels:

@@ -27,17 +27,11 @@ from portkey_migrate.lab.api.message import (
 )
 from portkey_migrate.lab.api.updates import refuse_media
 from portkey_migrate.lab.api.verbs import Call
+from portkey_migrate.lab.calls import MUTATING
 from portkey_migrate.lab.objects.kinds import CUSTOM, GROUPS, KINDS, SERVED, Kind
 from portkey_migrate.lab.objects.store import Writer
 
-_MUTATING = {"create": verbs.create, "update": verbs.update, "patch": verbs.patch, "delete": verbs.delete, "deletecollection": verbs.delete_all}
-_OPTIONS = {
-    "create": "CreateOptions",
-    "update": "UpdateOptions",
-    "patch": "PatchOptions",
-    "delete": "DeleteOptions",
-    "deletecollection": "DeleteOptions",
-}
+_MUTATING = {"create": verbs.create, "update": verbs.update, "patch": verbs.patch, "delete": verbs.delete}
 
 
 def handle(world: ApiBackend, cluster: str, request: Request) -> Response | Watch:
@@ -84,7 +78,7 @@ def _handle_resource(world: ApiBackend, cluster: str, request: Request, user: ri
             raise no_such_resource()
         return _run_verb(world, cluster, request, user, target, kind, by)
     except Refused as no:
-        if verb in _MUTATING and (kind is None or kind.stored):
+        if request.method in MUTATING and (kind is None or kind.stored):
             name = kind.kind if kind else target.resource
             world.store.record_unchanged(
                 cluster, name, target.namespace if kind is None or kind.namespaced else "", target.name or _name_in_body(request), by, no.code
@@ -131,15 +125,11 @@ def _run_verb(world: ApiBackend, cluster: str, request: Request, user: rights.Us
         return Watch(world.store, cluster, kind, call.namespace, request, world.now)
     if verb == "patch" and kind.crd:
         refuse_media(kind, request.headers.get("content-type", ""))  # the path of a custom resource checks this first (measured)
-    if verb == "update" and kind.crd and not target.name:
-        raise bad_request("name must be provided")
     if verb not in _MUTATING or (verb in ("update", "patch") and not target.name):
         raise not_allowed()
     if target.subresource in ("proxy", "log") or (target.subresource == "eviction" and verb != "create"):
         raise not_allowed()
-    if request.query.get("fieldValidation", "") not in ("", "Ignore", "Warn", "Strict"):
-        raise bad_request("fieldValidation: Unsupported value")
-    dry = verbs.is_dry(request, _OPTIONS[verb])
+    dry = verbs.is_dry(request, f"{verb.capitalize()}Options")
     call = verbs.Call(world, cluster, kind, target, request, by, dry)
     json_response = _MUTATING[verb](call)
     if dry:

@@ -11,7 +11,17 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
-from portkey_migrate.lab.api.message import Cause, Refused, Request, bad_request, conflict, invalid, invalid_value, status_details, uid_conflict
+from portkey_migrate.lab.api.message import (
+    Cause,
+    Refused,
+    Request,
+    bad_request,
+    conflict,
+    forbidden_value,
+    invalid,
+    invalid_value,
+    uid_conflict,
+)
 from portkey_migrate.lab.objects.kinds import Kind
 from portkey_migrate.lab.objects.store import Object, Store, merge_patch, timestamp
 
@@ -55,7 +65,7 @@ def refuse_media(kind: Kind, content_type: str) -> str:
     raise Refused(415, "UnsupportedMediaType", "415: Unsupported Media Type", {})
 
 
-def _rejected(_why: str) -> Refused:
+def _rejected() -> Refused:
     return Refused(422, "Invalid", "the server rejected our request due to an error in our request", {})
 
 
@@ -64,10 +74,10 @@ def _json_patch(old: Object, steps: list[Any]) -> Object:
     for step in steps:
         try:
             doc = _apply_step(doc, step["op"], _pointer(step["path"]), step)
-        except (KeyError, IndexError, TypeError, ValueError, AttributeError) as no:
-            raise _rejected(str(no)) from None
+        except (KeyError, IndexError, TypeError, ValueError, AttributeError):
+            raise _rejected() from None
     if not isinstance(doc, dict):
-        raise _rejected("not an object")
+        raise _rejected()
     return doc
 
 
@@ -161,14 +171,7 @@ def refuse_stale(kind: Kind, old_object: Object, metadata: Object, *, put: bool,
     if metadata.get("resourceVersion") and metadata["resourceVersion"] != current["resourceVersion"]:
         raise conflict(kind, name)
     if put and not metadata.get("resourceVersion") and not version_optional and (kind.crd or kind.kind in _VERSION_REQUIRED):
-        message = "Invalid value: 0: must be specified for an update"
-        causes = [{"reason": "FieldValueInvalid", "message": message, "field": "metadata.resourceVersion"}]
-        raise Refused(
-            422,
-            "Invalid",
-            f'{kind.qualified} "{name}" is invalid: metadata.resourceVersion: {message}',
-            {**status_details(kind, name), "causes": causes},
-        )
+        raise invalid(kind.resource, kind.group, name, [invalid_value("metadata.resourceVersion", 0, "must be specified for an update")])
 
 
 def uid_change_errors(old: Object, given: Object) -> list[Cause]:
@@ -183,15 +186,8 @@ def with_allowed_changes(kind: Kind, old: Object, new: Object, subresource: str)
     metadata = {**(new.get("metadata") or {}), **{key: old_metadata[key] for key in ("name", "namespace") if key in old_metadata}}
     late_finalizers = set(metadata.get("finalizers") or ()) - set(old_metadata.get("finalizers") or ())
     if "deletionTimestamp" in old_metadata and late_finalizers:
-        message = (
-            f"Forbidden: no new finalizers can be added if the object is being deleted, found new finalizers {json.dumps(sorted(late_finalizers))}"
-        )
-        raise Refused(
-            422,
-            "Invalid",
-            f'{kind.kind} "{old_metadata["name"]}" is invalid: metadata.finalizers: {message}',
-            {"name": old_metadata["name"], "kind": kind.kind},
-        )
+        why = f"no new finalizers can be added if the object is being deleted, found new finalizers {json.dumps(sorted(late_finalizers))}"
+        raise invalid(kind.kind, kind.group, old_metadata["name"], [forbidden_value("metadata.finalizers", why)])
     new = {**new, "metadata": metadata}
     if subresource == "status":
         kept = {key: old[key] for key in old if key != "status"}
@@ -226,7 +222,7 @@ def with_managers(store: Store, cluster: str, request: Request, subresource: str
         previous = next((one for one in kept if all(one.get(key) == own.get(key) for key in ("manager", "operation", "subresource"))), None)
         if previous is not None:
             kept.remove(previous)
-            changed = _merged(previous["fieldsV1"], changed)
+            changed = merge_patch(previous["fieldsV1"], changed)
         time = timestamp(store.clock.now)
         entries = [*kept, {**own, "apiVersion": old["apiVersion"], "time": time, "fieldsType": "FieldsV1", "fieldsV1": changed}]
     metadata = {key: value for key, value in new["metadata"].items() if key != "managedFields"}
@@ -272,10 +268,6 @@ def _without(fields: Object, taken: Object) -> Object:
         elif inner and taken[name] and (rest := _without(inner, taken[name])):
             out[name] = rest
     return out
-
-
-def _merged(first: Object, second: Object) -> Object:
-    return {**first, **{name: _merged(first.get(name, {}), inner) for name, inner in second.items()}}
 
 
 # ---- scale ----

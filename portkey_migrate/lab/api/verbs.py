@@ -13,7 +13,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from portkey_migrate.lab.api.admission import mark_evicted, refuse_by_policy, refuse_eviction, refuse_over_quota, refuse_pod
-from portkey_migrate.lab.api.lists import checked_version, item_of
 from portkey_migrate.lab.api.message import (
     ApiBackend,
     Refused,
@@ -30,11 +29,10 @@ from portkey_migrate.lab.api.message import (
     not_allowed,
     not_found,
     precondition_failed,
-    uid_conflict,
+    status_details,
     unsupported_value,
 )
 from portkey_migrate.lab.api.rules import validate, with_defaults, with_initial_status, with_service_address
-from portkey_migrate.lab.api.selectors import Selection
 from portkey_migrate.lab.api.updates import (
     apply_patch,
     refuse_media,
@@ -54,8 +52,6 @@ _SUFFIX_CHARACTERS = "bcdfghjklmnpqrstvwxz2456789"
 _RETURNED = frozenset(
     {"Pod", "Service", "PersistentVolumeClaim", "PersistentVolume", "ResourceQuota", "ServiceAccount", "StorageClass", "VolumeAttachment"}
 )
-#: Kinds that a PUT creates if no object of the name exists (AllowCreateOnUpdate of the real server, as far as it was tested).
-_CREATED_BY_PUT = frozenset({"Lease", "Endpoints", "Event", "Service"})
 
 
 @dataclass(frozen=True)
@@ -107,14 +103,10 @@ def body_of(request: Request, kind: Kind) -> Object:
         raise Refused(415, "UnsupportedMediaType", text, {})
     try:
         obj = json.loads(request.body)
-    except ValueError as no:
-        raise bad_request(
-            f"the object provided is unrecognized (must be of type {kind.kind}): couldn't get version/kind; json parse error: {no}"
-        ) from None
+    except ValueError:
+        obj = None
     if not isinstance(obj, dict):
-        raise bad_request(
-            f"the object provided is unrecognized (must be of type {kind.kind}): couldn't get version/kind; json parse error: not an object"
-        )
+        raise bad_request(f"the object provided is unrecognized (must be of type {kind.kind}): couldn't get version/kind; json parse error")
     if kind.crd and obj.get("kind", kind.kind) != kind.kind and obj.get("apiVersion", kind.api_version) == kind.api_version:
         # A custom resource is decoded before its kind is checked, so the object is invalid, not the request (measured).
         name = str((obj.get("metadata") or {}).get("name", ""))
@@ -129,14 +121,11 @@ def body_of(request: Request, kind: Kind) -> Object:
 
 
 def get(call: Call) -> Response:
-    checked_version(call.store, call.cluster, call.request.query.get("resourceVersion", ""))
     obj = call.existing()
     if call.target.subresource == "scale":
         return json_response(200, scale_of(obj))
     if call.target.subresource in ("", "status"):
         return json_response(200, obj)
-    if call.target.subresource == "proxy":
-        return proxy(call)
     raise not_allowed()
 
 
@@ -220,14 +209,10 @@ def update(call: Call) -> Response:
     kind = call.kind
     body = json.loads(call.request.body or b"{}") if scale else body_of(call.request, kind)
     metadata = body.get("metadata") or {}
-    if not metadata.get("name"):
-        raise bad_request(f"the name of the object ({call.target.name} based on URL) was undeterminable: name must be provided")
-    if metadata["name"] != call.target.name:
-        raise bad_request(f"the name of the object ({metadata['name']}) does not match the name on the URL ({call.target.name})")
+    if metadata.get("name") != call.target.name:
+        raise bad_request(f"the name of the object ({metadata.get('name', '')}) does not match the name on the URL ({call.target.name})")
     if kind.namespaced and metadata.get("namespace", call.namespace) != call.namespace:
         raise bad_request(f"the namespace of the object ({metadata.get('namespace')}) does not match the namespace on the URL ({call.namespace})")
-    if kind.kind in _CREATED_BY_PUT and not scale and not call.target.subresource and not call.find():
-        return _create_by_put(call, body)
     old = call.existing()
     if scale:
         return _write(call, old, with_replicas(old, body), metadata, as_scale=True)
@@ -235,23 +220,6 @@ def update(call: Call) -> Response:
     if kind.kind == "Service" and not new["spec"].get("clusterIP") and new["spec"]["type"] != "ExternalName":
         new = {**new, "spec": {**new["spec"], **{key: old["spec"][key] for key in ("clusterIP", "clusterIPs") if key in old["spec"]}}}
     return _write(call, old, new, metadata)
-
-
-def _create_by_put(call: Call, body: Object) -> Response:
-    """A PUT for a missing object creates it, if the kind allows that. A resourceVersion in the body is ignored, a uid is a conflict."""
-    kind, metadata = call.kind, dict(body["metadata"])
-    if metadata.get("uid"):
-        raise uid_conflict(kind, call.target.name, metadata["uid"], "")
-    if kind.namespaced:
-        metadata["namespace"] = call.namespace
-    obj = with_defaults(kind.kind, {**body, "metadata": metadata})
-    _check_namespace(call, call.target.name)
-    validate(kind, obj, None)
-    obj = with_service_address(call.store, call.cluster, kind.kind, obj)
-    created = call.store.create(call.cluster, kind.kind, obj, call.by, dry=call.dry)
-    if call.dry and "resourceVersion" in metadata:
-        created = {**created, "metadata": {**created["metadata"], "resourceVersion": metadata["resourceVersion"]}}  # as requested (measured)
-    return json_response(201, created)
 
 
 def patch(call: Call) -> Response:
@@ -308,10 +276,16 @@ def _delete_options(request: Request) -> dict[str, Any]:
         options["propagationPolicy"] = query["propagationPolicy"]
     if (dry := options.get("dryRun", [])) not in ([], ["All"]):
         raise invalid("DeleteOptions", "meta.k8s.io", "", [unsupported_value("dryRun", dry, ("All",))])
-    policy = options.get("propagationPolicy", "Background")
-    if policy not in ("Background", "Foreground", "Orphan"):
-        raise invalid("DeleteOptions", "meta.k8s.io", "", [unsupported_value("propagationPolicy", policy, ("Background", "Foreground", "Orphan"))])
+    if options.get("propagationPolicy", "Background") != "Background":
+        raise bad_request("the lab deletes only with the propagationPolicy Background")
     return dict(options)
+
+
+def _check_preconditions(call: Call, old: Object, options: Object) -> None:
+    for field in ("uid", "resourceVersion"):
+        expected = (options.get("preconditions") or {}).get(field)
+        if expected and expected != old["metadata"][field]:
+            raise precondition_failed(call.kind, call.target.name, field, expected, old["metadata"][field])
 
 
 def delete(call: Call) -> Response:
@@ -321,52 +295,17 @@ def delete(call: Call) -> Response:
     kind, name = call.kind, call.target.name
     if kind.kind == "Namespace" and name in ("default", "kube-system", "kube-public"):
         raise forbidden(kind, name, "this namespace may not be deleted")
-    preconditions = options.get("preconditions") or {}
     old = call.existing()
-    for field, key in (("uid", "uid"), ("resourceVersion", "resourceVersion")):
-        if preconditions.get(key) and preconditions[key] != old["metadata"][key]:
-            raise precondition_failed(kind, name, field, preconditions[key], old["metadata"][key])
+    _check_preconditions(call, old, options)
     dry = call.dry or options.get("dryRun") == ["All"]
-    deleted = call.store.delete(
-        call.cluster,
-        kind.kind,
-        call.namespace,
-        name,
-        call.by,
-        grace=options.get("gracePeriodSeconds"),
-        policy=options.get("propagationPolicy", "Background"),
-        dry=dry,
-    )
+    deleted = call.store.delete(call.cluster, kind.kind, call.namespace, name, call.by, grace=options.get("gracePeriodSeconds"), dry=dry)
     # After a dry run the object is unchanged, so its finalizers decide.
     has_finalizers = bool(deleted["metadata"].get("finalizers")) or (kind.kind == "Namespace" and bool((deleted.get("spec") or {}).get("finalizers")))
     remains = has_finalizers if dry else call.store.objects[call.cluster][kind.kind].get((call.namespace, name)) is not None
     if kind.kind in _RETURNED or remains:
         return json_response(200, deleted)
-    details = {
-        key: value for key, value in {"name": name, "group": kind.group, "kind": kind.resource, "uid": old["metadata"]["uid"]}.items() if value
-    }
+    details = {**status_details(kind, name), "uid": old["metadata"]["uid"]}
     return json_response(200, {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details})
-
-
-def delete_all(call: Call) -> Response:
-    options, query = _delete_options(call.request), call.request.query
-    selection = Selection(call.kind, query.get("labelSelector", ""), query.get("fieldSelector", ""))
-    objects = [obj for obj in call.store.list(call.cluster, call.kind.kind, call.namespace) if selection(obj)]
-    version = call.store.version(call.cluster)  # the response lists the objects as they were before
-    for obj in objects:
-        call.store.delete(
-            call.cluster, call.kind.kind, obj["metadata"].get("namespace", ""), obj["metadata"]["name"], call.by,
-            grace=options.get("gracePeriodSeconds"), policy=options.get("propagationPolicy", "Background"), dry=call.dry,
-        )  # fmt: skip
-    return json_response(
-        200,
-        {
-            "kind": f"{call.kind.kind}List",
-            "apiVersion": call.kind.api_version,
-            "metadata": {"resourceVersion": version},
-            "items": [item_of(call.kind, obj) for obj in objects],
-        },
-    )
 
 
 def evict(call: Call) -> Response:
@@ -376,10 +315,7 @@ def evict(call: Call) -> Response:
         raise bad_request(f'name in URL does not match name in Eviction object: "{call.target.name}" != "{body["metadata"]["name"]}"')
     options = body.get("deleteOptions") or {}
     dry = call.dry or options.get("dryRun") == ["All"]
-    preconditions = options.get("preconditions") or {}
-    for field in ("uid", "resourceVersion"):
-        if preconditions.get(field) and preconditions[field] != pod["metadata"][field]:
-            raise precondition_failed(call.kind, call.target.name, field, preconditions[field], pod["metadata"][field])
+    _check_preconditions(call, pod, options)
     refuse_eviction(call.store, call.cluster, pod, dry=dry)
     if not dry:
         mark_evicted(call.store, call.cluster, pod)

@@ -33,5 +33,4 @@ _CHANGES: dict[str, Callable[[Sequence[str]], bool]] = {
 
 def changes(world: Simulation, argv: Sequence[str]) -> bool:
     """Whether a command line changes something, so that faults and crash points can hit it."""
-    del world
     return argv[0] in _CHANGES and _CHANGES[argv[0]](argv)

@@ -1,4 +1,4 @@
-"""HTTP/1.1 on a connection of `migrate`: requests and responses with a Content-Length, watches in chunks."""
+"""HTTP/1.1 on a connection of `migrate` or kubectl: responses with a Content-Length, watches in chunks."""
 
 from __future__ import annotations
 
@@ -27,16 +27,28 @@ class Requests:
             try:
                 method, target, _ = first.split(" ", 2)
                 headers = {name.strip().lower(): value.strip() for name, _, value in (line.partition(":") for line in lines)}
-                length = int(headers.get("content-length", "0"))
+                taken = _take_body(rest, headers)
             except ValueError:
                 raise BadRequestError(first) from None
-            if "transfer-encoding" in headers:
-                raise BadRequestError("a request in chunks")
-            if len(rest) < length:
+            if taken is None:
                 break
-            out.append((method, target, headers, rest[:length]))
-            self._buffer = rest[length:]
+            body, self._buffer = taken
+            out.append((method, target, headers, body))
         return out
+
+
+def _take_body(data: bytes, headers: Mapping[str, str]) -> tuple[bytes, bytes] | None:
+    """The body and the bytes after it; None until it is complete. `kubectl delete --raw` sends it in chunks."""
+    if "transfer-encoding" not in headers:
+        length = int(headers.get("content-length", "0"))
+        return (data[:length], data[length:]) if len(data) >= length else None
+    body, size = b"", -1
+    while size:
+        line, end, data = data.partition(b"\r\n")
+        if not end or len(data) < (size := int(line, 16)) + len(end):
+            return None
+        body, data = body + data[:size], data[size + len(end) :]
+    return body, data
 
 
 def reason(status: int) -> str:

@@ -13,11 +13,12 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, cast
 
 from portkey_migrate.lab.api.admission import pod_refusal
+from portkey_migrate.lab.api.fields import amount
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.storage.ceph import POOL, ceph
 from portkey_migrate.lab.storage.folders import Folder, folders, nfs, place
-from portkey_migrate.lab.storage.volumes import DRIVER, PROVISIONED, claims, image_of, is_bound, size_in_bytes
+from portkey_migrate.lab.storage.volumes import DRIVER, PROVISIONED, claims, image_of, is_bound
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.storage.records import Records
@@ -130,9 +131,7 @@ class Binder(Controller):
             return None
         # The volume that is reserved for the claim, else the smallest free one of its class (measured).
         candidates = [one for one in self.list(world, "PersistentVolume") if _fits(one, claim)]
-        candidates.sort(
-            key=lambda one: (not _is_reserved_for(one, claim), size_in_bytes(one["spec"]["capacity"]["storage"]), one["metadata"]["name"])
-        )
+        candidates.sort(key=lambda one: (not _is_reserved_for(one, claim), amount(one["spec"]["capacity"]["storage"]), one["metadata"]["name"]))
         if candidates:
             self.bind(world, claim, candidates[0])
             return None
@@ -150,11 +149,10 @@ class Binder(Controller):
             return due
         del self.provision_at[key]
         namespace, name = key[1], key[2]
-        uid = claim["metadata"]["uid"]
-        volume = dynamic_volume(world, f"pvc-{uid}", uid, claim, storage_class)
+        volume = dynamic_volume(world, claim, storage_class)
         item = "" if name.startswith("volsync-") else f"{namespace}/{name}"
         ceph(world).create_image(
-            world, POOL, volume["spec"]["csi"]["volumeAttributes"]["imageName"], size_in_bytes(_requested_size(claim)), item, content
+            world, POOL, volume["spec"]["csi"]["volumeAttributes"]["imageName"], int(amount(_requested_size(claim))), item, content
         )
         created = self.create(world, "PersistentVolume", volume)
         if created is not None:
@@ -176,11 +174,11 @@ class Binder(Controller):
         return snapshot_content(world, volume_snapshot)
 
     def bind(self, world: Simulation, claim: Object, volume: Object) -> None:
-        metadata = claim["metadata"]
-        ref = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", **{key: metadata[key] for key in ("namespace", "name", "uid")}}
         unreserved = not volume["spec"].get("claimRef")
         volume_annotations = {_BY_CONTROLLER: "yes"} if unreserved else {}
-        self.patch(world, volume, {"metadata": {"annotations": volume_annotations}, "spec": {"claimRef": ref}, "status": {"phase": "Bound"}})
+        self.patch(
+            world, volume, {"metadata": {"annotations": volume_annotations}, "spec": {"claimRef": _reference(claim)}, "status": {"phase": "Bound"}}
+        )
         claim_annotations = {_COMPLETED: "yes", **({} if claim["spec"].get("volumeName") else {_BY_CONTROLLER: "yes"})}
         status = {"phase": "Bound", "accessModes": volume["spec"].get("accessModes"), "capacity": volume["spec"].get("capacity")}
         self.patch(
@@ -194,9 +192,9 @@ def snapshot_content(world: Simulation, snapshot: Object) -> Records:
     return kept.get(snapshot["status"].get("boundVolumeSnapshotContentName", ""), ())  # type: ignore[no-any-return] # a part is Any
 
 
-def dynamic_volume(world: Simulation, name: str, seed: str, claim: Object, storage_class: Object) -> Object:
+def dynamic_volume(world: Simulation, claim: Object, storage_class: Object) -> Object:
     """A volume as ceph-csi's provisioner creates it."""
-    digest = hashlib.sha256(f"{world.seed}:{seed}".encode()).hexdigest()
+    digest = hashlib.sha256(f"{world.seed}:{claim['metadata']['uid']}".encode()).hexdigest()
     image = f"{digest[:8]}-{digest[8:12]}-{digest[12:16]}-{digest[16:20]}-{digest[20:32]}"
     attributes = {
         "clusterID": "rook-ceph",
@@ -215,24 +213,7 @@ def dynamic_volume(world: Simulation, name: str, seed: str, claim: Object, stora
         "nodeStageSecretRef": {"name": "rook-csi-rbd-node", "namespace": "rook-ceph"},
         "controllerExpandSecretRef": {"name": "rook-csi-rbd-provisioner", "namespace": "rook-ceph"},
     }
-    return {
-        "apiVersion": "v1",
-        "kind": "PersistentVolume",
-        "metadata": {
-            "name": name,
-            "annotations": {PROVISIONED: DRIVER},
-            "finalizers": ["kubernetes.io/pv-protection"],
-        },
-        "spec": {
-            "accessModes": list(claim["spec"]["accessModes"]),
-            "capacity": {"storage": _requested_size(claim)},
-            "csi": csi,
-            "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy", "Delete"),
-            "storageClassName": storage_class["metadata"]["name"],
-            "volumeMode": "Filesystem",
-        },
-        "status": {"phase": "Pending"},
-    }
+    return _volume(claim, storage_class, {"csi": csi})
 
 
 def _requested_size(claim: Object) -> str:
@@ -266,7 +247,7 @@ def _fits(volume: Object, claim: Object) -> bool:
     if ref and (ref.get("namespace"), ref.get("name")) != key_of(claim):
         return False
     same = spec.get("storageClassName", "") == (claim["spec"].get("storageClassName") or "")
-    return same and size_in_bytes(spec["capacity"]["storage"]) >= size_in_bytes(_requested_size(claim))
+    return same and amount(spec["capacity"]["storage"]) >= amount(_requested_size(claim))
 
 
 # ---- volumes that are folders ----
@@ -334,7 +315,7 @@ class FolderVolumes(Controller):
         source = self.source_of(world, claim, storage_class) if storage_class.get("provisioner") == self.provisioner else {}
         if source is None:
             return now + _RETRY
-        volume = self.create(world, "PersistentVolume", _volume(claim, storage_class, source)) if source else None
+        volume = self.create(world, "PersistentVolume", _volume(claim, storage_class, {"claimRef": _reference(claim), **source})) if source else None
         if volume is not None:
             self.create_folder(world, volume, f"{key[1]}/{key[2]}")
             cast("Binder", world.controllers[f"{self.cluster}/persistentvolume-binder"]).bind(world, claim, volume)
@@ -393,7 +374,6 @@ class NfsSubfolders(FolderVolumes):
     provisioner = "cluster.local/nfs-subdir-external-provisioner"
 
     def source_of(self, world: Simulation, claim: Object, storage_class: Object) -> Object | None:
-        del storage_class
         programs = (one["spec"]["template"]["spec"] for one in self.list(world, "Deployment"))
         volumes = (volume for program in programs for volume in program.get("volumes", ()))
         export = next((one["nfs"] for one in volumes if one["name"] == f"{NfsSubfolders.name}-root"), None)
@@ -402,12 +382,15 @@ class NfsSubfolders(FolderVolumes):
         return {"nfs": {"server": export["server"], "path": f"{export['path']}/{'-'.join(key_of(claim))}-{_name_of(claim)}"}}
 
     def create_folder(self, world: Simulation, volume: Object, item: str) -> None:
-        del item
         name = _share(volume)
         nfs(world).folders[name] = Folder(name, (), world.now)
 
     def remove_folder(self, world: Simulation, volume: Object) -> None:
         nfs(world).folders.pop(_share(volume), None)
+
+
+def _reference(claim: Object) -> Object:
+    return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", **{key: claim["metadata"][key] for key in ("namespace", "name", "uid")}}
 
 
 def _name_of(claim: Object) -> str:
@@ -420,11 +403,9 @@ def _share(volume: Object) -> str:
 
 def _volume(claim: Object, storage_class: Object, source: Object) -> Object:
     metadata = {"name": _name_of(claim), "annotations": {PROVISIONED: storage_class["provisioner"]}}
-    reference = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", **{key: claim["metadata"][key] for key in ("namespace", "name", "uid")}}
     spec = {
         "accessModes": list(claim["spec"]["accessModes"]),
         "capacity": {"storage": claim["spec"]["resources"]["requests"]["storage"]},
-        "claimRef": reference,
         "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy", "Delete"),
         "storageClassName": storage_class["metadata"]["name"],
         "volumeMode": "Filesystem",

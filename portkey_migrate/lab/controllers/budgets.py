@@ -33,7 +33,6 @@ class DisruptionBudgets(Controller):
             yield key_of(budget), 0.02
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now
         budget = self.get(world, "PodDisruptionBudget", *key)
         if budget is None or not is_active(budget):
             return None
@@ -96,7 +95,6 @@ class Quotas(Controller):
             yield key_of(quota), world.rng(f"{self.cluster}/quotas").uniform(0.007, 0.015)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now
         quota = self.get(world, "ResourceQuota", *key)
         if quota is None:
             return None

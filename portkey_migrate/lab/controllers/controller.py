@@ -29,9 +29,7 @@ class Controller:
     def __init__(self, cluster: str) -> None:
         self.cluster = cluster
         self.by = Writer(self.name)  # the writer's name in the ledger
-        # The name in the simulation includes the cluster. `enqueue_change` wakes it, so it has no `kinds`.
-        self.watched_kinds, self.kinds = frozenset(self.kinds), ()
-        self.name = f"{cluster}/{self.name}"
+        self.name = f"{cluster}/{self.name}"  # in the simulation
         self.due: dict[Key, float] = {}
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
@@ -46,12 +44,12 @@ class Controller:
         """Adds a key that is due at `when`, or earlier if it already is."""
         self.due[key] = min(when, self.due.get(key, when))
 
-    def enqueue_change(self, world: Simulation, kind: str, namespace: str, name: str, old: Object | None, new: Object | None) -> float | None:
-        """Handles a change of one of its kinds. Returns when the controller is due."""
-        del namespace, name
+    def notice(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> None:
+        """Adds the keys of a change of one of its kinds, and has the controller woken when the first one is due."""
         for key, later in self.affected_keys(world, kind, old, new):
             self.enqueue(key, world.now + later)
-        return min(self.due.values(), default=None)
+        if self.due:
+            world.wake(self.name, min(self.due.values()))
 
     def reconcile(self, world: Simulation, now: float) -> float | None:
         """Handles all keys that are due, ordered by time and name. Returns when the next one is due.

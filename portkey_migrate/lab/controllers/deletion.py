@@ -7,12 +7,12 @@ Reproduces facts/kubernetes#finalizers-and-owners, facts/kubernetes#deleted-name
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, items_at, new_or_old
 from portkey_migrate.lab.objects.kinds import KINDS
-from portkey_migrate.lab.objects.store import FOREGROUND, ORPHAN
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -30,7 +30,6 @@ class Namespaces(Controller):
     kinds = frozenset({"Namespace"})
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del world, kind
         if new is not None and "deletionTimestamp" in new["metadata"] and (old is None or "deletionTimestamp" not in old["metadata"]):
             yield (new["metadata"]["name"],), _FIRST_DELAY
 
@@ -46,57 +45,15 @@ class Namespaces(Controller):
         if not first and not objects:
             self.replace(world, {**namespace, "spec": {**namespace.get("spec", {}), "finalizers": []}})
             return None
-        remaining = [obj for kind in KINDS.values() if kind.namespaced and kind.stored for obj in self.list(world, kind.kind, key[0])]
-        conditions = [
-            _condition(
-                "NamespaceDeletionDiscoveryFailure", is_true=False, message="All resources successfully discovered", reason="ResourcesDiscovered"
-            )
-        ]
-        conditions.append(
-            _condition(
-                "NamespaceContentRemaining",
-                is_true=bool(remaining),
-                message=_remaining_message(remaining) or "All content successfully removed",
-                reason="SomeResourcesRemain" if remaining else "ContentRemoved",
-            )
-        )
-        finalizers = _finalizers_message(remaining)
-        conditions.append(
-            _condition(
-                "NamespaceFinalizersRemaining",
-                is_true=bool(finalizers),
-                message=finalizers or "All content-preserving finalizers finished",
-                reason="SomeFinalizersRemain" if finalizers else "ContentHasNoFinalizers",
-            )
-        )
+        held = Counter(name for obj in objects for name in obj["metadata"].get("finalizers", ()))
+        message = ", ".join(f"{name} in {count} resource instances" for name, count in sorted(held.items()))
+        conditions = [{"type": "NamespaceFinalizersRemaining", "status": str(bool(held)), "message": message}]
         self.patch(world, namespace, {"status": {"phase": "Terminating", "conditions": conditions}})
         return now + _NAMESPACE_INTERVAL
 
 
-def _condition(type_: str, *, is_true: bool, message: str, reason: str) -> Object:
-    return {"type": type_, "status": "True" if is_true else "False", "reason": reason, "message": message}
-
-
-def _remaining_message(objects: list[Object]) -> str:
-    counts: dict[str, int] = {}
-    for obj in objects:
-        kind = KINDS[obj["kind"]]
-        counts[f"{kind.resource}.{kind.group}"] = counts.get(f"{kind.resource}.{kind.group}", 0) + 1
-    text = ", ".join(f"{name} has {count} resource instances" for name, count in sorted(counts.items()))
-    return f"Some resources are remaining: {text}" if text else ""
-
-
-def _finalizers_message(objects: list[Object]) -> str:
-    counts: dict[str, int] = {}
-    for obj in objects:
-        for name in obj["metadata"].get("finalizers", ()):
-            counts[name] = counts.get(name, 0) + 1
-    text = ", ".join(f"{name} in {count} resource instances" for name, count in sorted(counts.items()))
-    return f"Some content in the namespace has finalizers remaining: {text}" if text else ""
-
-
 class GarbageCollector(Controller):
-    """Deletes objects whose owners are all gone, and completes a Foreground deletion."""
+    """Deletes objects whose owners are all gone."""
 
     name = "generic-garbage-collector"
     kinds = frozenset(kind.kind for kind in KINDS.values() if kind.stored)
@@ -113,24 +70,11 @@ class GarbageCollector(Controller):
             owner_object = world.store.objects[self.cluster][owner["kind"]].get((owner_namespace, owner["name"]))
             if old is None and (owner_object is None or owner_object["metadata"]["uid"] != owner["uid"]):
                 yield ("owner", owner["uid"]), self._delay(world)  # created without an existing owner
-            if new is None and owner_object is not None and FOREGROUND in owner_object["metadata"].get("finalizers", ()):
-                yield ("foreground", owner["kind"], owner_namespace, owner["name"]), self._delay(world)
-        finalizers = metadata.get("finalizers", ()) if new is not None and "deletionTimestamp" in metadata else ()
-        for word, finalizer in (("foreground", FOREGROUND), ("orphan", ORPHAN)):
-            if finalizer in finalizers:
-                yield (word, kind, metadata.get("namespace", ""), metadata["name"]), self._delay(world)
 
     def _delay(self, world: Simulation) -> float:
         return world.rng(f"{self.cluster}/garbage").uniform(0.02, 0.1)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now
-        if key[0] == "foreground":
-            self._foreground(world, *key[1:])
-            return None
-        if key[0] == "orphan":
-            self._orphan(world, *key[1:])
-            return None
         for child in self._children(world, key[1]):
             owners = [one for one in child["metadata"].get("ownerReferences", ()) if one["uid"] != key[1]]
             if owners:
@@ -138,26 +82,6 @@ class GarbageCollector(Controller):
             elif "deletionTimestamp" not in child["metadata"]:
                 self.delete(world, child)
         return None
-
-    def _orphan(self, world: Simulation, kind: str, namespace: str, name: str) -> None:
-        """Removes the owner from its children, then the owner itself."""
-        owner = self.get(world, kind, namespace, name)
-        if owner is None or ORPHAN not in owner["metadata"].get("finalizers", ()):
-            return
-        world.store.orphan_children(self.cluster, owner["metadata"]["uid"], self.by)
-        finalizers = [one for one in owner["metadata"]["finalizers"] if one != ORPHAN]
-        self.replace(world, {**owner, "metadata": {**owner["metadata"], "finalizers": finalizers}})
-
-    def _foreground(self, world: Simulation, kind: str, namespace: str, name: str) -> None:
-        owner = self.get(world, kind, namespace, name)
-        if owner is None or FOREGROUND not in owner["metadata"].get("finalizers", ()):
-            return
-        for child in self._children(world, owner["metadata"]["uid"]):
-            if "deletionTimestamp" not in child["metadata"]:
-                self.delete(world, child)
-        if not self._children(world, owner["metadata"]["uid"]):
-            finalizers = [one for one in owner["metadata"]["finalizers"] if one != FOREGROUND]
-            self.replace(world, {**owner, "metadata": {**owner["metadata"], "finalizers": finalizers}})
 
     def _children(self, world: Simulation, uid: str) -> list[Object]:
         keys = sorted(world.store.children[self.cluster].get(uid, ()))
@@ -171,7 +95,6 @@ class Protection(Controller):
     kinds = frozenset({"PersistentVolumeClaim", "PersistentVolume", "Pod"})
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del world
         obj = new_or_old(old, new)
         metadata = obj["metadata"]
         if kind == "Pod":
@@ -183,7 +106,6 @@ class Protection(Controller):
             yield (kind, metadata.get("namespace", ""), metadata["name"]), 0.03
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now
         kind, namespace, name = key
         obj = self.get(world, kind, namespace, name)
         if obj is None or "deletionTimestamp" not in obj["metadata"]:

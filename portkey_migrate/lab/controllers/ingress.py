@@ -57,7 +57,6 @@ class EndpointSlices(Controller):
                 yield key_of(service), world.latency("endpoints", self.cluster)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now
         service = self.get(world, "Service", *key)
         is_stuck = (self.cluster, *key) in environment_of(world).stuck_services
         if service is None or not is_active(service) or not service["spec"].get("selector") or is_stuck:
@@ -215,7 +214,6 @@ class IngressController(Controller):
         yield ("sync",), delay if world.now - self.last_sync < _SYNC_INTERVAL else min(delay, 1.2)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del key
         if self.ignores_changes:
             return None
         self.last_sync = now
@@ -234,7 +232,6 @@ class IngressController(Controller):
 
     def is_responsible(self, world: Simulation, ingress: Object) -> bool:
         """Whether it serves this Ingress."""
-        del world
         return bool(ingress["spec"].get("ingressClassName") == CLASS)
 
     def location_for(self, host: str, path: str, port: int) -> Location | None:

@@ -74,7 +74,6 @@ class NodeLifecycle(Controller):
         self.orphaned: dict[str, float] = {}  # deleted node → time at which its Pods are deleted
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del world, kind
         yield key_of(new_or_old(old, new)), 0.1
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
@@ -176,24 +175,16 @@ def nodes_that_fit(
                 total[name] = total.get(name, Decimal(0)) + value
     fitting: list[str] = []
     reasons: Counter[str] = Counter()
-    preemption: Counter[str] = Counter()
     for node in nodes:
         name = node["metadata"]["name"]
         found = _reasons(pod, node, used.get(name, {})) or ([] if works(name) else ["node(s) had untolerated taint(s)"])
         if not found and any((with_volume := nodes_with(volume)) is not None and name not in with_volume for volume in volumes):
             found = ["node(s) didn't match PersistentVolume's node affinity"]
         reasons.update(found)
-        if found:
-            full = found[0].startswith(("Insufficient", "Too many"))
-            preemption["No preemption victims found for incoming pod" if full else "Preemption is not helpful for scheduling"] += 1
-        else:
+        if not found:
             fitting.append(name)
-    return fitting, f"{_summary(nodes, reasons)} preemption: {_summary(nodes, preemption)}"
-
-
-def _summary(nodes: Sequence[Object], reasons: Counter[str]) -> str:
     texts = sorted(f"{count} {reason}" for reason, count in reasons.items())
-    return f"0/{len(nodes)} nodes are available{': ' if texts else ''}{', '.join(texts)}."
+    return fitting, f"0/{len(nodes)} nodes are available{': ' if texts else ''}{', '.join(texts)}."
 
 
 def _refusal(node: Object, tolerations: Sequence[Object]) -> str:

@@ -4,7 +4,7 @@ Its status is misleading in several ways: the tag is copied at the end of a sync
 syncs at once. Its movers are normal Pods: a quota of 0 Pods stops them, and their Job tries again later.
 
 Reproduces facts/volsync#first-sync, facts/volsync#manual-trigger, facts/volsync#trigger-during-a-sync, facts/volsync#success-without-data,
-facts/volsync#conditions, facts/volsync#copy-method, facts/volsync#failed-runs and facts/simplifications#backups.
+facts/volsync#conditions, facts/volsync#failed-runs and facts/simplifications#backups.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from __future__ import annotations
 import base64
 from collections.abc import Iterable
 from dataclasses import dataclass
+from datetime import datetime
 from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.api.admission import start_refusal
@@ -83,8 +84,6 @@ class VolSync(Controller):
         if condition is None:
             # The first sync ignores the schedule, so a source that is created with stale data replaces the good backup (facts/volsync#first-sync).
             return self._start(world, now, key, replication)
-        if condition["reason"] == "Error":
-            return None
         if status.get("lastSyncStartTime"):
             return self._continue(world, now, key, replication)
         if condition["reason"] == "CleaningUp":
@@ -105,7 +104,7 @@ class VolSync(Controller):
 
     def _next_time(self, replication: Object, now: float) -> float:
         last = replication.get("status", {}).get("lastSyncTime") or replication["metadata"].get("creationTimestamp")
-        return jobs.next_time(replication["spec"]["trigger"]["schedule"], _seconds(last) if last else now)
+        return jobs.next_time(replication["spec"]["trigger"]["schedule"], datetime.fromisoformat(last).timestamp() if last else now)
 
     def _start(self, world: Simulation, now: float, key: Key, replication: Object) -> float | None:
         self.runs[key] = Run(now)
@@ -176,15 +175,6 @@ class VolSync(Controller):
             run.stage, run.until = "mover", now
             return now + _BACK_OFF
         repository = volsync(world).repository(self._repository_path(world, key, replication))
-        if key[0] == _DESTINATION and (method := replication["spec"].get("restic", {}).get("copyMethod", "")) not in ("Direct", "Snapshot", "None"):
-            # The data may be in the claim, but the destination never completes (facts/volsync#copy-method).
-            repository.lock = ""
-            self._restore_into_claim(world, key, replication, repository.path)
-            mover_status = {"latestMoverStatus": {"result": "Successful", "logs": _restore_log(repository.backups)}}  # the mover itself succeeded
-            self._write_status(
-                world, replication, now, "False", "Error", mover_status, f"unsupported copyMethod: {method} -- must be Direct, None, or Snapshot"
-            )
-            return None
         logs = (
             self._back_up(world, replication, run, repository.path) if key[0] == _SOURCE else self._restore(world, key, replication, repository.path)
         )
@@ -262,9 +252,8 @@ class VolSync(Controller):
 
     def _copy_is_ready(self, world: Simulation, key: Key, replication: Object, run: Run) -> bool:
         """Whether the copy exists. It has the image's content from the time of the snapshot."""
-        if key[0] == _DESTINATION:  # a destinationPVC is never created: without it no mover starts (facts/volsync#copy-method)
-            destination_claim = replication["spec"].get("restic", {}).get("destinationPVC", "")
-            return not destination_claim or self.get(world, "PersistentVolumeClaim", key[1], destination_claim) is not None
+        if key[0] == _DESTINATION:
+            return True
         snapshot = self.get(world, "VolumeSnapshot", key[1], _job_name(key))
         if snapshot is None:
             self._create_copy(world, key, replication)
@@ -309,8 +298,6 @@ class VolSync(Controller):
         """
         backups = volsync(world).repository(path).backups
         now = world.now
-        if self._restore_into_claim(world, key, destination, path):
-            return _restore_log(backups)
         name = f"volsync-{key[2]}-dest-{timestamp(now).translate(str.maketrans('', '', '-:TZ'))}"
         metadata = {"name": name, "namespace": key[1], "ownerReferences": [owner_reference(destination)]}
         spec = {"source": {"persistentVolumeClaimName": _job_name(key)}, "volumeSnapshotClassName": "ceph-block"}
@@ -321,20 +308,11 @@ class VolSync(Controller):
             self.patch(world, self.get(world, *key) or destination, {"status": {"latestImage": image}})
         return _restore_log(backups)
 
-    def _restore_into_claim(self, world: Simulation, key: Key, destination: Object, path: str) -> bool:
-        """Restores into the destinationPVC. Returns False if none is given."""
-        claim = destination["spec"].get("restic", {}).get("destinationPVC", "")
-        image = image_of(world, volume_of(world, self.cluster, key[1], claim)) if claim else None
-        backups = volsync(world).repository(path).backups
-        if image is not None and backups:
-            image.base, image.since = backups[-1].content, world.now
-        return bool(claim)
-
     # ---- helpers ----
 
-    def _write_status(self, world: Simulation, replication: Object, now: float, status: str, reason: str, fields: Object, message: str = "") -> None:
+    def _write_status(self, world: Simulation, replication: Object, now: float, status: str, reason: str, fields: Object) -> None:
         current = self.get(world, replication["kind"], *key_of(replication)) or replication
-        condition = {"type": "Synchronizing", "status": status, "reason": reason, "message": message or _MESSAGES[reason]}
+        condition = {"type": "Synchronizing", "status": status, "reason": reason, "message": _MESSAGES[reason]}
         new_conditions = updated_conditions(current, condition, time=timestamp(now))
         new_status = {key: value for key, value in {**current.get("status", {}), **fields, "conditions": new_conditions}.items() if value is not None}
         if new_status != current.get("status"):
@@ -390,9 +368,3 @@ def _mover_spec(key: Key) -> Object:
     if key[0] == _SOURCE:
         spec["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": _job_name(key)}}]
     return spec
-
-
-def _seconds(text: str) -> float:
-    from datetime import datetime
-
-    return datetime.fromisoformat(text).timestamp()

@@ -296,7 +296,6 @@ class ApplicationSets(Controller):
             yield (appset,), delay if new is not None else 0.5
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now
         appset = self.get(world, "ApplicationSet", NAMESPACE, key[0])
         if appset is None or not is_active(appset):
             return None

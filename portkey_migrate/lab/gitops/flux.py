@@ -71,7 +71,6 @@ class GitRepositories(Controller):
         self.artifacts: dict[str, Artifact] = {}  # name of the GitRepository → what it has fetched
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del kind
         if new is not None and (old is None or requests(old) != requests(new)):
             yield key_of(new), world.latency("flux", f"{self.cluster}/source")
 
@@ -324,7 +323,6 @@ class HelmReleases(Controller):
     kinds = frozenset({"HelmRelease"})
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del kind
         if new is not None and (old is None or requests(old) != requests(new)):
             yield key_of(new), world.latency("helm", f"{self.cluster}/flux")
 
@@ -377,10 +375,7 @@ class HelmReleases(Controller):
         return [{**one, "metadata": {**one["metadata"], "labels": {**one["metadata"]["labels"], **labels}}} for one in objects]
 
     def _revisions(self, world: Simulation, release: Object) -> list[Object]:
-        """The Secrets of the release, oldest first."""
-        secrets = [one for one in self.list(world, "Secret", release["metadata"]["namespace"]) if one.get("type") == releases.TYPE]
-        own = [one for one in secrets if one["metadata"]["labels"]["name"] == _name(release)]
-        return sorted(own, key=lambda one: int(one["metadata"]["labels"]["version"]))
+        return releases.revisions(self.list(world, "Secret", release["metadata"]["namespace"]), _name(release))
 
     def _apply(self, world: Simulation, objects: Iterable[Object]) -> None:
         for one in objects:

@@ -166,6 +166,4 @@ def notify_controllers(world: Simulation, cluster: str, node: str) -> None:
     for name in _NODE_CONTROLLERS:
         controller = world.controllers.get(f"{cluster}/{name}")
         if controller is not None:
-            due = controller.enqueue_change(world, "Node", "", node, None, node_object)  # type: ignore[attr-defined] # ours all have it
-            if due is not None:
-                world.wake(controller.name, due)
+            controller.notice(world, "Node", None, node_object)  # type: ignore[attr-defined] # ours all have it

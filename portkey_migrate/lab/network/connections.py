@@ -96,7 +96,6 @@ class RelayWatcher(Controller):
                 world.parts.setdefault(CIRCLES, set()).add(f"{self.cluster}/{metadata['namespace']}/{service}")
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del key
         near = OTHER[self.cluster]
         kubelets: Any = world.controllers.get(f"{near}/kubelet")
         for pod in world.store.list(near, "Pod") if kubelets is not None else ():

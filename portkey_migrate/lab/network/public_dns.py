@@ -47,7 +47,6 @@ class ExternalDns(Controller):
             yield ("sync",), _INTERVAL * math.ceil(world.now / _INTERVAL + 0.001) - world.now  # it looks every five minutes
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del key
         ingresses = [one for one in self.list(world, "Ingress") if is_active(one)]
         hosts = {
             rule["host"]

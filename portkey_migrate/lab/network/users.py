@@ -253,6 +253,5 @@ class UserObserver(Controller):
             yield (folder,), 0.0
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now
         environment_of(world).users.update(world, key[0])
         return None

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import hashlib
 import random
+import uuid
 from bisect import bisect_right
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
@@ -79,9 +80,6 @@ def merge_patch(into: Any, patch: Any) -> Any:
 
 # ---- store ----
 
-__all__ = [
-    "AlreadyExistsError", "CompactedError", "Event", "NotFoundError", "Object", "StaleError", "Store", "Writer", "merge_patch", "timestamp",
-]  # fmt: skip
 
 #: cluster, kind, namespace, name, old (None: created), new (None: deleted)
 Listener = Callable[[str, str, str, str, Object | None, Object | None], None]
@@ -90,7 +88,6 @@ TimeDependent = Callable[[Object, float], tuple[Object, float | None]]
 
 #: Changes kept for watches, for each cluster. The real cache kept more than 1,500 (facts/kubernetes#watches); older ones get a 410.
 HISTORY = 4096
-FOREGROUND, ORPHAN = "foregroundDeletion", "orphan"
 #: The default grace period of a Pod.
 GRACE = 30
 #: Metadata that counts for the generation of a kind (measured).
@@ -200,7 +197,7 @@ class Store:
             for key, value in given_metadata.items()
             if key not in ("resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds", "selfLink")
         }
-        metadata["uid"] = uid or self._uid()
+        metadata["uid"] = uid or str(uuid.UUID(int=self.rng.getrandbits(128), version=4))
         metadata["creationTimestamp"] = timestamp(self.clock.now)
         if KINDS[kind].counts:
             metadata["generation"] = 1
@@ -227,7 +224,7 @@ class Store:
         old = self._checked_object(cluster, kind, namespace, name, "", expect)
         return self._replace(cluster, kind, old, merge_patch(old, dict(patch)), by, "patch", dry=dry)
 
-    def delete(  # noqa: C901 - the server's checks in their order
+    def delete(
         self,
         cluster: str,
         kind: str,
@@ -238,19 +235,14 @@ class Store:
         uid: str = "",
         expect: str = "",
         grace: int | None = None,
-        policy: str = "Background",
         dry: bool = False,
     ) -> Object:
         """Removes an object, or marks it as deleted while finalizers, a Pod's grace period or a Namespace's content keep it.
 
-        Returns its new state. `policy`: Background, Foreground or Orphan. Raises `NotFoundError` and `StaleError`.
+        Returns its new state. Raises `NotFoundError` and `StaleError`.
         """
         old = self._checked_object(cluster, kind, namespace, name, uid, expect)
         metadata = old["metadata"]
-        finalizers = list(metadata.get("finalizers", ()))
-        finalizer = {"Foreground": FOREGROUND, "Orphan": ORPHAN}.get(policy)
-        if finalizer is not None and finalizer not in finalizers:
-            finalizers.append(finalizer)  # even without children: the garbage collector looks for them and removes it
         if kind == "Pod" and grace is None and metadata.get("deletionTimestamp"):  # a repeated request without a time keeps the first one
             seconds = int(metadata.get("deletionGracePeriodSeconds", 0))
         else:
@@ -264,22 +256,19 @@ class Store:
             new_metadata["deletionGracePeriodSeconds"] = metadata.get("deletionGracePeriodSeconds", 0)
         elif metadata.get("deletionTimestamp"):
             new_metadata["deletionTimestamp"] = timestamp(self.clock.now + seconds)
-        if finalizers:
-            new_metadata["finalizers"] = finalizers
         new = {**old, "metadata": new_metadata}
         if kind == "Namespace":
             new["status"] = {**old.get("status", {}), "phase": "Terminating"}
-        if kind == "Namespace":
             del new_metadata["deletionGracePeriodSeconds"]  # a Namespace ends when it is empty, not at a certain time
         if KINDS[kind].counts and "deletionTimestamp" not in metadata:
             new_metadata["generation"] = metadata.get("generation", 1) + 1
-        remains = bool(finalizers) or seconds > 0 or (kind == "Namespace" and bool(old.get("spec", {}).get("finalizers")))
+        remains = bool(metadata.get("finalizers")) or seconds > 0 or (kind == "Namespace" and bool(old.get("spec", {}).get("finalizers")))
         marked = remains or kind == "Pod"  # a watch reports a Pod that is removed at once as marked, other kinds in their last state (measured)
         if dry:
             return new if marked else old
         if not remains:
             return self._store(cluster, kind, old, None, by, "delete", 200, last=new if marked else None)
-        if self._same(old, new):
+        if old == new:
             self.record_unchanged(cluster, kind, namespace, name, by._replace(verb=by.verb or "delete"), 200)
             return old
         return self._store(cluster, kind, old, new, by, "delete", 200)
@@ -306,11 +295,6 @@ class Store:
         self.oldest_version[cluster] = max(self.oldest_version[cluster], to)
 
     # ---- private ----
-
-    def _uid(self) -> str:
-        bits = self.rng.getrandbits(128) & ~(0xF << 76) & ~(0x3 << 62) | (0x4 << 76) | (0x2 << 62)
-        text = f"{bits:032x}"
-        return f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:]}"
 
     def _checked_object(self, cluster: str, kind: str, namespace: str, name: str, uid: str, expect: str) -> Object:
         old = self.get(cluster, kind, namespace, name)
@@ -352,7 +336,7 @@ class Store:
             if empty in metadata and not metadata[empty]:
                 del metadata[empty]
         new = {**obj, "apiVersion": old["apiVersion"], "kind": kind, "metadata": metadata}
-        if self._same(old, new):
+        if old == new:
             if not dry:
                 self.record_unchanged(cluster, kind, old_metadata.get("namespace", ""), old_metadata["name"], by._replace(verb=by.verb or verb), 200)
             return old
@@ -381,10 +365,6 @@ class Store:
         if kind == "Namespace":
             return not new.get("spec", {}).get("finalizers")
         return not metadata.get("deletionGracePeriodSeconds")
-
-    @staticmethod
-    def _same(old: Object, new: Object) -> bool:
-        return old == new
 
     def _store(
         self, cluster: str, kind: str, old: Object | None, new: Object | None, by: Writer, verb: str, status: int, last: Object | None = None
@@ -457,13 +437,6 @@ class Store:
                     children.pop(owner["uid"], None)
             for owner in after:
                 children.setdefault(owner["uid"], {})[key] = None
-
-    def orphan_children(self, cluster: str, uid: str, by: Writer) -> None:
-        """Policy Orphan: removes this owner from its children."""
-        for kind, namespace, name in list(self.children[cluster].get(uid, ())):
-            child = self.objects[cluster][kind][namespace, name]
-            owners = [owner for owner in child["metadata"].get("ownerReferences", ()) if owner["uid"] != uid]
-            self._replace(cluster, kind, child, {**child, "metadata": {**child["metadata"], "ownerReferences": owners}}, by, "patch", dry=False)
 
     def _refresh(self, cluster: str, kind: str, obj: Object) -> Object:
         """Updates an object that changes only with time when it is read: a new version, but no line in the ledger, and nothing is woken."""

@@ -19,12 +19,13 @@ from portkey_migrate.lab.controllers.controller import Controller, Key, Object, 
 from portkey_migrate.lab.controllers.ingress import IngressController
 from portkey_migrate.lab.controllers.traefik import CONTROLLER, Traefik
 from portkey_migrate.lab.controllers.volsync import VolSync
-from portkey_migrate.lab.environment import environment_of
+from portkey_migrate.lab.environment import environment_of, with_server_defaults
 from portkey_migrate.lab.gitops.argocd import Applications, ApplicationSets
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.gitops.flux import GitRepositories, HelmReleases, Kustomizations
 from portkey_migrate.lab.initial_objects import secret_value
 from portkey_migrate.lab.objects.kinds import KINDS
+from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.platform.controllers import CephClusters, CertManager, GpuDevices, MetalLB, ServiceAddresses, Snapshots, StoredSecrets
 from portkey_migrate.lab.platform.operators import MariaDBs, PrometheusOperator, RunnerSets
 from portkey_migrate.lab.storage.volumes import DRIVER
@@ -171,7 +172,7 @@ def _gpu_objects(release: Release) -> list[Object]:
     return [{"kind": "GpuDevicePlugin", "metadata": {"name": "gpudeviceplugin"}, "spec": {"sharedDevNum": shared}}] if shared else []
 
 
-def _start_argocd(world: Simulation, cluster: str) -> None:
+def start_argocd(world: Simulation, cluster: str) -> None:
     project = {"destinations": [{"namespace": "*", "server": "*"}], "sourceRepos": ["*"], "clusterResourceWhitelist": [{"group": "*", "kind": "*"}]}
     create_missing(world, cluster, {"kind": "AppProject", "metadata": {"name": "default", "namespace": ARGOCD}, "spec": project})
     data = {"server.secretkey": secret_value(world, f"{cluster}-argocd")}
@@ -255,7 +256,7 @@ COMPONENTS: dict[str, Component] = {one.chart: one for one in (
     Component("argo-cd", "https://argoproj.github.io/argo-helm",
               (Workload("Deployment", "argocd-server"), Workload("Deployment", "argocd-applicationset-controller")),
               defines=("Application", "ApplicationSet", "AppProject"), defined_in="templates", switch=("crds.install", True),
-              controllers=(Applications, ApplicationSets), started=_start_argocd, objects=_argocd_settings),
+              controllers=(Applications, ApplicationSets), started=start_argocd, objects=_argocd_settings),
 )}  # fmt: skip
 #: The programs that create their definitions before they are ready, with their charts.
 _OPERATORS = {"cilium-operator": "cilium"}
@@ -285,8 +286,6 @@ def manifests(world: Simulation, component: Component, release: Release) -> list
     """The chart's objects without its definitions, in the release's namespace."""
     labels = {CHART: f"{release.chart}-{release.version}", "app.kubernetes.io/instance": release.name}
     objects = [_workload(world, workload, release) for workload in component.workloads] + component.objects(release)
-    for extra in (*release.value("extraObjects", ()), *release.value("extraManifests", ())):
-        objects.append(dict(extra))
     out = []
     for obj in objects:
         metadata = {**obj["metadata"], "labels": {**labels, **obj["metadata"].get("labels", {})}}
@@ -313,9 +312,6 @@ def _workload(world: Simulation, workload: Workload, release: Release) -> Object
 
 def create_missing(world: Simulation, cluster: str, obj: Object) -> None:
     """Creates an object unless it exists, as a component that has just started."""
-    from portkey_migrate.lab.environment import with_server_defaults
-    from portkey_migrate.lab.objects.store import Writer
-
     metadata = obj["metadata"]
     if world.store.get(cluster, obj["kind"], metadata.get("namespace", ""), metadata["name"]) is None:
         world.store.create(cluster, obj["kind"], with_server_defaults(world, cluster, obj), Writer("platform"))
@@ -332,7 +328,6 @@ class Components(Controller):
         self.running: dict[str, list[str]] = {}  # chart → the names of its controllers
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del world
         if kind == "CustomResourceDefinition":
             for chart, component in COMPONENTS.items():
                 if component.watches:
@@ -344,7 +339,6 @@ class Components(Controller):
             yield (chart,), 0.1
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now
         component, workloads = COMPONENTS[key[0]], self._workloads(world, key[0])
         if component.defined_in == "operator" and any(_OPERATORS.get(one) == key[0] for one in self._running_programs(world)):
             for kind in component.defines:

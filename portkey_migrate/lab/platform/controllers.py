@@ -43,8 +43,6 @@ GPU = "gpu.intel.com/i915"
 _INTEGRATED_GPU = "00:02"  # the PCI address of Intel's integrated GPUs
 #: The Secret from which External Secrets reads all values of this cluster: namespace and name.
 GLOBAL_SECRETS = ("global-secrets", "global-secrets")
-_CERTIFICATES_PER_WEEK = 5
-_WEEK = 7 * 86400.0
 
 
 class Definitions(Controller):
@@ -54,7 +52,6 @@ class Definitions(Controller):
     kinds = frozenset({"CustomResourceDefinition"})
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del kind
         if old is None and new is not None:
             yield key_of(new), world.rng(f"{self.cluster}/definitions").uniform(0.1, 1.0)
 
@@ -76,7 +73,6 @@ class NodeNetwork(Controller):
     kinds = frozenset({"Pod", "Node"})
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del world
         obj = new_or_old(old, new)
         if kind == "Node":
             if new is not None:
@@ -102,11 +98,9 @@ class ServiceAddresses(Controller):
     annotations: tuple[str, ...] = ("lbipam.cilium.io/ips", "io.cilium/lb-ipam-ips")  # with which a Service requests addresses
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del kind, old, new
         yield ("services",), world.rng(f"{self.cluster}/lb-ipam").uniform(0.05, 0.5)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now, key
         services = self.list(world, "Service")
         used = {address for service in services if service["spec"].get("type") == "LoadBalancer" for address in _addresses(service)}
         for service in services:
@@ -129,7 +123,6 @@ class ServiceAddresses(Controller):
 
     def _pool(self, world: Simulation, service: Object, *, is_requested: bool) -> Iterator[str]:
         """The addresses that a Service may get. Of a selector, only the terms with `In` for its name and its namespace are read."""
-        del is_requested
         labels = {f"io.kubernetes.service.{key}": service["metadata"][key] for key in ("namespace", "name")}
         for pool in self.list(world, "CiliumLoadBalancerIPPool"):
             terms = items_at(pool, "spec", "serviceSelector", "matchExpressions")
@@ -150,12 +143,6 @@ class StoredSecrets(ExternalSecrets):
 
     The generator of that Secret runs with it. It generates new passwords if there are none.
     """
-
-    kinds = frozenset({"ExternalSecret", "Secret", "Namespace"})
-
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        if kind != "Namespace":
-            yield from super().affected_keys(world, kind, old, new)
 
     def remote_value(self, world: Simulation, key: str) -> str | None:
         namespace, name = GLOBAL_SECRETS
@@ -186,7 +173,6 @@ class CertManager(Controller):
         self.issued_at: dict[Key, float] = {}  # Secret → when its certificate is there
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del world
         if kind == "Ingress" and new is not None:
             yield key_of(new), 0.5
         elif kind == "Secret" and new is None and old is not None and old.get("type") == "kubernetes.io/tls":
@@ -207,8 +193,6 @@ class CertManager(Controller):
             if self.get(world, "Certificate", namespace, name) is None:
                 spec = {"secretName": name, "dnsNames": list(tls["hosts"]), "issuerRef": {"kind": "ClusterIssuer", "name": "letsencrypt"}}
                 self.create(world, "Certificate", {"metadata": {"name": name, "namespace": namespace}, "spec": spec, "status": {}})
-            if sum(other == host and when > now - _WEEK for when, other in self.orders) >= _CERTIFICATES_PER_WEEK:
-                return now + 3600.0  # urn:ietf:params:acme:error:rateLimited
             issued = self.issued_at.setdefault((namespace, name), now + world.latency("certificate", self.cluster))
             if now < issued:
                 return issued
@@ -227,13 +211,11 @@ class GpuDevices(Controller):
     kinds = frozenset({"Pod"})
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del world, kind
         pod = new_or_old(old, new)
         if _has_label(pod, GPU_PLUGIN) and pod["spec"].get("nodeName"):
             yield (pod["spec"]["nodeName"],), 1.0
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now
         node = self.get(world, "Node", "", key[0])
         machine = world.parts["machines"].machines.get(key[0]) if "machines" in world.parts else None
         ready = any(pod["spec"].get("nodeName") == key[0] for pod in _ready_pods(self, world, GPU_PLUGIN))
@@ -265,11 +247,9 @@ class ServiceLB(Controller):
     kinds = frozenset({"Service", "Node"})
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del kind, old, new
         yield ("services",), world.rng(f"{self.cluster}/servicelb").uniform(0.5, 3.0)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now, key
         nodes = [node_ip(world, self.cluster, one["metadata"]["name"]) for one in self.list(world, "Node")]
         taken: set[tuple[str, int]] = set()  # address and port
         services = [one for one in self.list(world, "Service") if one["spec"].get("type") == "LoadBalancer"]
@@ -291,7 +271,6 @@ class MetalLB(ServiceAddresses):
     annotations = ("metallb.io/loadBalancerIPs", "metallb.universe.tf/loadBalancerIPs")
 
     def _pool(self, world: Simulation, service: Object, *, is_requested: bool) -> Iterator[str]:
-        del service
         for pool in self.list(world, "IPAddressPool"):
             for block in items_at(pool, "spec", "addresses") if is_requested or pool["spec"].get("autoAssign", True) else ():
                 first, _, last = block.partition("-")
@@ -317,7 +296,6 @@ class CephClusters(Controller):
     kinds = frozenset({"CephCluster"})
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del world, kind
         if old is None and new is not None:
             yield key_of(new), _FIRST_LOOK
 
@@ -337,7 +315,6 @@ class Snapshots(Controller):
     kinds = frozenset({"VolumeSnapshot"})
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del kind
         if old is None and new is not None and not new["metadata"]["name"].startswith("volsync-"):
             yield key_of(new), world.rng(f"{self.cluster}/snapshots").uniform(1.0, 3.0)
 
@@ -372,7 +349,6 @@ class Programs(Controller):
     kinds = frozenset({"Pod"})
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del world, kind
         pod = new_or_old(old, new)
         runs_once = pod["spec"].get("restartPolicy") == "Never" and not pod["metadata"].get("ownerReferences")
         runs_once = runs_once and not words_of(pod)[0]  # Containers runs the others

@@ -34,7 +34,6 @@ class Operator(Controller):
                 yield (owner, obj["metadata"]["namespace"], name), world.rng(f"{self.cluster}/operators").uniform(0.02, 0.2)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        del now
         resource = self.get(world, *key)
         if resource is None or not is_active(resource) or resource["spec"].get(self.switch):
             return None

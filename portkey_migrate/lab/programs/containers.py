@@ -48,7 +48,6 @@ class Containers(Controller):
         self.restart_at: dict[str, float] = {}  # uid of a Pod → time of its next start
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        del kind
         pod = new_or_old(old, new)
         if words_of(pod)[0]:
             if new is None:

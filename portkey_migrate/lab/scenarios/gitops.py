@@ -28,7 +28,6 @@ def flux_resumes_itself(world: Simulation, app: str) -> None:
 
     The repository says `suspend: false` for each app, so Flux takes back a suspension by others at its next run.
     """
-    del app
     git, flux = environment_of(world).git, environment_of(world).facts["clusters"]["source"].get("flux")
     for revision, folders in git.revisions.items() if flux else ():
         apps = [{**one, "spec": {**one["spec"], "suspend": False}} for one in folders[flux["path"]]]

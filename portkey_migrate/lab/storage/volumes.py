@@ -91,13 +91,6 @@ def node_ip(world: Simulation, cluster: str, node: str) -> str:
     return next((one["address"] for one in items_at(node_object, "status", "addresses") if one["type"] == "InternalIP"), "")
 
 
-def size_in_bytes(text: str) -> int:
-    for unit, power in (("Ki", 10), ("Mi", 20), ("Gi", 30), ("Ti", 40)):
-        if text.endswith(unit):
-            return int(float(text[: -len(unit)]) * (1 << power))
-    return int(text)
-
-
 # ---- content ----
 # Reads and writes the content of a volume as a copy does, whatever the volume is: a folder or an image.
 

@@ -42,6 +42,7 @@ from portkey_migrate.lab.network.users import Callers, HostUsers, UserObserver, 
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import merge_patch
 from portkey_migrate.lab.platform import clusters
+from portkey_migrate.lab.platform.components import start_argocd
 from portkey_migrate.lab.platform.controllers import Programs, ServiceAddresses
 from portkey_migrate.lab.platform.operators import MariaDBs, PrometheusOperator, RunnerSets
 from portkey_migrate.lab.programs.containers import Containers
@@ -353,10 +354,7 @@ def _install_argocd(world: Simulation, cluster: str, cluster_facts: Facts) -> No
     if not cluster_facts.get("argocd"):
         world.store.missing_groups[cluster] |= {KINDS["Application"].group}
         return
-    project = {"destinations": [{"namespace": "*", "server": "*"}], "sourceRepos": ["*"], "clusterResourceWhitelist": [{"group": "*", "kind": "*"}]}
-    make(world, cluster, {"kind": "AppProject", "metadata": {"name": "default", "namespace": ARGOCD}, "spec": project})
-    data = {"server.secretkey": secret_value(world, f"{cluster}-argocd")}
-    make(world, cluster, {"kind": "Secret", "metadata": {"name": "argocd-secret", "namespace": ARGOCD}, "data": data})
+    start_argocd(world, cluster)
 
 
 def _sync_start(world: Simulation, cluster_facts: Facts) -> float:

@@ -12,6 +12,7 @@ from portkey_migrate.lab.api.lists import Watch
 from portkey_migrate.lab.api.message import Request, Response
 from portkey_migrate.lab.api.rights import ADMIN, User
 from portkey_migrate.lab.api.serve import handle
+from portkey_migrate.lab.connection import http1
 from portkey_migrate.lab.objects.store import Store, Writer
 
 APPS = "/apis/argoproj.io/v1alpha1/namespaces/argocd/applications"
@@ -187,3 +188,10 @@ def test_address_of_a_service_depends_on_its_name_and_changes_when_it_is_created
     fresh.store.create("source", "Namespace", {"metadata": {"name": "app"}}, Writer("world"))
     world = fresh
     assert (create("b"), create("a")) == (other, first)
+
+
+@pytest.mark.parametrize("rest", [b"Content-Length: 3\r\n\r\nabc", b"Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1\r\nc\r\n0\r\n\r\n"])
+def test_requests_are_complete_however_their_bytes_arrive(rest: bytes) -> None:
+    requests = http1.Requests()
+    parsed = [request for byte in 2 * (b"DELETE /x HTTP/1.1\r\n" + rest) for request in requests.feed(bytes([byte]))]
+    assert [(method, body) for method, _, _, body in parsed] == [("DELETE", b"abc")] * 2

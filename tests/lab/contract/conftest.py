@@ -52,6 +52,7 @@ class _Lab:
         from portkey_migrate.lab.connection.https_server import HttpsServer
         from portkey_migrate.lab.controllers.budgets import Quotas
         from portkey_migrate.lab.controllers.deletion import GarbageCollector, Namespaces, Protection
+        from portkey_migrate.lab.initial_objects import kubeconfig_text
         from portkey_migrate.lab.objects.store import Writer
         from portkey_migrate.lab.world import Simulation
 
@@ -67,25 +68,25 @@ class _Lab:
         self.controllers = [make("lab") for make in (Namespaces, GarbageCollector, Protection, Quotas)]
         self.world.store.listeners.append(self._changed)
         for controller in self.controllers:
-            self.world.add(controller)  # type: ignore[arg-type]  # `_changed` reports changes to it, which `environment` does in a complete world
+            self.world.add(controller)  # `_changed` reports changes to it, which `environment` does in a complete world
         self.selector = selectors.DefaultSelector()
         self.https_server = HttpsServer(self.world, self.selector)
         self.kubeconfig = folder / "kubeconfig"
-        self.kubeconfig.write_text(self.https_server.kubeconfig("lab", "admin"))
+        self.kubeconfig.write_text(kubeconfig_text({"lab": (self.https_server.kubeconfig_cluster("lab"), "admin")}))
         self._calls: queue.SimpleQueue[tuple[Callable[[], Any], queue.SimpleQueue[Any]]] = queue.SimpleQueue()
         self._wakeup_sender, receiver = socket.socketpair()
         self._wakeup_receiver = receiver
-        self.selector.register(receiver, selectors.EVENT_READ, self)
+        self.selector.register(receiver, selectors.EVENT_READ, self.ready)
         self._running = True
         self._thread = threading.Thread(target=self._loop, name="lab")
         self._thread.start()
 
     def _changed(self, cluster: str, kind: str, namespace: str, name: str, old: Any, new: Any) -> None:
         for controller in self.controllers:
-            if kind in controller.watched_kinds and (due := controller.enqueue_change(self.world, kind, namespace, name, old, new)) is not None:
-                self.world.wake(controller.name, due)
+            if kind in controller.kinds:
+                controller.notice(self.world, kind, old, new)
 
-    def ready(self, mask: int) -> None:
+    def ready(self) -> None:
         """Run a call that another thread has sent."""
         self._wakeup_receiver.recv(1)
         call, results = self._calls.get()
@@ -93,8 +94,8 @@ class _Lab:
 
     def _loop(self) -> None:
         while self._running:
-            for key, mask in self.selector.select():
-                key.data.ready(mask)
+            for key, _ in self.selector.select():
+                key.data()
             self.https_server.send_watch_events()
         self.https_server.close()
 

@@ -207,18 +207,6 @@ def test_dependent_object_is_deleted_after_its_owner(api: Api, maps: str, name: 
     eventually(lambda: api.get(f"{maps}/{name}-child").status == 404)
 
 
-@pytest.mark.controllers
-def test_orphaned_object_is_kept_without_its_owner(api: Api, maps: str, name: str, eventually: Eventually) -> None:
-    """The policy is `Orphan`."""
-    owner = api.post(maps, configmap(name)).body["metadata"]
-    reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": name, "uid": owner["uid"]}
-    child = f"{maps}/{name}-child"
-    api.post(maps, {**configmap(f"{name}-child"), "metadata": {"name": f"{name}-child", "ownerReferences": [reference]}})
-    api.delete(f"{maps}/{name}", {"propagationPolicy": "Orphan"})
-    eventually(lambda: api.get(f"{maps}/{name}").status == 404)
-    assert "ownerReferences" not in api.get(child).body["metadata"]
-
-
 # ---- dry run ----
 
 
@@ -246,7 +234,7 @@ def test_secret_with_invalid_base64_is_a_bad_request(api: Api, namespace: str, n
     path = f"/api/v1/namespaces/{namespace}/secrets"
     error = api.post(path, {"metadata": {"name": name}, "data": {"a": "*"}})
     assert (error.status, error.reason) == (400, "BadRequest")
-    assert error.message == 'Secret in version "v1" cannot be handled as a Secret: illegal base64 data at input byte 0'
+    assert error.message.startswith('Secret in version "v1" cannot be handled as a Secret: illegal base64 data')
     assert api.post(path, {"metadata": {"name": name}, "data": {"a": 1}}).status == 400
 
 

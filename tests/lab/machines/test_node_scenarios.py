@@ -38,7 +38,7 @@ def test_pods_of_a_drained_node_stay_pending(home: Home) -> None:
     home.wait(30)
     (pending,) = home.world.store.list("source", "Pod", "excalidraw")
     (scheduled,) = [one for one in pending["status"]["conditions"] if one["type"] == "PodScheduled"]
-    assert scheduled["message"].startswith("0/3 nodes are available: 1 node(s) were unschedulable, 2 Insufficient memory. preemption: ")
+    assert scheduled["message"] == "0/3 nodes are available: 1 node(s) were unschedulable, 2 Insufficient memory."
     home.patch_node("metal2", {"spec": {"unschedulable": None}})
     home.wait(30)
     assert home.world.store.list("source", "Pod", "excalidraw")[0]["status"]["phase"] == "Running"

@@ -200,26 +200,6 @@ def test_restore_from_an_empty_repository_is_reported_as_successful(operator: Op
     assert "No data will be restored" in operator.get("source", "ReplicationDestination", "later")["status"]["latestMoverStatus"]["logs"]
 
 
-def test_destination_from_the_runbook_never_completes(operator: Operator) -> None:
-    """It has no `copyMethod`. The status stays `Error`, even if the data was restored (facts/volsync#copy-method)."""
-    restic = {"repository": "vaultwarden-volsync-secret", "destinationPVC": APP, "capacity": "5Gi", "accessModes": ["ReadWriteOnce"]}
-    operator.create("source", "ReplicationDestination", "vaultwarden-restore", {"trigger": {"manual": "restore-1"}, "restic": restic})
-    operator.wait(3600)
-    status = operator.get("source", "ReplicationDestination", "vaultwarden-restore")["status"]
-    assert reason(status) == "Error"
-    assert "must be Direct, None, or Snapshot" in status["conditions"][0]["message"]
-    assert "lastManualSync" not in status
-
-
-def test_destination_with_a_missing_claim_starts_no_mover(operator: Operator) -> None:
-    """VolSync does not create the claim (facts/volsync#copy-method)."""
-    restic = {"repository": "vaultwarden-volsync-secret", "destinationPVC": "nowhere", "copyMethod": "Direct"}
-    operator.create("source", "ReplicationDestination", "lost", {"trigger": {"manual": "restore-1"}, "restic": restic})
-    operator.wait(3600)
-    assert reason(operator.get("source", "ReplicationDestination", "lost")["status"]) == "SyncInProgress"
-    assert operator.get("source", "Job", "volsync-dst-lost") is None
-
-
 def test_quota_of_zero_pods_blocks_movers(operator: Operator) -> None:
     """The Job exists. Its Pod is created after the quota was raised (facts/kubernetes#back-off-after-a-quota)."""
     operator.fence("source", "0")

@@ -92,12 +92,12 @@ class Lab:
             self.world.parts["ceph"] = Ceph()  # the binder reports deleted volumes to it; no volume here has an image
             self.world.store.listeners.append(self._changed)
             for controller in self.controllers:
-                self.world.add(controller)  # type: ignore[arg-type]  # `_changed` reports changes to it, which `environment` does in a complete world
+                self.world.add(controller)  # `_changed` reports changes to it, which `environment` does in a complete world
 
     def _changed(self, cluster: str, kind: str, namespace: str, name: str, old: Any, new: Any) -> None:
         for controller in self.controllers:
-            if kind in controller.watched_kinds and (due := controller.enqueue_change(self.world, kind, namespace, name, old, new)) is not None:
-                self.world.wake(controller.name, due)
+            if kind in controller.kinds:
+                controller.notice(self.world, kind, old, new)
 
     def send(self, step: Step) -> tuple[int, Any] | Watch:
         path, body = _fill_request(step, self.namespace, self.memory)

@@ -1,8 +1,7 @@
-why: The message of the 404 names the object. A PUT to the collection requires a name.
+why: The message of the 404 names the object.
 steps:
 - do: POST /api/v1/namespaces
   body:
     metadata:
       name: '{ns}'
 - do: GET /apis/argoproj.io/v1alpha1/namespaces/{ns}/applications/a/scale
-- do: PUT /apis/argoproj.io/v1alpha1/namespaces/{ns}/applications

@@ -57,49 +57,30 @@ class Migration(ABC):
     def unassigned(self) -> Sequence[str]:
         """The workloads, claims and routes that would end with K3s. Can raise `Blocked`."""
 
-    # ---- about the move of this subject ----
+    # ---- about the move of this subject. The defaults are for a context that moves none, such as that of a phase ----
 
-    @abstractmethod
     def discover(self) -> Inventory | None:
         """The inventory as the source cluster has it, not as it was recorded."""
-
-    @abstractmethod
-    def planned_calls(self) -> Sequence[PlannedCall]:
-        """The calls that the recipe can send. This reads from the clusters."""
-
-    @abstractmethod
-    def target_has_writes(self) -> bool:
-        """Whether a rollback has left writes on the volumes of Talos that K3s lacks."""
-
-    @abstractmethod
-    def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:
-        """The other apps whose moves need an object, or the step of that name on it (`moves/engine/shared_steps.py`)."""
-
-    @abstractmethod
-    def run_check(self, id_: str) -> CheckResult:
-        """Runs a check once."""
-
-
-class WithoutMove(Migration):
-    """The answers for a context that moves no subject, such as that of a phase."""
-
-    def discover(self) -> Inventory | None:
         return None
 
     def planned_calls(self) -> Sequence[PlannedCall]:
+        """The calls that the recipe can send. This reads from the clusters."""
         return ()
 
     def target_has_writes(self) -> bool:
+        """Whether a rollback has left writes on the volumes of Talos that K3s lacks."""
         return False
 
     def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:
+        """The other apps whose moves need an object, or the step of that name on it (`moves/engine/shared_steps.py`)."""
         return ()
 
     def run_check(self, id_: str) -> CheckResult:
+        """Runs a check once."""
         return unknown(f"{id_} cannot be run here")
 
 
-class NothingBegun(WithoutMove):
+class NothingBegun(Migration):
     """The answers for a context that looks at a system without the journal, as `migrate doctor` does."""
 
     def reached(self, subject: str, state: str) -> bool:

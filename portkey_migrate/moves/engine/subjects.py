@@ -14,7 +14,7 @@ from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.shared_context import sharing
 from portkey_migrate.core.errors import NoMethod, UnknownName, Usage
-from portkey_migrate.core.migration import PlannedCall, WithoutMove
+from portkey_migrate.core.migration import Migration, PlannedCall
 from portkey_migrate.core.model import App, Entry, Inventory, Node, Plan, Ref, Task, aliases
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import NOWHERE
@@ -278,7 +278,7 @@ class Subjects:
         return kept
 
 
-class _RecordedMigration(WithoutMove):
+class _RecordedMigration(Migration):
     """Answers the questions of checks and steps from the journal."""
 
     def __init__(self, subjects: Subjects) -> None:

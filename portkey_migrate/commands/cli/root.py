@@ -106,9 +106,8 @@ def _show_version(ctx: click.Context, _: click.Parameter, asked: bool) -> None: 
     "--version", is_flag=True, is_eager=True, expose_value=False, allow_from_autoenv=False, callback=_show_version, help="Show the version."
 )
 @click.pass_context
-def root(ctx: click.Context, /, home: str | None, **_for_the_verb: Any) -> None:
+def root(ctx: click.Context, /, **_for_the_verb: Any) -> None:
     """Moves a live K3s cluster to Talos Linux, app by app. Each move can be rolled back."""
-    ctx.obj = {"home": home}
     if ctx.invoked_subcommand is None:
         _show_help(ctx)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager
 from dataclasses import replace
 from datetime import UTC
 from pathlib import Path
@@ -24,7 +25,8 @@ from portkey_migrate.core.errors import Interrupted, MigrateError, Usage
 from portkey_migrate.journal.read import Snapshot, history, load
 
 if TYPE_CHECKING:
-    from portkey_migrate.commands.session.session import Options, Session
+    from portkey_migrate.commands.session.session import Options, Session, Viewer
+    from portkey_migrate.core.model import Plan
 
 
 class SharedOptions(NamedTuple):
@@ -54,6 +56,18 @@ class SharedOptions(NamedTuple):
     def state_folder(self) -> Path:
         return paths.state(self.state, self.home)
 
+    def plan(self) -> Plan:
+        from portkey_migrate.commands.session import session
+
+        return session.load_plan(self.plan_folder)
+
+    def view(self, *, needs_journal: bool = True) -> AbstractContextManager[Viewer]:
+        """A read-only session. `needs_journal`: clusters that another journal migrates are an error, and not only a warning."""
+        from portkey_migrate.commands.session import other_migrations, session
+
+        on_found = other_migrations.refuse if needs_journal else warn_of_other_migration
+        return session.view(self.plan_folder, self.state_folder, self.options(), on_found)
+
     def options(self) -> Options:
         """Options for a session. Its libraries write logs, so logging is set up here."""
         from portkey_migrate.commands.session.session import Options
@@ -73,27 +87,21 @@ class SharedOptions(NamedTuple):
         )
 
 
-def shared_options(options: dict[str, Any]) -> SharedOptions:
-    """The shared options among the keywords of a verb."""
-    inherited = _inherited_option("home")
-    chosen = {name: value for name, value in options.items() if name in SharedOptions._fields}
-    chosen["home"] = chosen.get("home") or inherited
-    return SharedOptions(**{"state": None, **chosen})
+class Verb(click.Command):
+    """A command whose function gets the shared options as one argument, `shared`."""
 
-
-def _inherited_option(name: str) -> str | None:
-    """An option before the verb: `migrate -C DIR status`."""
-    context = click.get_current_context(silent=True)
-    found: str | None = ((context.obj or {}) if context else {}).get(name)
-    return found
+    def invoke(self, ctx: click.Context) -> Any:
+        given = {name: ctx.params.pop(name) for name in SharedOptions._fields if name in ctx.params}
+        given["home"] = given["home"] or ctx.find_root().params["home"]  # it can stand before the verb: `migrate -C DIR status`
+        ctx.params["shared"] = SharedOptions(**given)
+        return super().invoke(ctx)
 
 
 def known_subject(shared: SharedOptions, subject: str | None, *, rolls_back: bool = False) -> str | None:
     """The subject, if the plan or the journal knows it. An unknown one is an error before anything is opened or written."""
-    from portkey_migrate.commands.session import session
     from portkey_migrate.commands.session.plan_files import load_for_rollback
 
-    plan = load_for_rollback(shared.plan_folder, shared.state_folder)[0] if rolls_back else session.load_plan(shared.plan_folder)
+    plan = load_for_rollback(shared.plan_folder, shared.state_folder)[0] if rolls_back else shared.plan()
     return require_known(subject, plan.subjects(), lambda wanted: journal_knows(shared.state_folder, wanted))
 
 

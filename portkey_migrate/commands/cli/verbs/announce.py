@@ -2,31 +2,27 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from portkey_migrate.commands.cli import options, printing
-from portkey_migrate.commands.cli.run_command import shared_options
+from portkey_migrate.commands.cli.run_command import SharedOptions, Verb
 from portkey_migrate.commands.report.drawing.pages import Lines
 
 
-@click.command("announce")
+@click.command("announce", cls=Verb)
 @options.output()
 @options.folders
-def command(**values: Any) -> int:
+def command(shared: SharedOptions) -> int:
     """Prints what users should know before the next window: when it is, which apps move, and what they will notice.
 
     The texts are those of `tell:` in phases/apps.yaml. Times are in the time zone of the plan. It sends nothing.
     """
     from portkey_migrate.commands.cli.team_status import TeamStatus
     from portkey_migrate.commands.report.team import messages
-    from portkey_migrate.commands.session import session
     from portkey_migrate.journal import seal
 
-    shared = shared_options(values)
     seal.refuse_untrusted(shared.state_folder)  # its author could decide what people are told
-    plan = session.load_plan(shared.plan_folder)  # an error of the plan is an error of this command
+    plan = shared.plan()  # an error of the plan is an error of this command
     page = TeamStatus(shared).page()
     found = messages.build_announcement(page.users.coming, plan, page.now, page.tz)
     printing.result(found if found is not None else Lines(("All apps have moved.",)), shared.output)

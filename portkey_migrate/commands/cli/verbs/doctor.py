@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
@@ -12,18 +10,17 @@ from portkey_migrate.commands.report.doctor import Doctor
 REFUSED = 3
 
 
-@click.command("doctor")
+@click.command("doctor", cls=run_command.Verb)
 @options.clusters
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders
-def command(**values: Any) -> int:
+def command(shared: run_command.SharedOptions) -> int:
     """Checks this machine and its access to the clusters, the machines and Proxmox.
 
     It needs no journal, asks nothing, changes nothing, and waits some seconds at most for each system. Exit 3 if something does not work.
     """
     from portkey_migrate.commands.session import doctor
 
-    shared = run_command.shared_options(values)
     findings, world = doctor.examine(shared.plan_folder, shared.state_folder, shared.options())
     page = Doctor(findings, world)
     printing.result(page, shared.output)

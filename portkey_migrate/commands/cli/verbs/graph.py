@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command, subjects
@@ -13,16 +11,15 @@ from portkey_migrate.core.model import App, Entry, Node, Task
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 
 
-@click.command("graph")
+@click.command("graph", cls=run_command.Verb)
 @subjects.argument()
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders
-def command(subject: tuple[str, ...], **values: Any) -> int:
+def command(subject: tuple[str, ...], shared: run_command.SharedOptions) -> int:
     """Draws the states and guards of a kind (`graph app`), or of one subject with its current state marked, as a Mermaid diagram.
 
     Without a subject it draws all kinds.
     """
-    shared = run_command.shared_options(values)
     wanted = subjects.parse(subject, kind_alone=True)
     if wanted is None or wanted in KIND_NAMES:
         printing.result(Diagram(tuple(_diagram_of_kind(kind) for kind in ([wanted] if wanted else KIND_NAMES))), shared.output)
@@ -43,9 +40,8 @@ def _diagram_of_kind(kind: str) -> StateDiagram:
 
 def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> StateDiagram:
     from portkey_migrate.commands.cli import task_checks
-    from portkey_migrate.commands.session import session
 
-    plan, states = session.load_plan(shared.plan_folder), run_command.states(shared.state_folder)
+    plan, states = shared.plan(), run_command.states(shared.state_folder)
     kind, name = subject.split("/", 1)
     method = run_command.recorded_methods(shared.state_folder).get(subject) or plan.method_of(subject)
     strategy = run_command.recorded_strategies(shared.state_folder).get(subject) or plan.strategy_of(subject)

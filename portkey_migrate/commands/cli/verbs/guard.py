@@ -5,12 +5,12 @@ from __future__ import annotations
 import sys
 from contextlib import suppress
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
 from portkey_migrate.commands.cli import options, printing
-from portkey_migrate.commands.cli.run_command import SharedOptions, shared_options
+from portkey_migrate.commands.cli.run_command import SharedOptions, Verb
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.core.errors import Refused, Unreachable, Usage
 from portkey_migrate.core.text import count
@@ -25,28 +25,26 @@ SOMETHING_IS_WRONG = 9
 _NOTICE = timedelta(days=1)
 
 
-@click.command("guard")
+@click.command("guard", cls=Verb)
 @options.clusters
 @options.folders
-def command(**values: Any) -> int:
+def command(shared: SharedOptions) -> int:
     """Checks the apps that have moved, and tells people once about what is new. For cron or a systemd timer.
 
     It finds an app that does not answer, that an interrupted command has left down, or that runs or is synced on K3s again. It finds a new image
     after which a rollback can lose data, and a soak that is over. It also announces the next window, one day before.
     It changes no cluster. Exit 9 as long as something is wrong.
     """
-    from portkey_migrate.commands.session import session
     from portkey_migrate.commands.session.guard import Guard
     from portkey_migrate.journal import guard_file, seal
 
-    shared = shared_options(values)
     seal.refuse_untrusted(shared.state_folder)
     if load(shared.state_folder) is None:
-        with suppress(Refused, Unreachable, Usage), session.view(shared.plan_folder, shared.state_folder, shared.options()) as viewer:
+        with suppress(Refused, Unreachable, Usage), shared.view() as viewer:
             viewer.subjects.connect()  # raises `OtherJournal` if the journal was lost
         _show_on_terminal("No app has been moved.")
         return 0
-    with session.view(shared.plan_folder, shared.state_folder, shared.options()) as viewer, guard_file.locked(shared.state_folder) as free:
+    with shared.view() as viewer, guard_file.locked(shared.state_folder) as free:
         if not free:
             printing.notice(Lines(("Another `migrate guard` is running.",)))
             return 0

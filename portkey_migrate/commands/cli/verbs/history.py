@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
-from typing import Any
 
 import click
 
@@ -13,15 +12,14 @@ from portkey_migrate.core.errors import Usage
 from portkey_migrate.journal.read import history, load
 
 
-@click.command("history")
+@click.command("history", cls=run_command.Verb)
 @subjects.argument()
 @click.option("--since", metavar="TIME", help="Only entries since a duration ago (2h, 3d) or since a date (2026-11-24).")
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.utc
 @options.folders
-def command(subject: tuple[str, ...], since: str | None, **values: Any) -> int:
+def command(subject: tuple[str, ...], since: str | None, shared: run_command.SharedOptions) -> int:
     """Lists every move with its time, operator and result. For one subject it also lists the steps."""
-    shared = run_command.shared_options(values)
     run_command.warn_unverified(shared.state_folder)
     wanted = subjects.parse(subject)
     journal = load(shared.state_folder, page=None)

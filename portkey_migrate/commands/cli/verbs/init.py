@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from portkey_migrate.commands.cli import options, paths, printing, run_command
@@ -13,7 +11,7 @@ from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
 STRATEGIES = ROLLING, ALL_AT_ONCE
 
 
-@click.command("init")
+@click.command("init", cls=run_command.Verb)
 @click.option("--name", metavar="NAME", default="", help="The name of the plan. Default: the name of the folder.")
 @click.option(
     "--example",
@@ -32,14 +30,13 @@ STRATEGIES = ROLLING, ALL_AT_ONCE
 @options.clusters
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders
-def command(name: str, example: str | None, strategy: str, **values: Any) -> int:
+def command(name: str, example: str | None, strategy: str, shared: run_command.SharedOptions) -> int:
     """Reads your clusters and writes a plan for you to review.
 
     It changes nothing in a cluster, and never a plan that exists: run again, it shows what has changed in the clusters since.
     """
     from portkey_migrate.commands.session import inspect
 
-    shared = run_command.shared_options(values)
     folder = paths.home_or_here(shared.home)
     state = paths.state(shared.state, shared.home, new=True)
     result = (

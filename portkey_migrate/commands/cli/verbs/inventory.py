@@ -2,29 +2,25 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.inventory import InventoryPage
 
 
-@click.command("inventory")
+@click.command("inventory", cls=run_command.Verb)
 @options.clusters
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders
-def command(**values: Any) -> int:
+def command(shared: run_command.SharedOptions) -> int:
     """Shows where each object of K3s belongs, and what blocks each app.
 
     An object belongs to an app, is shared, is part of the platform, is left behind, or is unassigned. The command reads K3s and the plan, and works
     before Talos exists. It sends no request to an app, and exits with 0 also if an app is blocked.
     """
     from portkey_migrate.commands.inspection.overview import overview
-    from portkey_migrate.commands.session import session
 
-    shared = run_command.shared_options(values)
-    with session.view(shared.plan_folder, shared.state_folder, shared.options(), run_command.warn_of_other_migration) as viewer:
+    with shared.view(needs_journal=False) as viewer:
         content = overview(viewer.assignment(), viewer.plan, viewer.blockers())
     run_command.warn_unverified(shared.state_folder)
     printing.result(InventoryPage(content), shared.output)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from typing import Any
 
 import click
 
@@ -25,11 +24,11 @@ def command() -> None:
     """
 
 
-@command.command("up")
+@command.command("up", cls=run_command.Verb)
 @click.option("--world", metavar="NAME|FILE", default="portkey", show_default=True, shell_complete=completion.worlds, help="The simulated clusters.")
 @click.option("--seed", type=int, default=1, show_default=True, help="The random seed for latencies, faults and requests.")
 @options.folders
-def up(world: str, seed: int, **values: Any) -> int:
+def up(world: str, seed: int, shared: run_command.SharedOptions) -> int:
     """Starts the lab in the background and prints two export lines.
 
     For the plan of `migrate init --example`, the world `portkey` has both clusters and 4 apps, so that one can move at once. `portkey-start-apps`
@@ -39,7 +38,6 @@ def up(world: str, seed: int, **values: Any) -> int:
     """
     from portkey_migrate.commands.rehearsal import lab_session
 
-    shared = run_command.shared_options(values)
     exports = lab_session.up(world=world, seed=seed, folder=paths.home_or_here(shared.home))
     printing.result(Lines(tuple(f"export {name}={shell_line([value])}" for name, value in exports.items())), "name")
     next_ = lab_session.first_command(world) if paths.has_plan(shared.home) else "migrate init"

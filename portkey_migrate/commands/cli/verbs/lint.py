@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
@@ -15,18 +13,16 @@ from portkey_migrate.core.model.tasks import method_text
 ONLY_WARNINGS = 4
 
 
-@click.command("lint")
+@click.command("lint", cls=run_command.Verb)
 @click.option("--strict", is_flag=True, help="Exit 4 if there are warnings.")
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders
-def command(strict: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+def command(strict: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Checks the plan in phases/ and lists faults and warnings as file:line:column. It connects to no cluster."""
-    from portkey_migrate.commands.session import session
     from portkey_migrate.core.plan import rules
 
-    shared = run_command.shared_options(values)
     run_command.warn_unverified(shared.state_folder)
-    plan = session.load_plan(shared.plan_folder)
+    plan = shared.plan()
     warnings = [*rules.lint(plan), *_changed_methods(plan, shared)]
     without_commands = [name for name, task in plan.tasks.items() if task.method in aliases.TASKS_WITHOUT_COMMANDS]
     printing.result(Faults(plan.name, len(plan.subjects()), warnings, without_commands, products(plan.platforms)), shared.output)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from datetime import UTC
-from typing import Any
 
 import click
 
@@ -13,7 +12,7 @@ from portkey_migrate.core.errors import Usage
 from portkey_migrate.journal.read import load
 
 
-@click.command("pin")
+@click.command("pin", cls=run_command.Verb)
 @click.option("--replace", is_flag=True, help="Pin the clusters of the current contexts instead. Asks for the name of the plan.")
 @click.option(
     "--insecure-skip-tls-verify",
@@ -23,15 +22,14 @@ from portkey_migrate.journal.read import load
     help="With --replace: accept a server whose TLS certificate cannot be verified.",
 )
 @options.of_a_change()
-def command(replace: bool, unverified: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+def command(replace: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Shows the two clusters of this migration. Every command refuses other clusters.
 
     The first command that connects to them pins them. They can be replaced until an app, a node or a task has moved.
     """
-    shared = run_command.shared_options({**values, "unverified": unverified})
     if replace:
         return run_command.run("pin", shared, None, lambda session: session.pin())
-    if unverified:
+    if shared.unverified:
         raise Usage("--insecure-skip-tls-verify needs --replace", hint="migrate pin --replace --insecure-skip-tls-verify")
     snapshot = load(shared.state_folder, page=0)
     page = Pins((), "") if snapshot is None else Pins(tuple(snapshot.pins.values()), snapshot.world, UTC if shared.utc else None, snapshot.untrusted)

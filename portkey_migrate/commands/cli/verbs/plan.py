@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command, subjects
@@ -12,34 +10,29 @@ from portkey_migrate.commands.report.plan import PlanOverview, PlanPreview
 SOMETHING_TO_DO = 2
 
 
-@click.command("plan")
+@click.command("plan", cls=run_command.Verb)
 @subjects.argument()
 @click.option("--detailed-exitcode", is_flag=True, help="Exit 2 if there are changes, 0 if there are none.")
 @options.clusters
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders
-def command(subject: tuple[str, ...], detailed_exitcode: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+def command(subject: tuple[str, ...], detailed_exitcode: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Shows the phases in their order, or every step of one subject with its undo.
 
     It takes no lock and changes nothing.
     """
-    shared = run_command.shared_options(values)
     wanted = run_command.known_subject(shared, subjects.parse(subject))
     return show(shared, wanted, detailed=detailed_exitcode)
 
 
 def show(shared: run_command.SharedOptions, wanted: str | None, *, detailed: bool = False) -> int:
     """The plan of one subject needs the clusters; the list of phases needs only the files and the journal."""
-    from portkey_migrate.commands.session import session
-
     if wanted is None or wanted.startswith("phase/"):
-        page = PlanOverview.of(
-            session.load_plan(shared.plan_folder), run_command.states(shared.state_folder), wanted, run_command.recorded_methods(shared.state_folder)
-        )
+        page = PlanOverview.of(shared.plan(), run_command.states(shared.state_folder), wanted, run_command.recorded_methods(shared.state_folder))
         run_command.warn_unverified(shared.state_folder)
         printing.result(page, shared.output)
         return SOMETHING_TO_DO if detailed and page.left else 0
-    with session.view(shared.plan_folder, shared.state_folder, shared.options()) as viewer:
+    with shared.view() as viewer:
         view = viewer.plan_of(wanted)
     run_command.warn_unverified(shared.state_folder)
     printing.result(PlanPreview(view, run_command.world_of(shared.state_folder)), shared.output)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from portkey_migrate.commands.cli import journal_status, options, printing, run_command, subjects
@@ -13,13 +11,13 @@ from portkey_migrate.commands.report.preflight import Preflight
 REFUSED, ONLY_WARNINGS = 3, 4
 
 
-@click.command("preflight")
+@click.command("preflight", cls=run_command.Verb)
 @subjects.argument()
 @click.option("--strict", is_flag=True, help="Exit 4 if there are only warnings.")
 @options.clusters
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders
-def command(subject: tuple[str, ...], strict: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Runs every check of the next move, for one subject or for every app that can move.
 
     For one subject, it also shows whether its needs, its soak or its window refuse the move at present. That does not change the exit status.
@@ -27,11 +25,8 @@ def command(subject: tuple[str, ...], strict: bool, **values: Any) -> int:  # no
     Passed checks are only counted, and `-o wide` lists them.
     It changes no cluster and never waits for another command. Exit 3 if a check blocks the move.
     """
-    from portkey_migrate.commands.session import session
-
-    shared = run_command.shared_options(values)
     wanted = run_command.known_subject(shared, subjects.parse(subject))
-    with session.view(shared.plan_folder, shared.state_folder, shared.options()) as viewer:
+    with shared.view() as viewer:
         results = viewer.preflight(wanted)
         viewer.record_written(results, shared.state_folder)
         later = viewer.checks_during_move(wanted) if wanted else []

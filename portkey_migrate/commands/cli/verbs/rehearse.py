@@ -11,7 +11,7 @@ from portkey_migrate.commands.report.rehearsal import Rehearsal
 from portkey_migrate.core.model import aliases
 
 
-@click.command("rehearse")
+@click.command("rehearse", cls=run_command.Verb)
 @subjects.argument()
 @click.option("--seed", type=int, default=1, show_default=True, help="The random seed for latencies, faults and requests.")
 @click.option(
@@ -34,14 +34,13 @@ from portkey_migrate.core.model import aliases
 @click.option("--fault", metavar="KIND@N|KIND@all", help="A fault at the Nth mutating call, or at each one in turn.")
 @options.output("table", "json", "yaml")
 @options.folders
-def command(subject: tuple[str, ...], **values: Any) -> int:
+def command(subject: tuple[str, ...], shared: run_command.SharedOptions, **values: Any) -> int:
     """Runs the plan in the lab, with faults and crashes, and reports what users saw.
 
     It uses no real cluster and does not open state/journal.db. Exit 0 clean, 3 blocked, 11 not clean.
     """
     from portkey_migrate.commands.rehearsal.rehearse import rehearse
 
-    shared = run_command.shared_options(values)
     wanted = run_command.known_subject(shared, subjects.parse(subject, everything=True))
     chosen = {name: values[name] for name in ("seed", "world", "to", "rollback_at", "kill")}
     chosen |= {name: values[name] and aliases.scenario_or_fault(values[name]) for name in ("scenario", "fault")}

@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from portkey_migrate.commands.cli import options, printing
-from portkey_migrate.commands.cli.run_command import shared_options
+from portkey_migrate.commands.cli.run_command import SharedOptions, Verb
 from portkey_migrate.commands.report.drawing import formats
 
 HTML = "html"
 
 
-@click.command("report")
+@click.command("report", cls=Verb)
 @click.option("-o", "--output", type=click.Choice([*formats.names(), HTML]), default="markdown", show_default=True, help="Output format.")
 @options.utc
 @options.folders
-def command(**values: Any) -> int:
+def command(shared: SharedOptions) -> int:
     """Prints the status for everyone: what is down, what moves next and what users will notice, the progress, and the next command.
 
     Markdown is for a ticket or a chat. HTML is one file that needs no network: migrate report -o html > status.html
@@ -26,7 +24,6 @@ def command(**values: Any) -> int:
     """
     from portkey_migrate.commands.cli.team_status import TeamStatus
 
-    shared = shared_options(values)
     page = TeamStatus(shared).page()
     if shared.output == HTML:
         from portkey_migrate.commands.web import html

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -16,20 +16,17 @@ if TYPE_CHECKING:
     from portkey_migrate.moves.readiness.permissions import Permission
 
 
-@click.command("roles")
+@click.command("roles", cls=run_command.Verb)
 @click.argument("side", type=click.Choice(["source", "target"]), required=False)
 @options.clusters
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders
-def command(side: str | None, **values: Any) -> int:
+def command(side: str | None, shared: run_command.SharedOptions) -> int:
     """Prints the ClusterRoles, the Proxmox privileges and the Ceph capabilities that this plan needs.
 
     With `source` or `target`, only the ClusterRole of that cluster, for `kubectl apply -f -`. Changes nothing.
     """
-    from portkey_migrate.commands.session import session
-
-    shared = run_command.shared_options(values)
-    with session.view(shared.plan_folder, shared.state_folder, shared.options(), run_command.warn_of_other_migration) as viewer:
+    with shared.view(needs_journal=False) as viewer:
         page = _roles(viewer)
     run_command.warn_unverified(shared.state_folder)
     if side is not None and page.incomplete:

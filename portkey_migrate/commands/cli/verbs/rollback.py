@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-from typing import Any
 
 import click
 
@@ -12,7 +11,7 @@ from portkey_migrate.commands.report.rollback_runbooks import RollbackRunbooks
 from portkey_migrate.core.errors import Usage
 
 
-@click.command("rollback")
+@click.command("rollback", cls=run_command.Verb)
 @subjects.argument(required=True)
 @click.option(
     "--to",
@@ -26,12 +25,11 @@ from portkey_migrate.core.errors import Usage
 @click.option("--talos-is-off", is_flag=True, help="State that Talos, or the machine of the app, is switched off. Nothing is copied back.")
 @click.option("--from-snapshots", is_flag=True, help="With `all`, as the last resort: stop all VMs, and restore those of K3s from their snapshots.")
 @options.of_a_change(events=True)
-def command(subject: tuple[str, ...], to: str | None, dry_run: bool, from_snapshots: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+def command(subject: tuple[str, ...], to: str | None, dry_run: bool, from_snapshots: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Rolls back an app, a node, a task or a phase; `all` rolls back everything.
 
     An app returns to `prepared`: it runs on K3s, and stays on Talos without Pods. `--to planned` also deletes what was created on Talos.
     """
-    shared = run_command.shared_options(values)
     wanted = subjects.parse(subject, everything=True)
     if wanted is None:
         raise Usage("rollback needs a subject", hint="migrate rollback --help")

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from portkey_migrate.commands.cli import options, printing, progress_output, run_command
@@ -13,7 +11,7 @@ from portkey_migrate.core.errors import Usage
 _EXTRA = ("anyio", "segno", "starlette", "uvicorn")
 
 
-@click.command("serve")
+@click.command("serve", cls=run_command.Verb)
 @click.option("--lan", is_flag=True, help="Let other devices open the page, with a link that contains a token. Prints the link also as a QR code.")
 @click.option("--port", type=click.IntRange(0, 65535), default=8642, show_default=True, help="The port to listen on. 0: any free one.")
 @click.option("--address", metavar="IP", help="With --lan: the address of this machine to listen on. Default: that of the default route.")
@@ -22,7 +20,7 @@ _EXTRA = ("anyio", "segno", "starlette", "uvicorn")
 @click.option("--key", metavar="FILE", default="", help="The key of the certificate.")
 @options.utc
 @options.folders
-def command(lan: bool, port: int, address: str | None, name: str, cert: str, key: str, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+def command(lan: bool, port: int, address: str | None, name: str, cert: str, key: str, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Serves the page of `migrate report -o html` and keeps it up to date.
 
     Without --lan only this machine can open it. It changes nothing and never blocks another command.
@@ -44,7 +42,7 @@ def command(lan: bool, port: int, address: str | None, name: str, cert: str, key
         server.check_certificate(cert, key)
     if address and not lan:
         raise Usage("--address needs --lan", why="without --lan only this machine can open the page", hint="migrate serve --lan")
-    status = TeamStatus(run_command.shared_options(values))
+    status = TeamStatus(shared)
     status.page()  # an unusable journal is an error of the command, before anybody gets a link
     progress_output.escape_messages()
     host = (address or server.lan_address()) if lan else "127.0.0.1"

@@ -27,7 +27,7 @@ def command() -> None:
     """
 
 
-@command.command("backup", short_help="Stores an encrypted copy of the journal.")
+@command.command("backup", cls=run_command.Verb, short_help="Stores an encrypted copy of the journal.")
 @click.argument("file", required=False, type=click.Path(path_type=Path), shell_complete=completion.files)
 @click.option("--new-passphrase", is_flag=True, help="Use another passphrase from now on.")
 @_passphrase_from
@@ -35,20 +35,19 @@ def command() -> None:
 @options.clusters
 @options.output("table", "json", "yaml")
 @options.folders
-def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Stores an encrypted copy of the journal.
 
     It goes into both clusters, and into FILE. The first run sets the passphrase.
     `age --decrypt FILE | tar xz` also opens the file.
     """
-    from portkey_migrate.commands.session import session
     from portkey_migrate.commands.session.connections import environment
     from portkey_migrate.commands.session.recovery import backup as backups
     from portkey_migrate.journal.writer import Journal
     from portkey_migrate.moves.engine.transitions import Outcome
 
-    shared, file = run_command.shared_options(values), file and file.expanduser().absolute()
-    connections = environment(shared.options(), session.load_plan(shared.plan_folder))
+    file = file and file.expanduser().absolute()
+    connections = environment(shared.options(), shared.plan())
     has_journal = Journal.exists(shared.state_folder, connections.name)
     if file is not None and not has_journal:
         raise Usage(f"{shared.state_folder} has no journal", why="the first move creates it", hint="migrate state backup (sets the passphrase)")
@@ -63,7 +62,7 @@ def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, **valu
     )
 
 
-@command.command("restore", short_help="Restores the journal, and takes the migration over.")
+@command.command("restore", cls=run_command.Verb, short_help="Restores the journal, and takes the migration over.")
 @click.argument("file", required=False, type=click.Path(path_type=Path), shell_complete=completion.files)
 @click.option("--newest", is_flag=True, help="If a cluster has a newer copy than FILE, restore that one.")
 @click.option("--repository", metavar="ADDRESS", default="", help="The restic repository for exports, if there is neither a plan nor a cluster.")
@@ -75,7 +74,9 @@ def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, **valu
 @options.clusters
 @options.output("table", "json", "yaml")
 @options.folders
-def restore(file: Path | None, newest: bool, repository: str, newest_data: tuple[str, ...], passphrase_from: str, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+def restore(
+    *, file: Path | None, newest: bool, repository: str, newest_data: tuple[str, ...], passphrase_from: str, shared: run_command.SharedOptions
+) -> int:
     """Restores the journal, and takes the migration over.
 
     The copy comes from the clusters, or from FILE. The clusters show what was done after it. No app is changed. A folder without a plan also
@@ -85,7 +86,7 @@ def restore(file: Path | None, newest: bool, repository: str, newest_data: tuple
     from portkey_migrate.journal import restoration
     from portkey_migrate.journal.writer import Journal
 
-    shared, stated = run_command.shared_options(values), dict(map(_statement, newest_data))
+    stated = dict(map(_statement, newest_data))
     if newest and file is None:
         raise Usage("--newest needs a FILE", hint="migrate state restore")
     home = paths.home_or_here(shared.home)

@@ -2,30 +2,27 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from portkey_migrate.commands.cli import journal_status, options, printing, subjects
-from portkey_migrate.commands.cli.run_command import known_subject, shared_options
+from portkey_migrate.commands.cli.run_command import SharedOptions, Verb, known_subject
 from portkey_migrate.commands.report.drawing.pages import Page
 from portkey_migrate.core.errors import Usage
 
 _INTERVAL = 2.0  # seconds
 
 
-@click.command("status")
+@click.command("status", cls=Verb)
 @subjects.argument()
 @click.option("-w", "--watch", is_flag=True, help="Keep the screen up to date until Ctrl-C.")
 @options.output()
 @options.utc
 @options.folders
-def command(subject: tuple[str, ...], watch: bool, **values: Any) -> int:  # noqa: FBT001 - click passes by keyword
+def command(subject: tuple[str, ...], watch: bool, shared: SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Shows what moves, what has moved and what is next; which cluster serves each app; and the next command. For one subject it shows all details.
 
     It reads only the journal, so it also works while both clusters are down.
     """
-    shared = shared_options(values)
     wanted = subjects.parse(subject)
 
     def page() -> Page:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from datetime import UTC
-from typing import Any
 
 import click
 
@@ -12,23 +11,21 @@ from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.core.errors import Usage
 
 
-@click.command("trust")
+@click.command("trust", cls=run_command.Verb)
 @options.confirmations
 @options.output("table", "wide", "json", "yaml", "name")
 @options.utc
 @options.folders
-def command(**values: Any) -> int:
+def command(shared: run_command.SharedOptions) -> int:
     """Shows a journal that was not written on this machine, and accepts it.
 
     Commands refuse a journal from a repository, another machine or a backup, and one that another program has changed: it could make them delete
     objects that its author chose. To accept it, type the name of the plan, or give it with --confirm.
     """
     from portkey_migrate.commands.report.contents import Contents
-    from portkey_migrate.commands.session import session
 
-    shared = run_command.shared_options(values)
     run_command.warn_unverified(shared.state_folder)
-    plan = session.load_plan(shared.plan_folder)
+    plan = shared.plan()
     page = Contents.read(shared.state_folder, UTC if shared.utc else None)
     printing.result(page, shared.output)
     if page.untrusted:

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.commands.rehearsal import lab_sockets, processes, repeated_advance, subjects
 from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
-from portkey_migrate.commands.session import session
 from portkey_migrate.core.model import API_VERSION, App, Plan
+from portkey_migrate.core.plan.home import find_home
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import state_files
 from portkey_migrate.moves import kinds, methods
@@ -209,8 +209,7 @@ def moves_machines(subject: str) -> bool:
 
 
 def session_home() -> Path:
-    configured = os.environ.get("PORTKEY_MIGRATE_HOME", "")
-    return session.home(Path.cwd(), configured)
+    return find_home(Path(os.environ.get("PORTKEY_MIGRATE_HOME", "")))
 
 
 def journal_folder(home: Path, world: str, seed: int) -> Path:

@@ -14,16 +14,11 @@ from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.errors import NoPlan, PlanInvalid
 from portkey_migrate.core.model import NEW_NODE, Plan
 from portkey_migrate.core.plan import loader
-from portkey_migrate.core.plan.home import SHARED, find_home, phase_files, shared_file
+from portkey_migrate.core.plan.home import SHARED, phase_files, shared_file
 from portkey_migrate.core.plan.names import Names
 from portkey_migrate.journal import state_files
 from portkey_migrate.moves import kinds, registry
 from portkey_migrate.moves.methods import METHODS
-
-
-def home(start: Path, chosen: str = "") -> Path:
-    """The folder that contains `phases/`: `chosen`, or the nearest one from `start` upwards."""
-    return find_home(Path(chosen)) if chosen else find_home(start)
 
 
 def names() -> Names:

@@ -19,7 +19,7 @@ from portkey_migrate.commands.session.commands import Commands
 from portkey_migrate.commands.session.connections import LAB, Connections, environment
 from portkey_migrate.commands.session.end_of_k3s import k3s_may_be_gone, refuse_after_finish
 from portkey_migrate.commands.session.notifications import Notifications
-from portkey_migrate.commands.session.plan_files import home, load_plan
+from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options, Prompter
 from portkey_migrate.commands.session.recovery.from_snapshots import FromSnapshots, refuse_during_restore
 from portkey_migrate.commands.session.recovery.unrestored import mark_restored, refuse_unrestored
@@ -74,7 +74,7 @@ def log_progress(state: Path, say: EventHandler, clock: Clock) -> Iterator[Event
             file.close()
 
 
-__all__ = ["LAB", "Connections", "Options", "Prompter", "Session", "Viewer", "home", "load_plan", "open", "view"]
+__all__ = ["LAB", "Connections", "Options", "Prompter", "Session", "Viewer", "load_plan", "open", "view"]
 
 #: TRANSITION.NUMBER. Numbers with nine digits are large enough, and SQLite accepts them.
 _STEP_NUMBER = re.compile(r"[0-9]{1,9}\.[0-9]{1,9}")

@@ -32,7 +32,7 @@ from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, NOWHERE
 from portkey_migrate.core.ports import Clock
 from portkey_migrate.journal import formats, outages, seal, state_files
 from portkey_migrate.moves.earlier_releases.older_moves import add_rollback_recipes
-from portkey_migrate.moves.engine.clusters import Clusters
+from portkey_migrate.moves.engine.clusters import Clusters, Connected
 from portkey_migrate.moves.engine.hooks import EventHandler
 from portkey_migrate.moves.engine.phases import Phases
 from portkey_migrate.moves.engine.subjects import Subjects
@@ -50,7 +50,6 @@ if TYPE_CHECKING:
     from portkey_migrate.commands.session.leases import Leases
     from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
     from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.moves.engine.clusters import Connected
 
 
 @contextmanager

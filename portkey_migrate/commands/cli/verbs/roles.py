@@ -9,6 +9,7 @@ import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.roles import Manifest, Roles
+from portkey_migrate.core.errors import Refused, Unreachable, Usage
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.session import Viewer
@@ -87,7 +88,6 @@ def _contexts(viewer: Viewer) -> tuple[list[Context], str]:
     Nodes, and apps that cannot be read from the clusters, get the typical context of their method.
     """
     from portkey_migrate.commands.session import needed_calls
-    from portkey_migrate.core.errors import Refused, Unreachable, Usage
 
     out, incomplete = [], ""
     for name, app in viewer.plan.apps.items():

@@ -4,22 +4,40 @@ import yaml
 
 from tests.e2e import programs
 from tests.e2e.case import CASES, OwnClusters
-from tests.e2e.site import argocd
+from tests.e2e.site import argocd, charts
 from tests.e2e.site.ceph import Ceph, CephCsi
 from tests.e2e.site.waiting import wait_for
 
 REPOSITORY = CASES / "argocd-home"
 APPS = ("blog", "vaultwarden", "wiki")
+#: It has the image of cert-manager and no Pod, and shows its values.
+PLATFORM_CHART = """\
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ .Release.Name }}
+  annotations: {token: {{ .Values.token | sha256sum | quote }}, values: {{ omit .Values "token" | toJson | quote }}}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: certs}}
+  template:
+    metadata: {labels: {app: certs}}
+    spec: {containers: [{name: main, image: "quay.io/jetstack/cert-manager-controller:v1.18.2"}]}
+"""
 
 
 class ArgoCdHome(OwnClusters):
-    """Talos has Traefik, Ceph's class and Argo CD, but no project and no password for Git."""
+    """Talos has Traefik, Ceph's class and Argo CD, but no cert-manager, no project and no password for Git."""
 
     def __init__(self, folder, installed, site, stack):
         self.ceph = Ceph(site, folder / "ceph")
         stack.callback(self.ceph.stop)
         self.repository = argocd.Repository(site, folder / "repositories")
         stack.callback(self.repository.stop)
+        (folder / "chart-repository").mkdir()
+        server = charts.serve(site, folder / "chart-repository", {"cert-manager": "1.2.3"}, **{"cert-manager": lambda: PLATFORM_CHART})
+        stack.callback(server.server_close)
+        stack.callback(server.shutdown)
         super().__init__(folder, installed, site, stack, ("coredns", "traefik", "argocd"))
         for cluster in self.clusters:
             cluster.wait_for_workloads("argocd")
@@ -31,7 +49,7 @@ class ArgoCdHome(OwnClusters):
     def bootstrap(self):
         self.repository.commit(REPOSITORY)
         self.source.kubectl("apply", f"--filename={REPOSITORY / 'bootstrap.yaml'}")
-        wait_for("the apps on K3s", lambda: argocd.synced(self.source) >= {*APPS})
+        wait_for("the apps on K3s", lambda: argocd.synced(self.source) >= {"certs", *APPS})
 
     def list_on_talos(self, app):
         """Gives Talos the ApplicationSet of the shipped plan, with one app of this repository."""

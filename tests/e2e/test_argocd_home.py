@@ -1,5 +1,6 @@
 """A home with the real Argo CD and Ceph goes from `migrate init` to `migrate finish`. vaultwarden keeps its RBD image."""
 
+import json
 from contextlib import ExitStack, contextmanager
 from hashlib import sha256
 
@@ -70,7 +71,7 @@ def plan(home):
 def prepare_argo_cd(home):
     home.commit(home.folder / "git")
     advance_until(home, lambda _: "wiki" in argocd.applications(home.target))
-    assert (automated(home.source), automated(home.target)) == ({"root", *APPS}, set())
+    assert (automated(home.source), automated(home.target)) == ({"root", "certs", *APPS}, set())
     assert [home.target.workloads(app) for app in APPS] == [[], [], []]
     with broken_chart(home):
         refusal = home.migrate("preflight", status=BLOCKED)
@@ -93,7 +94,24 @@ def move_all_apps(home):
 def let_git_take_over(home):
     home.commit_what_migrate_writes()
     home.advance_until("task/git-takes-over is done")
-    assert automated(home.source) == {"root"}
+    assert automated(home.source) == {"root", "certs"}
+
+
+def assert_that_files_leave_inline_values_alone(home):
+    def annotations():
+        return home.target.get("/apis/apps/v1/namespaces/edge/deployments/certs")["metadata"]["annotations"]
+
+    file = home.repository.folder / "talos-apps/application/argocd/certs.yaml"
+    manifest = yaml.safe_load(file.read_text())
+    manifest["spec"]["source"]["helm"] = {"parameters": [{"name": "greeting", "value": "from-git"}]}
+    file.write_text(yaml.safe_dump(manifest))
+    home.commit()
+    wait_for("the platform's new value", lambda: "from-git" in annotations()["values"])
+    assert json.loads(annotations()["values"]) == {"greeting": "from-git", "installCRDs": True, "service": {"port": 81}}
+    home.commit(home.folder / "git")
+    wait_for("the platform's earlier values", lambda: "from-git" not in annotations()["values"])
+    assert json.loads(annotations()["values"]) == {"installCRDs": True, "service": {"port": 81}}
+    assert annotations()["token"] == sha256(INLINE_VALUE.encode()).hexdigest()
 
 
 def take_vaultwarden_back(home):
@@ -121,7 +139,7 @@ def move_vaultwarden_again(home):
 def finish(home):
     home.site.set_addresses([f"{app}.home.arpa" for app in APPS], home.target.machine.address)
     advance_until(home, lambda output: "migrate finish" in output)
-    assert "add your own file" in home.do("finish")
+    assert "source.helm.parameters" in home.do("finish")
     home.source.stop()
     assert home.faults() == []
 
@@ -129,12 +147,25 @@ def finish(home):
 def assert_that_talos_follows_git(home):
     change_in_git(home, "apps/blog/app.yaml", "hello", "after K3s")
     wait_for("the new blog", lambda: ask("GET", "http://blog.home.arpa/").content.get("says") == "after K3s")
-    wait_for("all Applications", lambda: argocd.synced(home.target) == automated(home.target) == {"talos-root", *APPS})
+    wait_for("all Applications", lambda: argocd.synced(home.target) == automated(home.target) == {"talos-root", "certs", *APPS})
     from_git = {(entry["kind"], entry["name"]) for entry in argocd.applications(home.target)["talos-root"]["status"]["resources"]}
     assert from_git >= {("Application", "talos-root"), ("Application", "vaultwarden"), ("ApplicationSet", "apps"), ("AppProject", "home")}
     assert ask("GET", "http://wiki.home.arpa/").content["says"] == sha256(INLINE_VALUE.encode()).hexdigest()
     assert clients_of_the_image(home) == [home.target.machine.address]
     assert list(home.judge.lost_writes()) == []
+
+
+def assert_that_a_file_alone_cannot_sync(home):
+    def status():
+        return argocd.applications(home.target).get("wiki", {}).get("status", {})
+
+    home.target.request("DELETE", f"{argocd.API}/applications/wiki")
+    home.commit()
+    wait_for("Argo CD's refusal", lambda: "InvalidSpecError" in str(status().get("conditions")))
+    home.target.patch(f"{argocd.API}/applications/wiki", {"operation": {"sync": {}}})
+    wait_for("the end of the sync", lambda: status().get("operationState", {}).get("finishedAt"))
+    assert status()["operationState"]["phase"] != "Succeeded"
+    assert sha256(INLINE_VALUE.encode()).hexdigest() in str(home.target.get("/apis/apps/v1/namespaces/wiki/deployments/wiki")["spec"])
 
 
 def assert_that_no_file_has_a_secret(home):
@@ -147,8 +178,10 @@ def test_talos_runs_the_home_from_the_same_git_and_the_same_image(argocd_home):
     prepare_argo_cd(argocd_home)
     move_all_apps(argocd_home)
     let_git_take_over(argocd_home)
+    assert_that_files_leave_inline_values_alone(argocd_home)
     take_vaultwarden_back(argocd_home)
     move_vaultwarden_again(argocd_home)
     assert_that_no_file_has_a_secret(argocd_home)
     finish(argocd_home)
     assert_that_talos_follows_git(argocd_home)
+    assert_that_a_file_alone_cannot_sync(argocd_home)

@@ -89,7 +89,7 @@ class GitOps(Product):
         """
         return [], []
 
-    def progress(self, deployer: Object) -> CheckResult:
+    def progress(self, deployer: Object, /) -> CheckResult:
         """Whether an object of the engine is applied. A failure blocks, with the engine's own words."""
         return skip(_NO_ENGINE)
 

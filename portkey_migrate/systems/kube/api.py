@@ -16,7 +16,7 @@ from portkey_migrate.core.errors import Conflict, NoReply, NotServed, SendRefuse
 from portkey_migrate.core.model import Change, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.ports import Clock, Transport
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.systems.kube import drain, kubectl_commands, operation, relay, secret
+from portkey_migrate.systems.kube import drain, helm_values, kubectl_commands, operation, relay, secret
 from portkey_migrate.systems.kube.catalog import NOT_LISTED, Catalog, Kind, ServedKinds, discover, kind_of, not_served_text
 from portkey_migrate.systems.kube.container_log import ContainerLogs
 from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, HttpClient, RequestFailed
@@ -262,7 +262,8 @@ class Kube(KubeQuestions, ContainerLogs):
         if recorded := fields.pop("copy-content", None):
             side, namespace, name = copy_of.split("/", 2)
             original = {**self._peers, self.side: self}[side].raw(change.ref.kind, namespace, name)
-            return {**secret.filled_resource(self._key, recorded, original, f"{change.ref.kind} {copy_of}"), **fields}
+            content = secret.filled_resource(self._key, recorded, original, f"{change.ref.kind} {copy_of}")
+            return content | ({"spec": helm_values.overridden_spec(content, recorded["overrides"])} if "overrides" in recorded else {}) | fields
         if change.ref.kind != "Secret":
             return fields
         if "new-authority" in fields or "certificate" in fields:

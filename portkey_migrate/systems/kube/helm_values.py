@@ -1,4 +1,4 @@
-"""Reads the values with which K3s runs a chart. They can be secret: callers keep them in memory, and give them only to Helm.
+"""Reads the values with which K3s runs a chart. They can be secret: callers keep them in memory, and give them only to Helm or Argo CD.
 
 Helm, Flux and K3s' own controller all store them in the release, merged from all their sources. Argo CD stores no release.
 See facts/platform-components#values-of-a-release.
@@ -11,17 +11,20 @@ import gzip
 import json
 import re
 from collections.abc import Mapping
+from copy import deepcopy
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import yaml
 
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import unflatten, value_at
+from portkey_migrate.core.model import flatten, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.helm import RELEASE, merged
 from portkey_migrate.systems.kube.catalog import url
 from portkey_migrate.systems.kube.reader import Reader
+
+UNREADABLE = (ValueError, LookupError, TypeError, OSError, EOFError, yaml.YAMLError)
 
 
 class ChartValues(NamedTuple):
@@ -42,7 +45,7 @@ def read_values(kube: Reader, origin: ObjectKey) -> ChartValues:
         raise Blocked(f"K3s has no {'deployed ' if origin.kind == RELEASE else ''}{origin}")
     try:
         return {RELEASE: _of_release, "Application": _of_application, "HelmChartConfig": _of_config}[origin.kind](found)
-    except (ValueError, LookupError, TypeError, OSError, EOFError, yaml.YAMLError):
+    except UNREADABLE:
         raise Blocked(f"the values of {origin} on K3s cannot be read") from None
 
 
@@ -54,11 +57,28 @@ def values_in_file(checkout: str, path: str) -> Mapping[str, Any] | None:
         return None
 
 
-def chart_source(application: Mapping[str, Any]) -> Mapping[str, Any]:
+def chart_source(application: Mapping[str, Any]) -> dict[str, Any]:
     """The source of an Application that has its chart."""
     sources = value_at(application, "spec.sources") or [value_at(application, "spec.source") or {}]
-    source: Mapping[str, Any] = max(sources, key=lambda source: ("chart" in source, "path" in source))
+    source: dict[str, Any] = max(sources, key=lambda source: ("chart" in source, "path" in source))
     return source
+
+
+def overridden_values(application: Mapping[str, Any], overrides: Mapping[str, Any]) -> dict[str, Any]:
+    """The inline values of an Application as Helm gets them on Talos (`helm.with_values`)."""
+    own = flatten(_of_application(application).values)
+    kept = {path: value for path, value in own.items() if path not in overrides}
+    return merged(unflatten(kept), unflatten({path: value for path, value in overrides.items() if value is not None or path not in own}))
+
+
+def overridden_spec(application: Mapping[str, Any], overrides: Mapping[str, Any]) -> dict[str, Any]:
+    """The spec with all inline values in one text: a parameter would win over an override, and a patch would drop a null from an object."""
+    spec: dict[str, Any] = deepcopy(application["spec"])
+    if overrides:
+        source = chart_source({"spec": spec})
+        options = {field: value for field, value in (source.get("helm") or {}).items() if field not in ("valuesObject", "parameters")}
+        source["helm"] = {**options, "values": json.dumps(overridden_values(application, overrides), indent=2, sort_keys=True, ensure_ascii=False)}
+    return spec
 
 
 def _parsed(text: str | None) -> dict[str, Any]:

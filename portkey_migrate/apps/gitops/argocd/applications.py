@@ -42,6 +42,11 @@ def destination_on_talos(application: Object) -> dict[str, Any]:
     return {"server": IN_CLUSTER, **({"namespace": namespace} if namespace else {})}
 
 
+def names_a_cluster(application: Object | None) -> bool:
+    """Argo CD syncs no other Application, not even on request (facts/argo-cd#applications-of-an-application)."""
+    return bool(value_at(application, "spec.destination.server") or value_at(application, "spec.destination.name"))
+
+
 def is_automated(application: Object | None) -> bool:
     return value_at(application, AUTOMATED) is not None and value_at(application, f"{AUTOMATED}.enabled") is not False
 

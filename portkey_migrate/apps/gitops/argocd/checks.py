@@ -30,15 +30,13 @@ def objects(context: Context, side: str, kind: str) -> Sequence[Mapping[str, Any
     return context.list(side, kind, context.names(side).argocd_namespace) if context.uses(side, ARGOCD) else ()
 
 
+def _by_name(context: Context, side: str, kind: str) -> dict[str, Mapping[str, Any]]:
+    return {found["metadata"]["name"]: found for found in objects(context, side, kind)}
+
+
 def _applications(context: Context, side: str) -> dict[str, Mapping[str, Any] | None]:
     """The Applications of the app by name. None: it does not exist."""
-    found = {one["metadata"]["name"]: one for one in objects(context, side, "Application")}
-    return {name: found.get(name) for name in inventory_of(context).applications}
-
-
-def _owner(context: Context, side: str, application: Mapping[str, Any]) -> Mapping[str, Any] | None:
-    name = generator_of(application)
-    return next((found for found in objects(context, side, "ApplicationSet") if found["metadata"]["name"] == name), None) if name else None
+    return {name: _by_name(context, side, "Application").get(name) for name in inventory_of(context).applications}
 
 
 def _reverts_pause(parent: Mapping[str, Any], name: str) -> bool:
@@ -58,19 +56,18 @@ def _reverts_pause(parent: Mapping[str, Any], name: str) -> bool:
 def gitops_pause_is_tolerated(context: Context) -> CheckResult:
     """No ApplicationSet on either cluster, and no parent Application on K3s, reverts a sync pause of the app's Applications."""
     automated = [name for name, application in _applications(context, "source").items() if is_automated(application)]
-    for parent in objects(context, "source", "Application"):
-        if reverted := [name for name in automated if _reverts_pause(parent, name)]:
-            name = parent["metadata"]["name"]
+    for name, parent in _by_name(context, "source", "Application").items():
+        if reverted := [child for child in automated if _reverts_pause(parent, child)]:
             what = f"Application {name} on K3s would revert a sync pause of {listed(reverted)}"
             return block(what, [f"add to the spec of Application {name}:", *_FOR_PARENT], cluster="source")
     tolerated, reverting = [], []
     both = ((side, name, one) for side in ("source", "target") for name, one in _applications(context, side).items())
     for side, application_name, application in both:
-        owner = _owner(context, side, application) if application else None
+        name = generator_of(application) if application else ""
+        owner = _by_name(context, side, "ApplicationSet").get(name) if name else None
         if owner is None:
             tolerated.append(f"{side}: no ApplicationSet")
             continue
-        name = owner["metadata"]["name"]
         ignored = value_at(owner, "spec.ignoreApplicationDifferences") or []
         of_app = [rule for rule in ignored if rule.get("name") in (None, "", application_name)]
         pointers = {pointer for rule in of_app for pointer in rule.get("jsonPointers") or []}
@@ -91,11 +88,12 @@ def gitops_pause_is_tolerated(context: Context) -> CheckResult:
     sources="facts/argo-cd#a-second-argo-cd-on-one-repository, facts/argo-cd#automated-sync-off",
 )
 def target_gitops_is_paused(context: Context) -> CheckResult:
-    """The app's Applications exist on the target, Argo CD there can render them, and their automated sync is off."""
+    """The app's Applications exist on the target, Argo CD there can render them, they restore no backup, and their automated sync is off."""
     if inventory_of(context).installed:
         return skip("the target has the app from its platform, not from an Application", cluster="target")
     if not inventory_of(context).applications:
         return skip("no Application deploys the app", cluster="target")
+    values = {"threshold": "off", "cluster": "target"}
     for name, application in _applications(context, "target").items():
         if application is None:
             fix = f"commit {name} to the target's allow-list, with automated sync off"
@@ -104,17 +102,19 @@ def target_gitops_is_paused(context: Context) -> CheckResult:
                 fix = " && ".join(f"migrate {verb} task {COPY_APPLICATIONS}" for verb in verbs)
             return block(f"Application {name} is not on the target", fix, cluster="target")
         if is_automated(application):
-            return block(
-                f"automated sync of Application {name} is on",
-                "commit to the target's ApplicationSet: no spec.template.spec.syncPolicy.automated",
-                value=value_at(application, AUTOMATED),
-                threshold="off",
-                cluster="target",
-            )
-        if not (rendering := rendering_of(application)).passes:
-            return rendering
-    names = ", ".join(inventory_of(context).applications)
-    return ok(f"Application {names} exists, automated sync is off", value="off", threshold="off", cluster="target")
+            fix = "commit to the target's ApplicationSet: no spec.template.spec.syncPolicy.automated"
+            return block(f"automated sync of Application {name} is on", fix, value=value_at(application, AUTOMATED), **values)
+        has_begun = context.migration.reached(context.subject, "prepared")  # then only the commit refuses a restore
+        if not (result := (None if has_begun else _restore_by(application)) or rendering_of(application)).passes:
+            return result
+    return ok(f"Application {', '.join(inventory_of(context).applications)} exists, automated sync is off", value="off", **values)
+
+
+def _restore_by(application: Mapping[str, Any]) -> CheckResult | None:
+    """Automatic sync can leave no object out, and a new ReplicationDestination runs at once (facts/volsync#restores-happen-once)."""
+    names = [entry["name"] for entry in in_git(application, "ReplicationDestination") if entry.get("status") != "Synced"]
+    what = f"Application {application['metadata']['name']} would restore an old backup on Talos with ReplicationDestination {listed(names)}"
+    return block(what, "take that out of the revision that Talos follows, and leave the claim as it is", cluster="target") if names else None
 
 
 @check(scenario="pause-reverted", when="moving", timeout=30.0, sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal")
@@ -138,15 +138,10 @@ def gitops_stays_paused(context: Context) -> CheckResult:
         context.observations.setdefault(f"paused since:{side}/{name}", began)
     since = max(value for key, value in context.observations.items() if key.startswith("paused since:"))
     seconds = began - since
+    values: dict[str, Any] = {"value": round(seconds, 1), "threshold": _PAUSE_CONFIRMED_AFTER, "cluster": "both"}
     if seconds < _PAUSE_CONFIRMED_AFTER:
-        return not_yet(
-            f"paused for {seconds:.1f} s",
-            value=round(seconds, 1),
-            threshold=_PAUSE_CONFIRMED_AFTER,
-            waits_for="a possible revert by the ApplicationSet",
-            cluster="both",
-        )
-    return ok(f"sync stayed paused for {seconds:.1f} s", value=round(seconds, 1), threshold=_PAUSE_CONFIRMED_AFTER, cluster="both")
+        return not_yet(f"paused for {seconds:.1f} s", waits_for="a possible revert by the ApplicationSet", **values)
+    return ok(f"sync stayed paused for {seconds:.1f} s", **values)
 
 
 @check(scenario="drift-on-release", when="between", reads=("target",), sources="facts/argo-cd#drift-on-resume")
@@ -167,7 +162,7 @@ def _drift(context: Context, name: str, application: Mapping[str, Any] | None) -
         return rendering
     if status not in ("Synced", "OutOfSync"):
         return unknown(f"Argo CD reports {status or 'no status'} for Application {name}", value=status, threshold="Synced", cluster="target")
-    return _differences(context, name, application)
+    return _restore_by(application) or _differences(context, name, application)
 
 
 def _is_ours(ref: Ref, found: Mapping[str, Any] | None, inventory: AppInventory) -> bool:

@@ -1,15 +1,18 @@
-"""The task `copy-applications`, which gives Argo CD on Talos the apps of K3s without starting any."""
+"""Copies from one Argo CD to the other. The task `copy-applications` gives Talos the apps of K3s without starting any."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import ClassVar
 
 from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
-from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, destination_on_talos
+from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, destination_on_talos, names_a_cluster
+from portkey_migrate.apps.platform.carried import installation_of
 from portkey_migrate.apps.platform.product import installed_apps
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Recipe
 from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -29,7 +32,7 @@ class CopyToArgoCd(Step):
     name_format = "{kind}:target/{object_kind}/{namespace}/{object}"
     undoes_nothing = True
     renews_sent_only = True
-    verbs = ("get", "create")
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create")
     object_kind: str
     namespace: str  # on K3s
     object: str
@@ -53,6 +56,23 @@ class CopyToArgoCd(Step):
             return {**content, label: value_at(original, label)}
         policy = {field: value for field, value in (value_at(original, "spec.syncPolicy") or {}).items() if field != "automated"}
         return {**content, "spec.syncPolicy": policy, "spec.destination": destination_on_talos(original), "operation": None}
+
+
+class TakeOverRelease(CopyToArgoCd):
+    """Copies an Application of the platform with its sync policy and the plan's overrides, or completes one that the root has created."""
+
+    kind = "argocd-take-over-release"
+    verbs = ("get", "create", "patch")
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {} if names_a_cluster(observed.object) else {MADE_BY_FIELD: context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        key = ObjectKey(self.object_kind, self.namespace, self.object)
+        if context.plan is None or (installation := installation_of(key, context.plan.tasks.values())) is None:
+            raise Blocked(f"the plan no longer installs the chart of Application {self.object}", hint="migrate rollback task git-takes-over")
+        fields = {path: value for path, value in super().sent_only(context).items() if path != "spec.syncPolicy"}
+        return {**fields, "copy-content": {**fields["copy-content"], "overrides": installation.overrides}}
 
 
 def objects_of_task(context: Context) -> CopiedObjects:

@@ -12,11 +12,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
-from portkey_migrate.apps.gitops.argocd import root
+from portkey_migrate.apps.gitops.argocd import copies, root
 from portkey_migrate.apps.gitops.argocd.applications import REFRESH, is_automated, progress_of, words_of
 from portkey_migrate.apps.gitops.argocd.folder import KINDS, build
-from portkey_migrate.apps.gitops.folder import FolderRequest, TalosFolder
 from portkey_migrate.apps.objects.choice import copy_objects, kind_in, objects_to_copy, refuse_unlisted_kinds
 from portkey_migrate.apps.objects.object_rules import is_unknown, rule_of
 from portkey_migrate.apps.platform.product import GitOps, chosen_name, listing
@@ -48,7 +46,7 @@ CONTAINERS = frozenset({"Namespace", "CustomResourceDefinition", "PersistentVolu
 
 
 class PauseSync(Step):
-    """Pauses the automatic sync of the app on one side."""
+    """Pauses the automatic sync of the app on one side. The check `gitops-stays-paused` waits for an ApplicationSet that could revert that."""
 
     kind = "pause-sync"
     name_format = "pause-sync:{side}/{application}"
@@ -69,13 +67,6 @@ class PauseSync(Step):
         refs = (change.ref for change in recorded_changes.values() if change.ref.system == self.side)
         namespace = next((ref.namespace for ref in refs if ref.kind in ("Application", "Operation")), PlatformNames.argocd_namespace)
         return Change(Ref(self.side, "Application", namespace, self.application), {AUTOMATED: {}}, {AUTOMATED: None})
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        # Whether sync stays paused is for the check `gitops-stays-paused`, which waits until the ApplicationSet has reconciled.
-        observed = context.get(change.ref)
-        return (
-            ok() if change.compare(observed) == "after" else not_yet("the sync policy is not updated yet", watch=context.application(self.side, ""))
-        )
 
 
 class ResumeSync(Step):
@@ -113,9 +104,8 @@ class ResumeSync(Step):
     def verify(self, change: Change, context: Context) -> CheckResult:
         if not change.after:
             return ok(self.reason_to_leave(context))
-        observed, watch = context.get(change.ref), context.application("target", "")
-        if change.compare(observed) != "after":
-            return not_yet("the sync policy is not updated yet", watch=watch)
+        if change.compare(observed := context.get(change.ref)) != "after":
+            return super().verify(change, context)
         return progress_of(observed.object or {}) if is_automated(observed.object) else ok("automatic sync is off")
 
 
@@ -136,10 +126,7 @@ class StagedSync(Step):
         return Ref("target", "Operation", context.names("target").argocd_namespace, self.application)
 
     def possible_calls(self, context: Context) -> list[tuple[str, Ref]]:
-        return [
-            *super().possible_calls(context),
-            *(("delete", _ref(resource)) for resource in self._staged(context) if resource["kind"] not in CONTAINERS),
-        ]
+        return [*super().possible_calls(context), *(("delete", _ref(resource)) for resource in self._deletable(context))]
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if observed.object is None:
@@ -149,16 +136,14 @@ class StagedSync(Step):
         return {"tag": context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        return {"resources": [_selector(resource) for resource in self._staged(context)], "prune": False}
+        selectors = [{key: entry[key] for key in ("group", "kind", "namespace", "name") if entry.get(key)} for entry in self._staged(context)]
+        return {"resources": selectors, "prune": False}
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """Cancels the operation, then deletes each object that did not exist before, in reverse order, except for `CONTAINERS`."""
         withdrawn = Change(change.ref, before={"queued": context.key}, after={"queued": None}, sent_only={MARK_FIELD: context.key})
-        absent = [resource for resource in self._staged(context) if resource["kind"] not in CONTAINERS and context.get(_ref(resource)).object is None]
-        return (
-            withdrawn,
-            *(Change(_ref(resource), before={}, after=None, sent_only=self._tracked(resource, context)) for resource in reversed(absent)),
-        )
+        absent = [resource for resource in reversed(self._deletable(context)) if context.get(_ref(resource)).object is None]
+        return (withdrawn, *(Change(_ref(resource), before={}, after=None, sent_only=self._tracked(resource, context)) for resource in absent))
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.ref.kind != "Operation":
@@ -167,27 +152,23 @@ class StagedSync(Step):
         watch = context.application("target", "")
         if change.after is not None and "queued" in change.after:
             active = observed.get("queued") or observed.get("running")
-            return (
-                not_yet("the sync operation is not cancelled yet", watch=watch)
-                if active
-                else ok("no sync operation of this move is queued or running")
-            )
+            return not_yet("the sync operation is not cancelled yet", watch) if active else ok("no sync operation of this move is queued or running")
         if observed.get("tag") != (change.after or {}).get("tag") or observed.get("running") or observed.get("queued"):
             return not_yet(f"sync operation: {observed.get('phase') or 'queued'}", watch=watch, waits_for="Argo CD to sync")
         if observed.get("phase") != "Succeeded":
             return block(f"Argo CD's sync operation ended with {observed.get('phase')}: {words_of(observed.get('message', ''))}")
         # Argo CD can report success without having created the objects.
-        missing = [str(ref) for ref in map(_ref, self._staged(context)) if not _exists(ref, context)]
-        return (
-            block(f"Argo CD reports a successful sync, but these objects are missing: {', '.join(missing)}")
-            if missing
-            else ok(f"synced at {observed.get('revision', '')}", revision=observed.get("revision"))
-        )
+        if missing := [str(ref) for ref in map(_ref, self._staged(context)) if not _exists(ref, context)]:
+            return block(f"Argo CD reports a successful sync, but these objects are missing: {', '.join(missing)}")
+        return ok(f"synced at {observed.get('revision', '')}", revision=observed.get("revision"))
 
     def _tracked(self, resource: dict[str, Any], context: Context) -> Fields:
         """The annotation of an object that Argo CD has created for this Application."""
         namespace = resource.get("namespace", "")
         return {TRACKED_BY: f"{self.application}:{resource.get('group', '')}/{resource['kind']}:{namespace}/{resource['name']}"}
+
+    def _deletable(self, context: Context) -> list[dict[str, Any]]:
+        return [resource for resource in self._staged(context) if resource["kind"] not in CONTAINERS]
 
     def _staged(self, context: Context) -> list[dict[str, Any]]:
         return [resource for resource in self._resources(context) if resource["kind"] not in NOT_STAGED]
@@ -228,10 +209,6 @@ class StageBackup(StagedSync):
         return [resource for resource in self._resources(context) if resource["kind"] == "ReplicationSource"]
 
 
-def _selector(resource: dict[str, Any]) -> dict[str, Any]:
-    return {key: resource[key] for key in ("group", "kind", "namespace", "name") if resource.get(key)}
-
-
 def _ref(resource: dict[str, Any]) -> Ref:
     return Ref("target", *resource_name(resource).split("/", 2))
 
@@ -248,6 +225,11 @@ class ArgoCd(GitOps):
 
     name = ARGOCD
     folder_kinds = KINDS
+    folder = staticmethod(build)
+    progress = staticmethod(progress_of)
+    folder_is_applied = staticmethod(root.folder_is_applied)
+    has_let_go = staticmethod(root.has_let_go)
+    loose_ends = staticmethod(root.loose_ends)
 
     def reads(self, context: Context) -> Iterable[PlannedCall]:
         return listing(self.side, context.names(self.side).argocd_namespace, "Application", "ApplicationSet")
@@ -293,23 +275,8 @@ class ArgoCd(GitOps):
             return []
         return [Check("no-drift-before-release"), *(ResumeSync(name) for name in inventory.applications)]
 
-    def folder(self, request: FolderRequest) -> TalosFolder | None:
-        return build(request)
-
     def take_over(self, objects: Sequence[ObjectKey]) -> tuple[list[Item], list[Item]]:
-        return [root.MakeRootApplication()], [root.ReleaseRootApplication()]
-
-    def progress(self, deployer: Object) -> CheckResult:
-        return progress_of(deployer)
-
-    def folder_is_applied(self, context: Context) -> CheckResult:
-        return root.folder_is_applied(context)
-
-    def has_let_go(self, context: Context) -> CheckResult:
-        return root.has_let_go(context)
-
-    def loose_ends(self, on_talos: ClusterObjects) -> Iterable[tuple[str, str]]:
-        return root.loose_ends(on_talos)
+        return [root.MakeRootApplication()], [*(copies.TakeOverRelease(*key) for key in objects[1:]), root.ReleaseRootApplication()]
 
 
 def _if_all_at_once(check: str, inventory: AppInventory) -> list[Item]:

@@ -1,7 +1,8 @@
-"""Talos' folder for Argo CD: a root Application, and the Applications, ApplicationSets and AppProjects of the apps that have moved."""
+"""Talos' folder for Argo CD: a root Application, and the Applications, ApplicationSets and AppProjects of what has moved."""
 
 from __future__ import annotations
 
+import json
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -9,7 +10,8 @@ from fnmatch import fnmatchcase
 from pathlib import PurePosixPath
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import Object
+from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.assignment.objects import Object, annotations_of
 from portkey_migrate.apps.gitops.argocd.applications import (
     IGNORED_PAUSE,
     IN_CLUSTER,
@@ -19,14 +21,17 @@ from portkey_migrate.apps.gitops.argocd.applications import (
     generator_of,
     generators_in,
     in_git,
+    names_a_cluster,
     sources_of,
 )
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, Location, TalosFolder
+from portkey_migrate.apps.platform.carried import installation_of
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model import flatten, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.plan.secrets import hide
-from portkey_migrate.systems.helm import texts_in
+from portkey_migrate.systems.helm import Installation, address_requests, texts_in
+from portkey_migrate.systems.kube.helm_values import UNREADABLE, chart_source, overridden_spec, overridden_values
 
 KINDS = ("Application", "ApplicationSet", "AppProject")
 #: The fields of a source that hold no secrets, by their parent.
@@ -35,7 +40,9 @@ _PLAIN_FIELDS = {
     "helm": ("releaseName", "valueFiles", "ignoreMissingValueFiles", "skipCrds", "namespace", "version"),
     "kustomize": ("namePrefix", "nameSuffix", "namespace", "images", "replicas", "components", "commonLabels", "version"),
     "directory": ("recurse", "include", "exclude"),
+    "plugin": ("name",),
 }
+_GENERATES = "it would start all its Applications"
 _PLACES = ("repoURL", "path", "targetRevision")  # a long one can look like a secret
 _LOGIN = re.compile(r"(?<=://)(?!git@)[^/@]*@")
 #: A Git generator passes over a folder whose name begins with a dot.
@@ -53,24 +60,49 @@ def build(request: FolderRequest) -> TalosFolder | None:
     if not apps or (repository := _repository([known[key.kind, key.name] for key in apps], [*parents.values()])) is None:
         return None
     wanted, notes = set[tuple[str, str]](), defaultdict[str, list[str]](list)
-    for key in (key for key, names in apps.items() if names.isdisjoint(request.waiting)):
+    releases, public = list[ObjectKey](), list[str]()
+    for key in (key for key in of_k3s if key.kind != "AppProject" and key not in apps):
+        found, copy = installation_of(key, request.tasks), of_talos.get(key._replace(namespace=namespace))
+        reason = _obstacle(key, found, assignment) if found else "the plan installs nothing with its values"
+        if found and not reason:
+            releases.append(key)
+            planned = {"metadata": {}, "spec": overridden_spec(of_k3s[key], found.overrides)}
+            public += texts_in(overridden_spec({"spec": {"source": {"helm": {}}}}, found.overrides))  # values that are only the plan's
+            known[key.kind, key.name] = copy if copy and names_a_cluster(copy) else planned
+        elif copy is None and (found or key not in parents):
+            notes[f"{key.kind} of K3s that Talos does not get, because {reason if key.kind == 'Application' else _GENERATES}"].append(key.name)
+    for key in (*releases, *(key for key, names in apps.items() if names.isdisjoint(request.waiting))):
         copy = of_talos.get(key._replace(namespace=namespace))
         wanted.add(("ApplicationSet", generator_of(copy)) if copy and generator_of(copy) else (key.kind, key.name))
         wanted.add(("AppProject", value_at(known[key.kind, key.name], "spec.project")))
     wanted -= {("AppProject", "default"), *((entry["kind"], entry["name"]) for manifest in of_talos.values() for entry in in_git(manifest))}
     objects = []
     for kind, name in sorted(wanted & known.keys()):
-        spec = {field: value for field, value in known[kind, name]["spec"].items() if field != "info"}
-        if can_be_written(spec):
-            destination = {"destination": destination_on_talos(known[kind, name])} if kind == "Application" else {}
-            objects.append(_manifest(kind, namespace, name, spec | destination))
-        else:
+        spec, inline = _for_file(kind, known[kind, name], public)
+        if spec is None:
             notes["inline settings can be secret, so add your own file"].append(f"{kind} {name}")
-    for key in of_k3s:
-        if key.kind != "AppProject" and key not in apps and key not in parents and key._replace(namespace=namespace) not in of_talos:
-            notes[f"{key.kind} of K3s that Talos does not get"].append(key.name)
+            continue
+        objects.append(_manifest(kind, namespace, name, spec))
+        if inline:
+            notes["settings that are only in the cluster, until you add them to these files"].append(f"{name} ({', '.join(inline)})")
     location = _locate(request.names.git_folder, repository["repoURL"], [*of_k3s.values(), *of_talos.values()])
-    return TalosFolder(location, _root(namespace, {**repository, "path": location.path}), objects, dict(notes))
+    return TalosFolder(location, _root(namespace, {**repository, "path": location.path}), objects, dict(notes), tuple(releases))
+
+
+def _obstacle(key: ObjectKey, installation: Installation, assignment: Assignment) -> str:
+    """Why Talos must not get an Application of the platform. "": it describes just what the plan has installed."""
+    application, options = assignment.objects[key], chart_source(assignment.objects[key]).get("helm") or {}
+    others = (*assignment.keys("left-behind"), *assignment.keys("app"), *assignment.index.of_kind("Application", "ApplicationSet"))
+    deploying = [source for source in sources_of(application) if source.get("chart") or source.get("path")]
+    if len(deploying) > 1 or key in map(assignment.deployers.source_of, others):
+        return "it deploys more than the plan installs"
+    if installation.other_layers != len(options.get("valueFiles") or ()) or installation.release != (options.get("releaseName") or key.name):
+        return "its task differs from it in more than whole values"
+    try:
+        requests = address_requests(overridden_values(application, dict.fromkeys(installation.overrides)))
+    except UNREADABLE:
+        return "its values cannot be read"
+    return "it asks for an address of K3s" if requests else ""
 
 
 def _manifest(kind: str, namespace: str, name: str, spec: Object) -> Object:
@@ -126,23 +158,39 @@ def _finds(deployer: Object, url: str, top: PurePosixPath) -> Iterator[bool]:
         yield bool(matching) and not top.name.startswith(".") and {"path": str(top), "exclude": True} not in matching
 
 
-def can_be_written(spec: Object) -> bool:
-    """Whether nothing in the spec of an Application, an ApplicationSet or an AppProject could be secret."""
+def _for_file(kind: str, manifest: Object, public: Sequence[str]) -> tuple[Object | None, list[str]]:
+    """The spec without all that could be secret, and the fields that it lacks. None: there is no safe file. `public`: values from the plan.
+
+    An incomplete file names no cluster either, so an Application that the root creates from it cannot sync.
+    """
+    spec = {field: value for field, value in manifest["spec"].items() if field != "info"}
+    inline = list(_inline_fields(spec, public))
+    if kind == "Application":
+        inline += ["destination.server"] if inline or not names_a_cluster(manifest) else []
+        fields = flatten(spec | {"destination": destination_on_talos(manifest)})
+        kept = {path: value for path, value in fields.items() if not any(f"{path}.".startswith(f"{field}.") for field in inline)}
+        spec = unflatten({field.rpartition(".")[0]: {} for field in inline if "." in field} | kept)
+    # The root removes each field that an earlier file had, with all below it. That is also why the empty parents stay.
+    applied = json.loads(annotations_of(manifest).get("kubectl.kubernetes.io/last-applied-configuration") or "{}")
+    would_lose = any(value_at(applied, f"spec.{field}") for field in inline)
     generators = spec.get("generators") or ()
-    if "templatePatch" in spec or _looks_secret(generators) or any(map(_LOGIN.search, texts_in(spec))):
-        return False
     templates = (spec.get("template"), *(settings.get("template") for _, settings in generators_in(generators)))
-    return all(_is_plain(source, "source") for holder in ({"spec": spec}, *templates) for source in sources_of(holder))
+    has_inline = "templatePatch" in spec or any(any(_inline_fields(value_at(template, "spec") or {}, ())) for template in templates)
+    return None if would_lose or has_inline or _looks_secret(generators) or any(map(_LOGIN.search, texts_in(spec))) else spec, inline
 
 
-def _is_plain(settings: Object, parent: str) -> bool:
-    return all(
-        _is_plain(value, field)
-        if parent == "source" and field in _PLAIN_FIELDS
-        else field in _PLAIN_FIELDS[parent] and not _looks_secret({field: value})
-        for field, value in settings.items()
-        if value
-    )
+def _inline_fields(spec: Object, public: Sequence[str]) -> Iterator[str]:
+    """A list is applied as a whole, so a file has all of `sources` or nothing."""
+    yield from _inline_in(spec.get("source") or {}, "source", public)
+    yield from ["sources"] if any(any(_inline_in(source, "source", public)) for source in spec.get("sources") or ()) else ()
+
+
+def _inline_in(settings: Object, parent: str, public: Sequence[str]) -> Iterator[str]:
+    for field, value in settings.items():
+        if parent == "source" and field in _PLAIN_FIELDS:
+            yield from (f"source.{path}" for path in _inline_in(value or {}, field, public))
+        elif value and value not in public and (field not in _PLAIN_FIELDS[parent] or _looks_secret({field: value})):
+            yield f"{parent}.{field}"
 
 
 def _looks_secret(value: Any) -> bool:

@@ -71,7 +71,7 @@ _STEPS = (
     ("Copy the settings of the platform", "Delete the copies", "seed-object custom-dns"),
     ("Copy the Applications", "", "argocd-copy"),
     ("Read the folder from Git", "", "argocd-root flux-root flux-fetch"),
-    ("Deploy Talos from Git", "Stop following the folder", "flux-inline-settings flux-release-root argocd-release-root"),
+    ("Deploy Talos from Git", "Stop following the folder", "flux-inline-settings flux-release-root argocd-take-over-release argocd-release-root"),
     ("Test the storage", "Remove the test", "storage-test"),
     ("", "", "storage-test-remove storage-test-policy"),
     ("Stop automatic reboots", "Allow automatic reboots", "lock-kured stop-updates"),

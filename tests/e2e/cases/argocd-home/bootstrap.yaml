@@ -1,4 +1,13 @@
 # What the owner has applied to K3s by hand.
+# The project is not in Git, because an ApplicationSet that comes before it waits three minutes.
+apiVersion: argoproj.io/v1alpha1
+kind: AppProject
+metadata: {name: home, namespace: argocd}
+spec:
+  sourceRepos: ["http://192.168.1.1:9791/home.git"]
+  destinations: [{server: "https://kubernetes.default.svc", namespace: "*"}]
+  clusterResourceWhitelist: [{group: "*", kind: Namespace}]
+---
 apiVersion: v1
 kind: Secret
 metadata: {name: home, namespace: argocd, labels: {argocd.argoproj.io/secret-type: repository}}

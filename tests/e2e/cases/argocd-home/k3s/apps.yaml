@@ -1,12 +1,4 @@
 apiVersion: argoproj.io/v1alpha1
-kind: AppProject
-metadata: {name: home, namespace: argocd}
-spec:
-  sourceRepos: ["http://192.168.1.1:9791/home.git"]
-  destinations: [{server: "https://kubernetes.default.svc", namespace: "*"}]
-  clusterResourceWhitelist: [{group: "*", kind: Namespace}]
----
-apiVersion: argoproj.io/v1alpha1
 kind: ApplicationSet
 metadata: {name: apps, namespace: argocd}
 spec:

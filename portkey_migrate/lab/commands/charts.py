@@ -15,10 +15,11 @@ from typing import TYPE_CHECKING, Any
 import yaml
 
 from portkey_migrate.lab.commands import command_line as options
-from portkey_migrate.lab.commands.command_line import Arguments, CommandError
+from portkey_migrate.lab.commands.command_line import Arguments
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import merge_patch
 from portkey_migrate.lab.platform.components import COMPONENTS, Component, Release, definition_of, definitions, manifests
+from portkey_migrate.lab.platform.components import manifests as chart_manifests
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -28,6 +29,10 @@ Object = dict[str, Any]
 # ---- charts ----
 # Charts: from a repository, or from a folder of the operator whose dependencies they are.
 # Of a folder's own templates, those are rendered that contain nothing but the release's name and namespace.
+
+
+class HelmError(Exception):
+    """The text after `Error: `."""
 
 
 @dataclass(frozen=True)
@@ -63,7 +68,7 @@ class Chart:
 
 
 def load(arguments: Arguments, stdin: str, release: str, reference: str) -> Chart:
-    """The chart that a command line names. Raises `CommandError`."""
+    """The chart that a command line names. Raises `HelmError`."""
     namespace, given = arguments.get("namespace", "default"), _given_values(arguments, stdin)
     if reference.endswith(".tgz") and Path(reference).is_file():
         name, version = json.loads(Path(reference).read_text(encoding="utf-8"))
@@ -84,9 +89,17 @@ def pull(arguments: Arguments, reference: str) -> None:
 def _from_repository(repository: str, chart: str) -> Component:
     if chart.startswith("oci://"):
         repository, _, chart = chart.rpartition("/")
-    found = COMPONENTS.get(chart)
-    if found is None or found.repository.rstrip("/") != repository.rstrip("/"):
-        raise CommandError(f'chart "{chart}" not found in the repository "{repository}"')
+    if not repository:
+        if "/" in chart:
+            raise HelmError(f"repo {chart.partition('/')[0]} not found")
+        raise HelmError(f"non-absolute URLs should be in form of repo_name/path_to_chart, got: {chart}")
+    known = [one for one in COMPONENTS.values() if one.repository.rstrip("/") == repository.rstrip("/")]
+    if not known:
+        why = f"failed to fetch {repository.rstrip('/')}/index.yaml : 404 Not Found"
+        raise HelmError(f'looks like "{repository}" is not a valid chart repository or cannot be reached: {why}')
+    found = next((one for one in known if one.chart == chart), None)
+    if found is None:
+        raise HelmError(f'chart "{chart}" not found in {repository} repository')
     return found
 
 
@@ -94,7 +107,7 @@ def _from_folder(folder: Path, release: str, namespace: str, given: Object, *, u
     try:
         definition = yaml.safe_load((folder / "Chart.yaml").read_text(encoding="utf-8"))
     except OSError:
-        raise CommandError(f'path "{folder}" not found' if not folder.exists() else "Chart.yaml file is missing") from None
+        raise HelmError(f'path "{folder}" not found' if not folder.exists() else "Chart.yaml file is missing") from None
     defaults = folder / "values.yaml"
     values = dict(merge_patch((yaml.safe_load(defaults.read_text(encoding="utf-8")) or {}) if defaults.is_file() else {}, given))
     dependencies: Sequence[Object] = definition.get("dependencies") or ()
@@ -102,10 +115,12 @@ def _from_folder(folder: Path, release: str, namespace: str, given: Object, *, u
     if missing and not updates:
         hint = "You may need to run `helm dependency build` to fetch missing dependencies"
         where = f"found in Chart.yaml, but missing in charts/ directory: {', '.join(missing)}"
-        raise CommandError(f"An error occurred while checking for chart dependencies. {hint}: {where}")
+        raise HelmError(f"An error occurred while checking for chart dependencies. {hint}: {where}")
     parts = []
     for one in dependencies:
-        component = _from_repository(one["repository"], one["name"])
+        component = _from_repository(
+            one["repository"], one["name"] if not one["repository"].startswith("oci://") else f"{one['repository']}/{one['name']}"
+        )
         parts.append(Release(release, namespace, component.chart, str(one["version"]), values.get(one["name"]) or {}))
     return Chart(definition["name"], str(definition["version"]), tuple(parts), tuple(_own_objects(folder, release, namespace)))
 
@@ -125,19 +140,23 @@ def _given_values(arguments: Arguments, stdin: str) -> Object:
     """The values of all files, then those of `--set-json`, `--set` and `--set-string`."""
     values: Object = {}
     for file in arguments.all("values"):
-        for document in options.documents(file, stdin):
-            values = dict(merge_patch(values, document))
+        try:
+            values = dict(merge_patch(values, yaml.safe_load(options.read(file, stdin)) or {}))
+        except OSError as error:
+            raise HelmError(f"open {file}: {(error.strerror or '').lower()}") from None
+        except yaml.YAMLError as error:
+            raise HelmError(f"failed to parse {file}: error converting YAML to JSON: {str(error).splitlines()[0]}") from None
     for given in arguments.all("set-json"):
         path, _, text = given.partition("=")
         try:
             values = _with_value(values, path, json.loads(text))
         except ValueError as error:
-            raise CommandError(f"failed parsing --set-json data {given}: {error}") from None
+            raise HelmError(f"failed parsing --set-json data {given}: {error}") from None
     for option in ("set", "set-string"):
         for pair in ",".join(arguments.all(option)).split(",") if arguments.all(option) else ():
             path, equals, text = pair.partition("=")
             if not equals:
-                raise CommandError(f'failed parsing --set data: key "{path}" has no value')
+                raise HelmError(f'failed parsing --set data: key "{path}" has no value')
             values = _with_value(values, path, text if option == "set-string" else yaml.safe_load(text))
     return values
 
@@ -160,9 +179,17 @@ _DEFINITIONS: tuple[tuple[str, tuple[str, ...]], ...] = (
     (r"/external-snapshotter/client/config/crd\?ref=", ("VolumeSnapshot", "VolumeSnapshotContent", "VolumeSnapshotClass")),
     (r"/prometheus-operator/prometheus-operator/releases/download/[^/]+/stripped-down-crds\.yaml$", ("ServiceMonitor",)),
 )
+#: Addresses of whole components, with their charts.
+_COMPONENTS = (
+    (r"/argoproj/argo-cd/([^/]+)/manifests/install\.yaml$", "argo-cd"),
+    (r"/external-snapshotter/deploy/kubernetes/snapshot-controller\?ref=(.+)$", "snapshot-controller"),
+    (r"/metrics-server/releases/download/([^/]+)/components\.yaml$", "metrics-server"),
+)
+#: Components whose manifests name a namespace.
+_NAMESPACES = {"snapshot-controller": "kube-system", "metrics-server": "kube-system"}
 
 
-def published_manifests(world: Simulation, url: str) -> list[dict[str, Any]] | None:
+def published_manifests(world: Simulation, url: str, namespace: str) -> list[dict[str, Any]] | None:
     """The objects at an address; None if there is nothing."""
     single = re.search(r"/([a-z0-9.-]+)_([a-z0-9]+)\.yaml$", url)  # controller-gen names its files GROUP_RESOURCE.yaml
     if single:
@@ -171,7 +198,8 @@ def published_manifests(world: Simulation, url: str) -> list[dict[str, Any]] | N
     for pattern, defined in _DEFINITIONS:
         if re.search(pattern, url):
             return [definition_of(kind) for kind in defined]
-    if found := re.search(r"/external-snapshotter/deploy/kubernetes/(snapshot-controller)\?ref=(.+)$", url):
-        chart, version = found.groups()
-        return manifests(world, COMPONENTS[chart], Release(chart, "kube-system", chart, version, {}))
+    for pattern, chart in _COMPONENTS:
+        if found := re.search(pattern, url):
+            release = Release(chart, _NAMESPACES.get(chart, namespace), chart, found[1], {})
+            return [*definitions(COMPONENTS[chart], release), *chart_manifests(world, COMPONENTS[chart], release)]
     return None

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from http import HTTPStatus
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
@@ -14,16 +13,15 @@ from urllib.parse import urlsplit
 import yaml
 
 from portkey_migrate.lab.api.message import Request, Response
-from portkey_migrate.lab.api.rights import ADMINISTRATOR
+from portkey_migrate.lab.api.rights import ADMIN, User
 from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.objects.kinds import KINDS
+from portkey_migrate.lab.objects.kinds import KINDS, Kind
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
 
 Object = dict[str, Any]
-Result = dict[str, Any]
 
 # ---- arguments ----
 # Parses a command line as programs in Go do (`pflag`), and reads the files that it names.
@@ -31,21 +29,11 @@ Result = dict[str, Any]
 #: An option that can stand without a value.
 FLAG = "flag"
 VALUE = "value"
-#: Long names of options, each with FLAG or VALUE.
-Options = Mapping[str, str]
 _SECONDS = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
 
 
-class CommandError(Exception):
-    """The text on stderr. The exit status is 1."""
-
-
-def outcome(takes: float, run: Callable[[], Result], error_prefix: str = "") -> Result:
-    """The result of a command. `run` returns what differs from a success without output, or raises `CommandError`."""
-    try:
-        return {"code": 0, "stdout": "", "stderr": "", "takes": takes, **run()}
-    except CommandError as error:
-        return {"code": 1, "stdout": "", "stderr": f"{error_prefix}{error}\n", "takes": takes}
+class UsageError(Exception):
+    """The message of the real parser."""
 
 
 @dataclass
@@ -60,12 +48,15 @@ class Arguments:
     def all(self, name: str) -> list[str]:
         return self.options.get(name, [])
 
-    def on(self, name: str) -> bool:
-        return self.get(name) == "true"
+    def on(self, name: str, *, default: bool = False) -> bool:
+        value = self.get(name, "true" if default else "false")
+        if value not in ("true", "false"):
+            raise UsageError(f'invalid argument "{value}" for "--{name}" flag: strconv.ParseBool: parsing "{value}": invalid syntax')
+        return value == "true"
 
 
-def parse(argv: Sequence[str], known: Options, short: Mapping[str, str]) -> Arguments:
-    """`short`: letters with their long names. Raises `CommandError` for everything else."""
+def parse(argv: Sequence[str], known: Mapping[str, str], short: Mapping[str, str]) -> Arguments:
+    """`known`: long names with FLAG or VALUE. `short`: letters with their long names. Raises `UsageError` for everything else."""
     out, rest = Arguments([]), list(argv)
     while rest:
         word = rest.pop(0)
@@ -78,54 +69,32 @@ def parse(argv: Sequence[str], known: Options, short: Mapping[str, str]) -> Argu
         name, has_value, value = word.removeprefix("--").partition("=")
         if not word.startswith("--"):
             if word[1] not in short:
-                raise CommandError(f"unknown shorthand flag: '{word[1]}' in {word}")
+                raise UsageError(f"unknown shorthand flag: '{word[1]}' in {word}")
             name, value = short[word[1]], word[2:].removeprefix("=")
             has_value = value
         if name not in known:
-            raise CommandError(f"unknown flag: --{name}")
+            raise UsageError(f"unknown flag: --{name}")
         if known[name] == FLAG:
             value = value if has_value else "true"
         elif not has_value:
             if not rest:
-                raise CommandError(f"flag needs an argument: {word}")
+                raise UsageError(f"flag needs an argument: {word}")
             value = rest.pop(0)
         out.options.setdefault(name, []).append(value)
     return out
-
-
-def parse_command(argv: Sequence[str], commands: Mapping[str, Options], common: Options, short: Mapping[str, str]) -> tuple[str, Arguments]:
-    """The command of a program, which can have several words, and its arguments. Options may stand before it. `common`: those of all commands."""
-    every = {name: kind for known in (*commands.values(), common) for name, kind in known.items()}
-    words = parse(argv[1:], every, short).words
-    for name, own in commands.items():
-        length = len(name.split())
-        if words[:length] == name.split():
-            return name, Arguments(words[length:], parse(argv[1:], {**common, **own}, short).options)
-    raise CommandError(f"the lab does not simulate `{' '.join([argv[0], *words[:2]])}`")
 
 
 def seconds(text: str) -> float:
     """A duration as Go writes it: 5m, 1h30m, 300s."""
     parts = re.findall(r"([\d.]+)(ms|h|m|s)", text)
     if not parts or "".join(number + unit for number, unit in parts) != text:
-        raise CommandError(f'invalid argument "{text}" for "--timeout" flag: time: invalid duration "{text}"')
+        raise UsageError(f'invalid argument "{text}" for "--timeout" flag: time: invalid duration "{text}"')
     return sum(float(number) * _SECONDS[unit] for number, unit in parts)
 
 
 def read(path: str, stdin: str) -> str:
-    """The text of a file on the operator's machine."""
-    try:
-        return stdin if path in ("-", "/dev/stdin") else Path(path).read_text(encoding="utf-8")
-    except OSError as error:
-        raise CommandError(f"open {path}: {(error.strerror or '').lower()}") from None
-
-
-def documents(path: str, stdin: str) -> list[Object]:
-    """The YAML documents in such a file."""
-    try:
-        return [document for document in yaml.safe_load_all(read(path, stdin)) if document]
-    except yaml.YAMLError as error:
-        raise CommandError(f"error parsing {path}: {str(error).splitlines()[0]}") from None
+    """The text of a file on the operator's machine. Raises `OSError`."""
+    return stdin if path in ("-", "/dev/stdin") else Path(path).read_text(encoding="utf-8")
 
 
 def table(rows: Sequence[Sequence[str]]) -> str:
@@ -140,15 +109,23 @@ def table(rows: Sequence[Sequence[str]]) -> str:
 # The requests have the name of the command as their writer and no session, so that they do not count as changes of `migrate`.
 
 
+class NoContextError(Exception):
+    """The kubeconfig has no such context."""
+
+
+class UnreachableError(Exception):
+    """Nothing answers at the address."""
+
+
 def cluster_of(world: Simulation, kubeconfig: str, context: str) -> str:
-    """The cluster behind a context of a file, or of the lab's own kubeconfig."""
+    """The cluster behind a context of a file, or of the lab's own kubeconfig. Raises `NoContextError` and `UnreachableError`."""
     name, issued = context or "source", environment_of(world).contexts
     if not kubeconfig and name not in world.tokens and name not in issued:
-        raise CommandError(f'context "{name}" does not exist')
+        raise NoContextError(name)
     host = _host_in_file(world, kubeconfig, context) if kubeconfig else issued.get(name, f"{name}.lab")
     cluster = world.hosts.get(host)
     if cluster is None or host in world.refused_hosts:
-        raise CommandError(f"The connection to the server {host}:6443 was refused")
+        raise UnreachableError(f"{host}:6443")
     return cluster
 
 
@@ -160,25 +137,53 @@ def _host_in_file(world: Simulation, kubeconfig: str, context: str) -> str:
         server = urlsplit(next(one["cluster"]["server"] for one in config["clusters"] if one["name"] == cluster))
         return environment_of(world).local_addresses.get(server.netloc, str(server.hostname))
     except (OSError, StopIteration, KeyError, TypeError):
-        raise CommandError(f'context "{context}" does not exist') from None
+        raise NoContextError(context) from None
 
 
-def apply_object(world: Simulation, cluster: str, actor: str, obj: Object) -> str:
-    """Creates an object or merges it into the existing one, as an administrator. Returns the server's error, if there is one."""
-    kind, name, namespace = KINDS[obj["kind"]], obj["metadata"]["name"], obj["metadata"].get("namespace", "")
-    root = f"/apis/{kind.api_version}" if kind.group else f"/api/{kind.version}"
-    path = f"{root}/namespaces/{namespace}/{kind.resource}" if kind.namespaced else f"{root}/{kind.resource}"
-    if world.store.get(cluster, kind.kind, namespace, name) is None:
-        method, media, body = "POST", "application/json", {"apiVersion": kind.api_version, **obj}
-    else:
-        method, media, body = "PATCH", "application/merge-patch+json", {key: obj[key] for key in obj if key != "status"}
-        path += f"/{name}"
-    token = f"{world.canary}-operator"
-    world.tokens[cluster][token] = ADMINISTRATOR
-    headers = {"authorization": f"Bearer {token}", "content-type": media}
-    reply = handle(world, cluster, Request(method, path, {"fieldManager": actor}, headers, json.dumps(body).encode(), actor))
-    del world.tokens[cluster][token]
-    assert isinstance(reply, Response)  # noqa: S101 (only a GET with `watch` is answered with something else)
-    if reply.status < HTTPStatus.BAD_REQUEST:
-        return ""
-    return json.loads(reply.body)["message"] if "json" in reply.headers["Content-Type"] else reply.body.decode().strip()
+@dataclass(frozen=True)
+class Api:
+    """The API server of one cluster, for the operator who runs a command."""
+
+    world: Simulation
+    cluster: str
+    actor: str
+
+    def request(self, method: str, path: str, body: Object | None = None, media: str = "application/json") -> Response:
+        token = f"{self.world.canary}-operator"
+        self.world.tokens[self.cluster].setdefault(token, User("operator", ("system:masters", "system:authenticated"), (ADMIN,)))
+        headers = {"authorization": f"Bearer {token}", "content-type": media}
+        reply = handle(
+            self.world,
+            self.cluster,
+            Request(method, path, {"fieldManager": self.actor}, headers, json.dumps(body).encode() if body is not None else b"", self.actor),
+        )
+        del self.world.tokens[self.cluster][token]
+        assert isinstance(reply, Response)  # noqa: S101 (only a GET with `watch` is answered with something else)
+        return reply
+
+    def apply(self, obj: Object) -> tuple[str, str]:
+        """Creates an object or merges it into the existing one. Returns what happened, or the server's error."""
+        kind, metadata = KINDS[obj["kind"]], obj["metadata"]
+        path = path_of(kind, metadata.get("namespace", ""))
+        live = self.world.store.get(self.cluster, kind.kind, metadata.get("namespace", ""), metadata["name"])
+        if live is None:
+            reply = self.request("POST", path, {"apiVersion": kind.api_version, **obj})
+            return ("created", "") if reply.status < 300 else ("", error_of(reply))  # noqa: PLR2004 (HTTP success)
+        reply = self.request("PATCH", f"{path}/{metadata['name']}", {key: obj[key] for key in obj if key != "status"}, "application/merge-patch+json")
+        if reply.status >= 300:  # noqa: PLR2004 (HTTP success)
+            return "", error_of(reply)
+        return ("unchanged" if json.loads(reply.body)["metadata"]["resourceVersion"] == live["metadata"]["resourceVersion"] else "configured"), ""
+
+
+def path_of(kind: Kind, namespace: str) -> str:
+    root = f"/apis/{kind.group}/{kind.version}" if kind.group else f"/api/{kind.version}"
+    return f"{root}/namespaces/{namespace}/{kind.resource}" if kind.namespaced else f"{root}/{kind.resource}"
+
+
+def error_of(reply: Response) -> str:
+    """`(NotFound): namespaces "x" not found`, as clients print a Status."""
+    try:
+        status: Mapping[str, Any] = json.loads(reply.body)
+    except ValueError:
+        return "(NotFound): the server could not find the requested resource"
+    return f"({status.get('reason', 'Unknown')}): {status['message']}"

@@ -5,19 +5,25 @@ Reproduces facts/databases#complete-dumps, facts/databases#counting-rows and fac
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
+import re
+import shlex
+from collections.abc import Callable, Mapping
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab.app_facts import part_of
-from portkey_migrate.lab.commands.command_line import CommandError, Object, Result
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.volumes import claims, image_of, uses_its_volumes, volume_of
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
 
+Object = dict[str, Any]
+
+# ---- databases ----
+# The programs of database servers, as `kubectl exec` runs them in a container: dumps, and queries for versions and numbers of rows.
+# A script is recognised by the name of its program. Each write of a user adds a row to the first table that the world's file lists in `rows`.
 
 #: A part of the simulation: dumps end in the middle.
 CUT_OFF = "dumps-cut-off"
@@ -25,40 +31,37 @@ CUT_OFF = "dumps-cut-off"
 REFUSES = "databases-refuse"
 #: A part of the simulation: namespace → whether its last dump was cut off.
 LAST_DUMPS = "last-dumps"
+Result = dict[str, Any]
 
 
-def run(world: Simulation, cluster: str, pod: Object, container: Object, command: Sequence[str]) -> Result:
-    """A script of `data/databases`, which the lab knows by the name of its action, or a count of the lines in a file."""
-    match command:
-        case ["sh", "-c", _, _, "restore", *_]:
-            return {"stdout": "restored\n", "takes": world.latency("dump")}
-        case ["sh", "-c", _, _, action, *_]:
-            return _ask_database(world, cluster, pod, container["image"], action)
-        case ["grep", "-cF", "-e", text, path]:
-            return _count_lines(world, cluster, pod, text, path)
-    raise CommandError(f"the lab does not simulate `{' '.join(command[:2])}` in a container")
+def act(world: Simulation, cluster: str, pod: Object, container: Object, action: str) -> Result:
+    """The result of an action of `volumes/database_scripts`."""
+    if action == "restore":
+        return {"stdout": "restored\n", "takes": world.latency("dump")}
+    is_postgres = "postgres" in container["image"]
+    dump, count = ("pg_dumpall", "psql count") if is_postgres else ("mariadb-dump", "mariadb count")
+    result = run_database_program(world, cluster, pod, container, dump if action == "dump" else count)
+    return {"stdout": "user|root\nscope|all\n"} if action == "describe" and not result.get("code") else result
 
 
-# ---- databases ----
-# Each write of a user adds a row to the first table that the world's file lists in `rows`.
-
-
-def _ask_database(world: Simulation, cluster: str, pod: Object, image: str, action: str) -> Result:
-    is_postgres = "postgres" in image
-    if not is_postgres and "mariadb" not in image:
-        return {"code": 127, "stderr": "sh: 1: the client of the database: not found\ncommand terminated with exit code 127\n"}
-    if world.parts.get(REFUSES):
-        return {"code": 2, "stderr": "FATAL:  sorry, too many clients already\ncommand terminated with exit code 2\n"}
-    if action == "describe":
-        return {"stdout": "user|root\nscope|all\n"}
-    rows = _rows(world, cluster, pod) if uses_its_volumes(world, pod) else {}
-    separator = "|" if is_postgres else "\t"
-    counts = "".join(f"{table}{separator}{number}\n" for table, number in rows.items())
-    if action != "dump":
-        return {"stdout": counts}
-    is_cut_off = world.parts.setdefault(LAST_DUMPS, {})[pod["metadata"]["namespace"]] = bool(world.parts.get(CUT_OFF))
-    end = "--\n-- PostgreSQL database cluster dump complete\n--\n\n" if is_postgres else f"-- Dump completed on {timestamp(world.now)}\n"
-    return {"stdout": f"-- A dump of the lab\n{counts}{'' if is_cut_off else end}", "takes": world.latency("dump")}
+def run_database_program(world: Simulation, cluster: str, pod: Object, container: Object, script: str) -> Result:
+    """The result of a script in a container that runs."""
+    for program, (server, answer) in _PROGRAMS.items():
+        if re.search(rf"(^|[\s/;|&(]){re.escape(program)}(\s|$)", script):
+            if server not in container["image"]:
+                return {"code": 127, "stdout": "", "stderr": f"sh: 1: {program}: not found\ncommand terminated with exit code 127\n"}
+            if world.parts.get(REFUSES):
+                return {"code": 2, "stdout": "", "stderr": "FATAL:  sorry, too many clients already\ncommand terminated with exit code 2\n"}
+            result = answer(world, container, script, _rows(world, cluster, pod) if uses_its_volumes(world, pod) else {})
+            if "dump" in program:
+                is_cut_off = world.parts.setdefault(LAST_DUMPS, {})[pod["metadata"]["namespace"]] = bool(world.parts.get(CUT_OFF))
+                result["stdout"] = result["stdout"][: len(result["stdout"]) // 2] if is_cut_off else result["stdout"]
+            tail = re.search(r"\|\s*tail -n\s*(\d+)", script)
+            if tail:
+                result["stdout"] = "".join(result["stdout"].splitlines(keepends=True)[-int(tail[1]) :])
+            return result
+    name = script.split(maxsplit=1)[0] if script.strip() else "sh"
+    return {"code": 127, "stdout": "", "stderr": f"sh: 1: {name}: not found\ncommand terminated with exit code 127\n"}
 
 
 def _rows(world: Simulation, cluster: str, pod: Object) -> dict[str, int]:
@@ -72,18 +75,69 @@ def _rows(world: Simulation, cluster: str, pod: Object) -> dict[str, int]:
     return {table: (number if is_old else 0) + (written if n == 0 else 0) for n, (table, number) in enumerate(tables.items())}
 
 
+def _postgres_dump(world: Simulation, container: Object, script: str, rows: Mapping[str, int]) -> Result:
+    body = "".join(f"COPY {table} FROM stdin;\n-- {number} rows\n\\.\n\n" for table, number in rows.items())
+    text = f"--\n-- PostgreSQL database cluster dump\n--\n\n{body}--\n-- PostgreSQL database cluster dump complete\n--\n\n"
+    return {"stdout": text, "takes": world.latency("dump")}
+
+
+def _mariadb_dump(world: Simulation, container: Object, script: str, rows: Mapping[str, int]) -> Result:
+    body = "".join(f"INSERT INTO `{table.partition('.')[2]}` VALUES\n-- {number} rows\n;\n" for table, number in rows.items())
+    end = f"-- Dump completed on {datetime.fromtimestamp(world.now, UTC):%Y-%m-%d %H:%M:%S}\n"
+    return {"stdout": f"-- MariaDB dump 10.19\n--\n-- Host: localhost\n{body}{end}", "takes": world.latency("dump")}
+
+
+def _query(world: Simulation, container: Object, script: str, rows: Mapping[str, int], separator: str, version: str) -> Result:
+    """Answers a query that counts rows, or one for the version."""
+    if "count" in script.lower() or "rows" in script.lower():
+        return {"stdout": "".join(f"{table}{separator}{number}\n" for table, number in rows.items())}
+    if "version" in script.lower():
+        return {"stdout": f"{version}\n"}
+    return {"code": 1, "stdout": "", "stderr": "ERROR: the lab answers only queries for numbers of rows and for the version\n"}
+
+
+def _psql(world: Simulation, container: Object, script: str, rows: Mapping[str, int]) -> Result:
+    major = re.search(r":(\d+)", container["image"])
+    version = f"PostgreSQL {major[1] if major else 17}.18 on x86_64-pc-linux-gnu, compiled by gcc (Debian 12.2.0-14) 12.2.0, 64-bit"
+    return _query(world, container, script, rows, "|", version)
+
+
+def _mariadb(world: Simulation, container: Object, script: str, rows: Mapping[str, int]) -> Result:
+    number = re.search(r":([\d.]+)", container["image"])
+    return _query(world, container, script, rows, "\t", f"{number[1] if number else '11.8.2'}-MariaDB-ubu2404")
+
+
+#: Program → the word in the images that contain it, and its answer. Longer names come first.
+_PROGRAMS: dict[str, tuple[str, Callable[[Any, Object, str, Mapping[str, int]], Result]]] = {
+    "pg_dumpall": ("postgres", _postgres_dump),
+    "mariadb-dump": ("mariadb", _mariadb_dump),
+    "psql": ("postgres", _psql),
+    "mariadb": ("mariadb", _mariadb),
+}
+
+
 # ---- files ----
-# The files that the world's file lists: paths with one line of text, and how many there are.
+# `cat`, `wc -l` and `grep -c` in a container, for the files that the world's file lists: paths with one line of text, and how many there are.
 # A file is on the container's volume. On a new volume it has its first line only.
 
 
-def _count_lines(world: Simulation, cluster: str, pod: Object, text: str, path: str) -> Result:
-    file = part_of(environment_of(world).facts, pod).get("files", {}).get(path)
-    if file is None:
-        return {"code": 2, "stderr": f"grep: {path}: No such file or directory\n"}
-    lines = [line for line, count in file.items() for _ in range(count)]
-    count = sum(text in line for line in (lines if _has_old_data(world, cluster, pod) else lines[:1]))
-    return {"code": int(count == 0), "stdout": f"{count}\n"}
+def read_file(world: Simulation, cluster: str, pod: Object, script: str) -> Object | None:
+    """The result of a script that reads one of the files; None for another one."""
+    files = part_of(environment_of(world).facts, pod).get("files", {})
+    path = next((one for one in files if one in script), None)
+    if path is None:
+        return None
+    lines = [line for line, count in files[path].items() for _ in range(count)]
+    if not _has_old_data(world, cluster, pod):
+        lines = lines[:1]
+    program, *words = shlex.split(script)
+    if program == "grep" and "c" in words[0]:
+        wanted = next(one for one in words if not one.startswith("-"))
+        count = sum(wanted in line if "F" in words[0] else re.search(wanted, line) is not None for line in lines)
+        return {"code": int(count == 0), "stdout": f"{count}\n", "stderr": ""}
+    if re.search(r"\bwc\s+-l", script):
+        return {"stdout": f"{len(lines)}\n" if re.search(r"<|\|", script) else f"{len(lines)} {path}\n"}
+    return {"stdout": "".join(f"{line}\n" for line in lines)} if re.search(r"\bcat\b", script) else None
 
 
 def _has_old_data(world: Simulation, cluster: str, pod: Object) -> bool:

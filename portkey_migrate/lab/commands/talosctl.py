@@ -6,7 +6,9 @@ facts/talos#talosctl-has-the-version-of-the-machines.
 
 from __future__ import annotations
 
+import hashlib
 import json
+import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -14,13 +16,13 @@ from typing import TYPE_CHECKING, Any
 import yaml
 
 from portkey_migrate.lab.commands import command_line as options
-from portkey_migrate.lab.commands.command_line import FLAG, VALUE, CommandError, Object, Result, outcome
-from portkey_migrate.lab.commands.talosctl_files import Command, Generator, rpc_error
+from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Arguments, UsageError
+from portkey_migrate.lab.commands.talosctl_files import Command, Generator, Object, Result, TalosError, rpc_error
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.initial_objects import kubeconfig_text, token
+from portkey_migrate.lab.initial_objects import token
 from portkey_migrate.lab.machines import k3s_commands, talos_config
 from portkey_migrate.lab.machines.machine import Machine
-from portkey_migrate.lab.machines.talos import VERSION, Running
+from portkey_migrate.lab.machines.talos import Running
 from portkey_migrate.lab.machines.talos_config import Config, ConfigError
 
 if TYPE_CHECKING:
@@ -38,28 +40,42 @@ _LEAVE_INTERVAL, _LEAVE_TIMEOUT = 10.0, 300.0
 
 class Requests(Command):
     def version_(self) -> Result:
-        return {"stdout": f"Client:\n\tTag:         {VERSION}\n\tOS/Arch:     linux/amd64\n"}
+        tag = self.talos.client
+        text = f"\tTag:         {tag}\n\tSHA:         {hashlib.sha256(tag.encode()).hexdigest()[:8]}\n\tBuilt:       \n\tGo version:  go1.25.6\n"
+        head = "Client:\n" + (f"Talos {tag}\n" if self.arguments.on("short") else text + "\tOS/Arch:     linux/amd64\n")
+        if self.arguments.on("client"):
+            return {"stdout": head}
+        if self.arguments.on("insecure"):
+            why = rpc_error("Unimplemented", "API is not implemented in maintenance mode")
+            return {"code": 1, "stdout": head + "Server:\n", "stderr": f"error getting version: {why}\n"}
+        one = self._node()
+        return {"stdout": f"{head}Server:\n\tNODE:        {self.talos.addresses(one)[0]}\n\tTag:         v1.12.3\n\tEnabled:     RBAC\n"}
 
     def _node(self) -> Running:
         """The machine that the command talks to. It accepts only a client of its own cluster, or any client in maintenance mode."""
-        if not self.arguments.get("nodes"):
-            raise CommandError("nodes are not set for the command: please use `--nodes` flag")
-        address = self.arguments.get("endpoints") or self.arguments.get("nodes")
+        nodes = self.arguments.get("nodes").split(",")
+        address = self.arguments.get("endpoints") or nodes[0]
+        if not address:
+            raise TalosError(
+                "nodes are not set for the command: please use `--nodes` flag or configuration file to set the nodes to run the command against"
+            )
+        if len(nodes) > 1:
+            raise TalosError("the lab runs a command against one node only: not built yet")
         insecure, one = self.arguments.on("insecure"), self.talos.at(address)
         failed = 'connection error: desc = "transport: {}"'
         if one is None:
             dial = f"Error while dialing: dial tcp {address}:50000: connect: no route to host"
-            raise CommandError(rpc_error("Unavailable", failed.format(dial)))
+            raise TalosError(rpc_error("Unavailable", failed.format(dial)))
         if not self.talos.has_certificate(one):
-            raise CommandError(rpc_error("Unavailable", failed.format(f"Error while dialing: dial tcp {address}:50000: connect: connection refused")))
+            raise TalosError(rpc_error("Unavailable", failed.format(f"Error while dialing: dial tcp {address}:50000: connect: connection refused")))
         if insecure and one.config is not None:
-            raise CommandError(rpc_error("Unavailable", failed.format("authentication handshake failed: remote error: tls: certificate required")))
+            raise TalosError(rpc_error("Unavailable", failed.format("authentication handshake failed: remote error: tls: certificate required")))
         if insecure:
             return one
         authority = "" if one.config is None else one.config.machine["ca"]["crt"]
         if self._authority_of_client() != authority:
             why = "authentication handshake failed: tls: failed to verify certificate: x509: certificate signed by unknown authority"
-            raise CommandError(rpc_error("Unavailable", failed.format(why)))
+            raise TalosError(rpc_error("Unavailable", failed.format(why)))
         return one
 
     def _authority_of_client(self) -> str:
@@ -67,98 +83,143 @@ class Requests(Command):
         config = yaml.safe_load(self._read(file)) or {}
         name = self.arguments.get("context") or config.get("context", "")
         if name not in config.get("contexts", {}):
-            raise CommandError(f'failed to determine endpoints: context "{name}" is not defined in the client configuration')
+            raise TalosError(f'failed to determine endpoints: context "{name}" is not defined in the client configuration')
         return str(config["contexts"][name]["ca"])
 
     def get_(self) -> Result:
-        """One JSON document after the other. Of a resource, the lab has only the `spec`."""
         kind = "".join(self.arguments.words[:1]).lower()
         one = self._node()
-        resources: dict[str, Callable[[Running], Sequence[Object | str]]] = {
-            "machinestatus": self._machine_status, "links": self._links,
+        resources: dict[str, Callable[[Running], list[tuple[str, str, str, Object]]]] = {
+            "machinestatus": self._machine_status, "machinestatuses": self._machine_status, "links": self._links,
             "addresses": self._addresses, "platformmetadata": self._platform, "disks": self._disks, "discoveredvolumes": self._volumes,
-            "systemdisk": self._system_disk, "machineconfig": self._configuration,
+            "systemdisk": self._system_disk, "systemdisks": self._system_disk, "machineconfig": self._configuration,
             "secretstatuses": self._secrets_status, "members": self._discovered,
-            "timestatus": lambda _: [{"synced": True}],
-            "timeservers": lambda _: [{"timeServers": ["time.cloudflare.com"]}],
+            "timestatus": lambda _: [("runtime", "TimeStatuses.v1alpha1.talos.dev", "node", {"synced": True})],
+            "timeservers": lambda _: [("network", "TimeServerStatuses.net.talos.dev", "timeservers", {"timeServers": ["time.cloudflare.com"]})],
         }  # fmt: skip
         if kind not in resources:
-            raise CommandError(rpc_error("NotFound", f'resource "{kind}" is not registered'))
-        if self.arguments.get("output") != "json":
-            raise CommandError("the lab prints resources only as JSON")
-        return {"stdout": "".join(json.dumps({"spec": spec}, indent=4) + "\n" for spec in resources[kind](one))}
+            raise TalosError(rpc_error("NotFound", f'resource "{kind}" is not registered'))
+        node = "" if self.arguments.on("insecure") else self.arguments.get("nodes")
+        found = resources[kind](one)
+        warning = self._version_warning(node)
+        if self.arguments.get("output", "table") != "json":
+            rows = [
+                ["NODE", "NAMESPACE", "TYPE", "ID", "VERSION"],
+                *([node, namespace, type_.partition(".")[0], id_, "1"] for namespace, type_, id_, _ in found),
+            ]
+            return {"stdout": options.table(rows), "stderr": warning}
+        return {"stdout": "".join(_resource(node, *each) for each in found), "stderr": warning}
 
-    def _machine_status(self, one: Running) -> list[Object]:
-        lacks_etcd = one.config is not None and one.config.is_control_plane and self.talos.cluster_of(one) is None
-        return [{"stage": one.stage, "status": {"ready": one.stage in ("maintenance", "running") and not lacks_etcd}}]
+    def _version_warning(self, node: str) -> str:
+        server, client = "1.12.3", self.talos.client.removeprefix("v")
+        is_older = [int(part) for part in server.split(".")] < [int(part) for part in client.partition("-")[0].split(".")]
+        return f"WARNING: {node}: server version {server} is older than client version {client}\n" if is_older else ""
 
-    def _platform(self, one: Running) -> list[Object]:
+    def _machine_status(self, one: Running) -> list[tuple[str, str, str, Object]]:
+        unmet = []
+        cluster = self.talos.cluster_of(one)
+        if one.config and one.config.is_control_plane and cluster is None:
+            unmet = [{"name": "services", "reason": "etcd not running"}]
+        status = {"ready": one.stage in ("maintenance", "running") and not unmet, "unmetConditions": unmet}
+        return [("runtime", "MachineStatuses.runtime.talos.dev", "machine", {"stage": one.stage, "status": status})]
+
+    def _platform(self, one: Running) -> list[tuple[str, str, str, Object]]:
         """VMs start from a nocloud ISO, which Proxmox gives an address, and other machines from a metal one (facts/talos#platforms)."""
-        return [{"platform": "nocloud" if self._machine(one).cloud_init else "metal"}]
+        platform = "nocloud" if self._machine(one).cloud_init else "metal"
+        return [("runtime", "PlatformMetadatas.talos.dev", "platformmetadata", {"platform": platform})]
 
-    def _links(self, one: Running) -> list[Object]:
-        links = (("ether", "dummy", "8a:11:22:33:44:55"), ("ether", "", self._machine(one).mac.lower()), ("loopback", "", "00:00:00:00:00:00"))
-        return [{"type": type_, "kind": kind, "hardwareAddr": mac, "permanentAddr": mac} for type_, kind, mac in links]
+    def _links(self, one: Running) -> list[tuple[str, str, str, Object]]:
+        mac = self._machine(one).mac.lower()
+        links = (
+            ("dummy0", "ether", "dummy", "8a:11:22:33:44:55", "down"),
+            (k3s_commands.CARD, "ether", "", mac, "up"),
+            ("lo", "loopback", "", "00:00:00:00:00:00", "unknown"),
+        )
+        out = []
+        for n, (name, kind, driver, address, state) in enumerate(links, 1):
+            addresses = {"hardwareAddr": address, "permanentAddr": address, "mtu": 1500}
+            states = {"operationalState": state, "kind": driver, "linkState": state == "up", "port": "Other", "duplex": "Unknown"}
+            out.append(("network", "LinkStatuses.net.talos.dev", name, {"index": n, "type": kind, "linkIndex": 0, **addresses, **states}))
+        return out
 
-    def _addresses(self, one: Running) -> list[Object]:
+    def _addresses(self, one: Running) -> list[tuple[str, str, str, Object]]:
         """The machine's network and the local one. The lab's networks have 256 addresses."""
-        own = [{"address": f"{address}/24", "linkName": k3s_commands.CARD} for address in self.talos.addresses(one)]
-        return [{"address": "127.0.0.1/8", "linkName": "lo"}, *own]
+        links = (("lo", "127.0.0.1/8", "host"), *((k3s_commands.CARD, f"{address}/24", "global") for address in self.talos.addresses(one)))
+        type_ = "AddressStatuses.net.talos.dev"
+        return [
+            ("network", type_, f"{link}/{address}", {"address": address, "linkName": link, "family": "inet4", "scope": scope})
+            for link, address, scope in links
+        ]
 
-    def _disks(self, one: Running) -> list[Object]:
-        machine = self._machine(one)
-        out: list[Object] = [{"dev_path": "/dev/loop0", "size": 75_853_824, "readonly": True}]
+    def _disks(self, one: Running) -> list[tuple[str, str, str, Object]]:
+        type_, machine = "Disks.block.talos.dev", self._machine(one)
+        out = [("runtime", type_, "loop0", {"dev_path": "/dev/loop0", "size": 75_853_824, "pretty_size": "76 MB", "readonly": True, "cdrom": False})]
         for device, disk in self.talos.devices(machine).items():
             serial = k3s_commands.disk_serial(machine, disk)
             identity = {"symlinks": [k3s_commands.link(machine, disk)], **({"serial": serial} if serial else {})}
-            out.append({"dev_path": device, "size": disk.gib * 1024**3, "model": k3s_commands.disk_model(disk), **identity})
+            spec = {
+                "dev_path": device,
+                "size": disk.gib * 1024**3,
+                "readonly": False,
+                "cdrom": False,
+                "model": k3s_commands.disk_model(disk),
+                **identity,
+            }
+            out.append(("runtime", type_, Path(device).name, spec))
         if self._has_stick(one):
-            out.append({"dev_path": _STICK, "size": 16 * 10**9, "model": "Flash Drive", "transport": "usb"})
+            spec = {"dev_path": _STICK, "size": 16 * 10**9, "readonly": False, "cdrom": False, "model": "Flash Drive", "transport": "usb"}
+            out.append(("runtime", type_, Path(_STICK).name, spec))
         if "iso" in machine.boots:
-            out.append({"dev_path": "/dev/sr0", "size": 325_058_560, "cdrom": True, "model": "QEMU DVD-ROM", "transport": "ata"})
-        return [{"readonly": False, "cdrom": False, **disk} for disk in out]
+            spec = {"dev_path": "/dev/sr0", "size": 325_058_560, "pretty_size": "325 MB", "readonly": False, "cdrom": True, "model": "QEMU DVD-ROM"}
+            out.append(("runtime", type_, "sr0", {**spec, "transport": "ata"}))
+        return out
 
     def _has_stick(self, one: Running) -> bool:
         """A machine that is no VM gets the ISO on a USB stick."""
         return one.config is None and "iso" not in self._machine(one).boots
 
-    def _volumes(self, one: Running) -> list[Object]:
+    def _volumes(self, one: Running) -> list[tuple[str, str, str, Object]]:
         found: list[Object] = [{"dev_path": _STICK, "type": "disk", "name": "iso9660", "label": "TALOS_V1_12_3"}] if self._has_stick(one) else []
         for device, disk in self.talos.devices(self._machine(one)).items():
             found.append({"dev_path": device, "type": "disk", "name": "gpt" if disk.system else ""})
             if disk.system:
                 found.append({"dev_path": f"{device}1", "type": "partition", "parent_dev_path": device, "name": "xfs"})
-        return found
+        return [("runtime", "DiscoveredVolumes.block.talos.dev", Path(volume["dev_path"]).name, volume) for volume in found]
 
-    def _system_disk(self, one: Running) -> list[Object]:
+    def _system_disk(self, one: Running) -> list[tuple[str, str, str, Object]]:
         if one.stage in ("maintenance", "installing"):
             return []
         found = next((device for device, disk in self.talos.devices(self._machine(one)).items() if disk is self.talos.disk(one)), "")
-        return [{"diskID": Path(found).name, "devPath": found}]
+        return [("runtime", "SystemDisks.block.talos.dev", "system-disk", {"diskID": Path(found).name, "devPath": found})]
 
-    def _configuration(self, one: Running) -> list[str]:
-        return [talos_config.dump(one.config.documents)] if one.config else []
+    def _configuration(self, one: Running) -> list[tuple[str, str, str, Any]]:
+        return [("config", "MachineConfigs.config.talos.dev", "v1alpha1", talos_config.dump(one.config.documents))] if one.config else []
 
-    def _discovered(self, running: Running) -> list[Object]:
+    def _discovered(self, running: Running) -> list[tuple[str, str, str, Object]]:
         members = cluster.etcd.members.values() if (cluster := self.talos.cluster_of(running)) else ()
-        return [{"hostname": member.name} for member in members]
+        return [("cluster", "Members.cluster.talos.dev", member.name, {"hostname": member.name}) for member in members]
 
-    def _secrets_status(self, running: Running) -> list[Object]:
-        return [{"ready": True, "version": str(running.secrets_version)}]
+    def _secrets_status(self, running: Running) -> list[tuple[str, str, str, Object]]:
+        return [("controlplane", "SecretStatuses.kubernetes.talos.dev", "static-pods", {"ready": True, "version": str(running.secrets_version)})]
 
     def _machine(self, one: Running) -> Machine:
         return self.talos.machines.machines[one.machine]
 
     def apply_config_(self) -> Result:
-        text, one = self._read(self.arguments.get("file")), self._node()
+        file = self.arguments.get("file")
+        if not file:
+            raise TalosError("no filename supplied for configuration")
+        text, one = self._read(file), self._node()
         failed = "error applying new configuration: "
         try:
             config = Config(talos_config.parse(text))
             config.validate()
         except ConfigError as error:
-            raise CommandError(failed + rpc_error("InvalidArgument", f"configuration validation failed: {error}")) from None
+            raise TalosError(failed + rpc_error("InvalidArgument", f"configuration validation failed: {error}")) from None
         if one.config is not None:
-            raise CommandError("the lab changes no configuration of an installed machine: not built yet")
+            raise TalosError("the lab changes no configuration of an installed machine: not built yet")
+        if self.arguments.on("dry-run"):
+            return {"stderr": "Dry run summary:\nNode is running in maintenance mode and does not have a config yet.\n"}
         if self.talos.disk_named(self._machine(one), config.install_disk) is None:
             one.stage = "maintenance"  # the installation fails, and the machine tries again for ever
             return {}
@@ -169,12 +230,12 @@ class Requests(Command):
         """Reproduces facts/talos#a-second-virtual-address."""
         one = self._node()
         if self.arguments.words != ["machineconfig"] or self.arguments.get("mode") != "no-reboot" or one.config is None:
-            raise CommandError("the lab patches only the configuration of an installed machine, without a restart: not built yet")
+            raise TalosError("the lab patches only the configuration of an installed machine, without a restart: not built yet")
         try:
             config = Config(talos_config.patched(one.config.documents, talos_config.parse(self._read(self.arguments.get("patch").removeprefix("@")))))
             config.validate()
         except ConfigError as error:
-            raise CommandError(rpc_error("InvalidArgument", f"configuration validation failed: {error}")) from None
+            raise TalosError(rpc_error("InvalidArgument", f"configuration validation failed: {error}")) from None
         if self.arguments.on("dry-run"):
             return {"stderr": "Dry run summary:\nApplied configuration without a reboot (skipped in dry-run).\n"}
         one.config = config
@@ -186,11 +247,11 @@ class Requests(Command):
     def bootstrap_(self) -> Result:
         one, failed = self._node(), "error executing bootstrap: "
         if one.stage not in ("booting", "running") or one.config is None:
-            raise CommandError(failed + rpc_error("FailedPrecondition", "bootstrap is not available yet"))
+            raise TalosError(failed + rpc_error("FailedPrecondition", "bootstrap is not available yet"))
         if not one.config.is_control_plane:
-            raise CommandError(failed + rpc_error("FailedPrecondition", "bootstrap can only be performed on a control plane node"))
+            raise TalosError(failed + rpc_error("FailedPrecondition", "bootstrap can only be performed on a control plane node"))
         if self.talos.has_etcd_data(one):
-            raise CommandError(failed + rpc_error("AlreadyExists", "etcd data directory is not empty"))
+            raise TalosError(failed + rpc_error("AlreadyExists", "etcd data directory is not empty"))
         if not self.talos.member_of(one):
             self.talos.bootstrap(one)
         return {}
@@ -203,13 +264,27 @@ class Requests(Command):
         cluster = self.talos.cluster_of(one)
         side = cluster.name if cluster else next(iter(environment_of(self.world).facts["clusters"]))
         environment_of(self.world).contexts[f"admin@{name}"] = endpoint.removeprefix("https://").partition(":")[0]
-        server = {"certificate-authority-data": config.authority, "server": endpoint}
-        return self._output("".join(self.arguments.words), kubeconfig_text({f"admin@{name}": (server, token(self.world, side))}))
+        user = {"token": token(self.world, side)}
+        text = yaml.safe_dump(
+            {
+                "apiVersion": "v1",
+                "kind": "Config",
+                "clusters": [{"name": name, "cluster": {"certificate-authority-data": config.authority, "server": endpoint}}],
+                "contexts": [{"name": f"admin@{name}", "context": {"cluster": name, "namespace": "default", "user": f"admin@{name}"}}],
+                "current-context": f"admin@{name}",
+                "users": [{"name": f"admin@{name}", "user": user}],
+            },
+            sort_keys=False,
+        )
+        path = next(iter(self.arguments.words), "")
+        if path != "-" and (self.arguments.on("merge", default=True) or not path):
+            raise TalosError("the lab merges no kubeconfig: not built yet")
+        return self._output(path, text, 0o600)
 
     def _control_plane(self, api: str, prefix: str) -> Running:
         one = self._node()
         if one.config is None or not one.config.is_control_plane:
-            raise CommandError(prefix + rpc_error("Unimplemented", f"{api} is only available on control plane nodes"))
+            raise TalosError(prefix + rpc_error("Unimplemented", f"{api} is only available on control plane nodes"))
         return one
 
     # ---- etcd ----
@@ -225,9 +300,9 @@ class Requests(Command):
     def list_(self) -> Result:
         one, path = self._node(), next(iter(self.arguments.words), "/")
         if path.rstrip("/") != "/var/lib/etcd":
-            raise CommandError(f"the lab has no folder {path}: not built yet")
+            raise TalosError(f"the lab has no folder {path}: not built yet")
         if not self.talos.has_etcd_data(one):
-            raise CommandError("error fetching logs: " + rpc_error("Unknown", f"lstat {path}: no such file or directory"))
+            raise TalosError("error fetching logs: " + rpc_error("Unknown", f"lstat {path}: no such file or directory"))
         node = self.arguments.get("nodes")
         return {"stdout": options.table([["NODE", "NAME"], [node, "."], [node, "member"]])}
 
@@ -237,7 +312,7 @@ class Requests(Command):
         cluster, id_ = self.talos.cluster_of(one), self.talos.member_of(one)
         if cluster is None or id_ not in cluster.etcd.members or not self.talos.has_etcd_data(one):
             dial = "dial tcp 127.0.0.1:2379: connect: connection refused"
-            raise CommandError(
+            raise TalosError(
                 prefix + rpc_error("DeadlineExceeded", f'latest balancer error: last connection error: connection error: desc = "{dial}"')
             )
         return one, cluster.etcd
@@ -245,7 +320,7 @@ class Requests(Command):
     def etcd_members_(self) -> Result:
         _, etcd = self._etcd("member list", "error getting members: ")
         if not etcd.accepts_writes(self.world.now):
-            raise CommandError("error getting members: " + rpc_error("Unavailable", "etcdserver: no leader"))
+            raise TalosError("error getting members: " + rpc_error("Unavailable", "etcdserver: no leader"))
         node, rows = self.arguments.get("nodes"), [["NODE", "ID", "HOSTNAME", "PEER URLS", "CLIENT URLS", "LEARNER"]]
         for one in sorted(etcd.members.values(), key=lambda member: member.id):
             client = one.address.replace(":2380", ":2379") if one.joined else ""
@@ -261,49 +336,62 @@ class Requests(Command):
             if "unhealthy cluster" in str(error) and self.world.now < started + _LEAVE_TIMEOUT:
                 own = ["talosctl", "etcd", "leave", *(f"--{name}={values[-1]}" for name, values in self.arguments.options.items() if name != STARTED)]
                 return {"takes": _LEAVE_INTERVAL, "then": [*own, f"--{STARTED}={started}"]}
-            raise CommandError(rpc_error("Unknown", f"failed to leave cluster: {error}")) from None
+            raise TalosError(rpc_error("Unknown", f"failed to leave cluster: {error}")) from None
         return {}
 
     def etcd_remove_member_(self) -> Result:
         _, etcd = self._etcd("etcd remove member", "")
         id_ = next(iter(self.arguments.words), "")
         if id_ not in etcd.members:
-            raise CommandError(rpc_error("NotFound", "etcdserver: member not found"))
+            raise TalosError(rpc_error("NotFound", "etcdserver: member not found"))
         try:
             etcd.remove(self.world.now, id_)
         except Exception as error:  # noqa: BLE001 (as above)
-            raise CommandError(rpc_error("Unknown", f"failed to remove member: {error}")) from None
+            raise TalosError(rpc_error("Unknown", f"failed to remove member: {error}")) from None
         return {}
 
     def etcd_snapshot_(self) -> Result:
-        self._etcd("etcd snapshot", "error reading file: ")
-        path = Path("".join(self.arguments.words))
+        one, _ = self._etcd("etcd snapshot", "error reading file: ")
+        cluster = self.talos.cluster_of(one)
+        assert cluster is not None  # noqa: S101 (`_etcd` has found it)
+        path, revision = next(iter(self.arguments.words), ""), self.world.store.versions[cluster.name]
+        keys = sum(len(objects) for objects in self.world.store.objects[cluster.name].values())
+        content = f"etcd snapshot of {cluster.name} at revision {revision}\n".encode().ljust(512 * max(1, keys), b"\0")
+        content += hashlib.sha256(content).digest()  # a snapshot ends with its checksum
         try:
-            path.touch(mode=0o600)
-            size = path.write_text("An etcd snapshot of the lab.\n", encoding="utf-8")
+            with os.fdopen(os.open(f"{path}.part", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
+                file.write(content)
+            Path(f"{path}.part").rename(path)
         except OSError as error:
-            raise CommandError(f"error creating temporary file: open {path}.part: {(error.strerror or '').lower()}") from None
-        return {"stdout": f'etcd snapshot saved to "{path}" ({size} bytes)\n'}
+            raise TalosError(f"error creating temporary file: open {path}.part: {(error.strerror or '').lower()}") from None
+        number = hashlib.sha256(content).hexdigest()[:8]
+        info = f"snapshot info: hash {number}, revision {revision}, total keys {keys}, total size {len(content)}\n"
+        return {"stdout": f'etcd snapshot saved to "{path}" ({len(content)} bytes)\n{info}'}
+
+
+def _resource(node: str, namespace: str, type_: str, id_: str, spec: Object | str) -> str:
+    metadata = {"created": "2026-01-10T13:30:00Z", "id": id_, "namespace": namespace, "owner": "", "phase": "running", "type": type_, "version": 1}
+    return json.dumps({"metadata": metadata, "node": node, "spec": spec}, indent=4) + "\n"
 
 
 # ---- options ----
 # `talosctl`: which options each command has. Output and errors follow siderolabs/talos v1.12.3.
 
-_API = {"talosconfig": VALUE, "nodes": VALUE, "endpoints": VALUE, "context": VALUE}
+_API = {"talosconfig": VALUE, "nodes": VALUE, "endpoints": VALUE, "context": VALUE, "cluster": VALUE}
 _OPTIONS: dict[str, dict[str, str]] = {
-    "version": {"client": FLAG},
-    "gen secrets": {"talos-version": VALUE, "output-file": VALUE},
+    "version": {**_API, "client": FLAG, "short": FLAG, "insecure": FLAG},
+    "gen secrets": {"talos-version": VALUE, "output-file": VALUE, "force": FLAG},
     "gen config": {
         "with-secrets": VALUE, "talos-version": VALUE, "kubernetes-version": VALUE, "install-image": VALUE, "install-disk": VALUE, "with-docs": FLAG,
         "with-examples": FLAG, "config-patch": VALUE, "config-patch-control-plane": VALUE, "config-patch-worker": VALUE, "output-types": VALUE,
-        "output": VALUE,
+        "output": VALUE, "force": FLAG, "additional-sans": VALUE,
     },
-    "validate": {"config": VALUE, "mode": VALUE},
-    "get": {**_API, "insecure": FLAG, "output": VALUE},
-    "apply-config": {**_API, "insecure": FLAG, "file": VALUE},
+    "validate": {"config": VALUE, "mode": VALUE, "strict": FLAG},
+    "get": {**_API, "insecure": FLAG, "output": VALUE, "namespace": VALUE},
+    "apply-config": {**_API, "insecure": FLAG, "file": VALUE, "dry-run": FLAG, "mode": VALUE},
     "patch": {**_API, "patch": VALUE, "dry-run": FLAG, "mode": VALUE},
     "bootstrap": _API,
-    "kubeconfig": {**_API, "merge": FLAG},
+    "kubeconfig": {**_API, "merge": FLAG, "force": FLAG},
     "list": _API,
     "service": _API,
     "etcd members": _API,
@@ -311,6 +399,7 @@ _OPTIONS: dict[str, dict[str, str]] = {
     "etcd remove-member": _API,
     "etcd snapshot": _API,
 }  # fmt: skip
+_SHORT = {"n": "nodes", "e": "endpoints", "i": "insecure", "o": "output", "f": "file", "c": "config", "m": "mode", "t": "output-types"}
 _CHANGING = ("apply-config", "patch", "bootstrap", "etcd leave", "etcd remove-member")
 
 
@@ -319,12 +408,31 @@ class _Command(Generator, Requests):
 
 
 def changes(argv: Sequence[str]) -> bool:
-    return "--dry-run" not in argv and " ".join(argv[1:3]).startswith(_CHANGING)
+    return "--dry-run" not in argv and _name(list(argv[1:])) in _CHANGING
+
+
+def _name(words: list[str]) -> str:
+    return " ".join(words[:2]) if words[:1] in (["gen"], ["etcd"]) else "".join(words[:1])
 
 
 def talosctl(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
-    def run() -> Result:
-        name, arguments = options.parse_command(argv, _OPTIONS, {}, {})
-        return dict(getattr(_Command(world, arguments, stdin), name.replace(" ", "_").replace("-", "_") + "_")())
+    takes = world.latency("talosctl")
+    try:
+        name = _name(list(argv[1:]))
+        arguments = _parse(name, argv)
+        command = _Command(world, arguments, stdin)
+        method: Callable[[], Result] = getattr(command, name.replace(" ", "_").replace("-", "_") + "_")
+        return {"code": 0, "stdout": "", "stderr": "", "takes": takes, **method()}
+    except (TalosError, UsageError) as error:
+        return {"code": 1, "stdout": "", "stderr": f"{error}\n", "takes": takes}
 
-    return outcome(world.latency("talosctl"), run)
+
+def _parse(name: str, argv: Sequence[str]) -> Arguments:
+    if name not in _OPTIONS:
+        raise UsageError(f'unknown command "{name}" for "talosctl"')
+    return options.parse(argv[1 + len(name.split()) :], _OPTIONS[name], _short(name))
+
+
+def _short(name: str) -> dict[str, str]:
+    """The letters of one command; `-o` means `--output-file` for `gen secrets`."""
+    return {**_SHORT, "o": "output-file"} if name == "gen secrets" else _SHORT

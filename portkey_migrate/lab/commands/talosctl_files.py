@@ -6,13 +6,15 @@ Reproduces facts/talos#output-of-talosctl and facts/talos#machine-configuration.
 from __future__ import annotations
 
 import base64
-from typing import TYPE_CHECKING
+import hashlib
+import os
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 import yaml
 
 from portkey_migrate.lab.commands import command_line as options
-from portkey_migrate.lab.commands.command_line import Arguments, CommandError, Object, Result
-from portkey_migrate.lab.initial_objects import pem
+from portkey_migrate.lab.commands.command_line import Arguments
 from portkey_migrate.lab.machines import talos_config
 from portkey_migrate.lab.machines.talos import Talos, talos_of
 from portkey_migrate.lab.machines.talos_config import CONTROL_PLANE, WORKER, Config, ConfigError
@@ -20,9 +22,16 @@ from portkey_migrate.lab.machines.talos_config import CONTROL_PLANE, WORKER, Con
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
 
+Object = dict[str, Any]
 
 # ---- arguments and files ----
 # What all commands of `talosctl` share: their arguments, and files on the operator's machine.
+
+Result = dict[str, Any]
+
+
+class TalosError(Exception):
+    """The text on stderr. The exit status is 1."""
 
 
 def rpc_error(code: str, description: str) -> str:
@@ -37,13 +46,23 @@ class Command:
         self.talos: Talos = talos_of(world)
 
     def _read(self, path: str) -> str:
-        return options.read(path, self.stdin)
+        try:
+            return options.read(path, self.stdin)
+        except OSError as error:
+            raise TalosError(f"open {path}: {(error.strerror or '').lower()}") from None
 
-    def _output(self, path: str, text: str) -> Result:
-        """`migrate` writes files with secrets itself."""
-        if path != "-":
-            raise CommandError("the lab's talosctl writes only to its standard output")
-        return {"stdout": text}
+    def _output(self, path: str, text: str, mode: int) -> Result:
+        """Writes to a file, or to stdout for `-`. An existing file is refused without `--force`."""
+        if path == "-":
+            return {"stdout": text}
+        if Path(path).exists() and not self.arguments.on("force"):
+            raise TalosError(f'file "{path}" already exists, use --force to overwrite')
+        try:
+            with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode), "w") as file:
+                file.write(text)
+        except OSError as error:
+            raise TalosError(f"open {path}: {(error.strerror or '').lower()}") from None
+        return {}
 
 
 # ---- commands ----
@@ -54,7 +73,7 @@ _TALOSCONFIG = "talosconfig"
 
 class Generator(Command):
     def gen_secrets_(self) -> Result:
-        return self._output(self.arguments.get("output-file"), yaml.safe_dump(self._secrets("secrets"), sort_keys=False))
+        return self._output(self.arguments.get("output-file", "secrets.yaml"), yaml.safe_dump(self._secrets("secrets"), sort_keys=False), 0o600)
 
     def _secrets(self, command: str) -> Object:
         """A bundle with random values. All of them contain the canary, so that a search for one word finds any leak.
@@ -67,7 +86,7 @@ class Generator(Command):
             return base64.b64encode(f"{self.world.canary}-{name}-{number:016x}".encode()).decode()
 
         def authority(name: str) -> Object:
-            return {"crt": base64.b64encode(pem(f"{name} {number}").encode()).decode(), "key": text(f"{name}-key")}
+            return {"crt": base64.b64encode(_certificate(f"{name} {number}").encode()).decode(), "key": text(f"{name}-key")}
 
         names = ("etcd", "k8s", "k8saggregator")
         certs = {**{name: authority(name) for name in names}, "k8sserviceaccount": {"key": text("service-account")}, "os": authority("os")}
@@ -80,16 +99,25 @@ class Generator(Command):
 
     def gen_config_(self) -> Result:
         if len(self.arguments.words) != 2:  # noqa: PLR2004 (NAME ENDPOINT)
-            raise CommandError(f"accepts 2 arg(s), received {len(self.arguments.words)}")
+            raise TalosError(f"accepts 2 arg(s), received {len(self.arguments.words)}")
         name, endpoint = self.arguments.words
         if not endpoint.startswith("https://"):
-            raise CommandError(f'no scheme and port specified for the cluster endpoint URL\ntry: "https://{endpoint}:6443"')
-        kind = self.arguments.get("output-types")
-        if kind not in (CONTROL_PLANE, WORKER, _TALOSCONFIG):
-            raise CommandError(f'1 error occurred:\n\t* invalid output type: "{kind}"\n\n')
+            raise TalosError(f'no scheme and port specified for the cluster endpoint URL\ntry: "https://{endpoint}:6443"')
+        types = self.arguments.get("output-types", f"{CONTROL_PLANE},{WORKER},{_TALOSCONFIG}").split(",")
+        output = self.arguments.get("output")
+        if len(types) > 1 and output == "-":
+            raise TalosError("can't use multiple output types with stdout")
+        if unknown := [one for one in types if one not in (CONTROL_PLANE, WORKER, _TALOSCONFIG)]:
+            raise TalosError(f'1 error occurred:\n\t* invalid output type: "{unknown[0]}"\n\n')
         secrets = yaml.safe_load(self._read(self.arguments.get("with-secrets"))) if self.arguments.get("with-secrets") else self._secrets("config")
-        text = self._talosconfig(name, secrets) if kind == _TALOSCONFIG else self._machine_config(name, endpoint, secrets, kind)
-        return self._output(self.arguments.get("output"), text)
+        texts = {
+            one: self._talosconfig(name, secrets) if one == _TALOSCONFIG else self._machine_config(name, endpoint, secrets, one) for one in types
+        }
+        if len(types) == 1:
+            return self._output(output or types[0], texts[types[0]], 0o644)
+        for one, text in texts.items():
+            self._output(str(Path(output) / (one if one == _TALOSCONFIG else f"{one}.yaml")), text, 0o644)
+        return {}
 
     def _machine_config(self, name: str, endpoint: str, secrets: Object, kind: str) -> str:
         install = {
@@ -103,7 +131,7 @@ class Generator(Command):
             try:
                 documents = talos_config.patched(documents, talos_config.parse(text))
             except ConfigError as error:
-                raise CommandError(f"error parsing config JSON patch: {error}") from None
+                raise TalosError(f"error parsing config JSON patch: {error}") from None
         return talos_config.dump(documents)
 
     def _talosconfig(self, name: str, secrets: Object) -> str:
@@ -113,10 +141,18 @@ class Generator(Command):
 
     def validate_(self) -> Result:
         if self.arguments.get("mode") not in ("metal", "cloud", "container"):
-            raise CommandError(f"unknown runtime mode: {self.arguments.get('mode')!r}")
+            raise TalosError(
+                'required flag(s) "mode" not set' if not self.arguments.get("mode") else f"unknown runtime mode: {self.arguments.get('mode')!r}"
+            )
         file = self.arguments.get("config")
         try:
             Config(talos_config.parse(self._read(file))).validate()
         except ConfigError as error:
-            raise CommandError(str(error)) from None
+            raise TalosError(str(error)) from None
         return {"stdout": f"{file} is valid for {self.arguments.get('mode')} mode\n"}
+
+
+def _certificate(name: str) -> str:
+    """A text in the form of a certificate. The lab's connections use no TLS, so it only identifies the CA."""
+    der = hashlib.sha512(name.encode()).digest() * 8
+    return f"-----BEGIN CERTIFICATE-----\n{base64.encodebytes(der).decode()}-----END CERTIFICATE-----\n"

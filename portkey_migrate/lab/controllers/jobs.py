@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 def next_time(schedule: str, after: float) -> float:
     """The first time of a cron schedule after `after`, in UTC. Only its minutes and hours count, so it is due every day."""
-    minute, hour, *_ = schedule.split()
+    minute, hour, *_ = ("0", "*" if schedule == "@hourly" else "0") if schedule.startswith("@") else schedule.split()
     return next(CronSim(f"{minute} {hour} * * *", datetime.fromtimestamp(after, UTC))).timestamp()
 
 

@@ -10,13 +10,10 @@ facts/simplifications#volumes.
 from __future__ import annotations
 
 import json
-import re
-from collections.abc import Sequence
-from errno import EACCES, EEXIST, EINVAL, ENOENT, EPERM
+from collections.abc import Callable, Sequence
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.lab.commands.command_line import VALUE, Arguments, CommandError, Result, parse_command
-from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.storage.ceph import Image, Snapshot, ceph
 from portkey_migrate.lab.storage.records import count, minus
 
@@ -24,16 +21,39 @@ if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
 
 
+Result = dict[str, Any]
+EPERM, ENOENT, EACCES, EEXIST, EINVAL = 1, 2, 13, 17, 22
 _HOUR = 3600.0
-_FORMAT = {"format": VALUE}
-_OF_RBD = {"status": _FORMAT, "info": _FORMAT, "snap ls": _FORMAT, "diff": {**_FORMAT, "from-snap": VALUE}, "snap create": {}, "snap rm": {}}
-_OF_CEPH = {"osd blocklist ls": _FORMAT, "osd blocklist add": {}, "osd blocklist rm": {}}
-_ADDRESS = re.compile(r"\d+(\.\d+){3}(:\d+(/\d+)?)?")
+#: The options that take a value.
+_OPTIONS_WITH_VALUE = frozenset({
+    "--format", "--client-mount-timeout", "--rados-osd-op-timeout", "--rados-mon-op-timeout", "--connect-timeout", "--from-snap",
+    "-p", "--pool", "--id", "-n", "--name", "--keyring", "-c", "--conf", "--cluster", "-m", "-f",
+})  # fmt: skip
+_FLAGS = frozenset({"--no-progress", "--whole-object", "--all", "--pretty-format"})
 
 
-def _parse(argv: Sequence[str]) -> tuple[str, Arguments]:
-    commands, timeout = (_OF_RBD, "client-mount-timeout") if argv[0] == "rbd" else (_OF_CEPH, "connect-timeout")
-    return parse_command(argv, commands, {timeout: VALUE}, {})
+class UsageError(Exception):
+    pass
+
+
+def _parse_arguments(argv: Sequence[str]) -> tuple[list[str], dict[str, str]]:
+    words: list[str] = []
+    options: dict[str, str] = {}
+    rest = list(argv[1:])
+    while rest:
+        word = rest.pop(0)
+        name, equals, value = word.partition("=")
+        if not word.startswith("-"):
+            words.append(word)
+        elif name in _OPTIONS_WITH_VALUE:
+            if not equals and not rest:
+                raise UsageError(f"the required argument for option '{name}' is missing")
+            options[name] = value if equals else rest.pop(0)
+        elif word in _FLAGS:
+            options[word] = "true"
+        else:
+            raise UsageError(f"unrecognised option '{word}'")
+    return words, options
 
 
 def _result(world: Simulation, code: int, stdout: str = "", stderr: str = "") -> Result:
@@ -52,60 +72,110 @@ def _record_write(world: Simulation, verb: str, kind: str, name: str, *, changed
 def changes(world: Simulation, argv: Sequence[str]) -> bool:
     """Whether a command changes something and so gets faults and crash points. Removing a blocklist entry that does not exist does not."""
     try:
-        name, arguments = _parse(argv)
-    except CommandError:
+        words, _ = _parse_arguments(argv)
+    except UsageError:
         return False
-    is_listed = any(word in ceph(world).blocklist for word in arguments.words)
-    return name in ("snap create", "snap rm", "osd blocklist add") or (name == "osd blocklist rm" and is_listed)
-
-
-def _printed(arguments: Arguments, data: Any) -> str:
-    """Without `--format json` it is a text for people, which the lab does not imitate."""
-    return json.dumps(data, separators=(",", ":")) if arguments.get("format") == "json" else f"Result: {data}\n"
+    if argv[0] == "rbd":
+        return " ".join(words[:2]) in ("snap create", "snap rm", "snap remove", "snap rollback")
+    listed = any(word in ceph(world).blocklist for word in words[3:4])
+    return words[:3] == ["osd", "blocklist", "add"] or (words[:3] == ["osd", "blocklist", "rm"] and listed)
 
 
 # ---- rbd ----
 
 
 def rbd(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
+    del stdin
     try:
-        name, arguments = _parse(argv)
-    except CommandError as error:
+        words, options = _parse_arguments(argv)
+    except UsageError as error:
         return _result(world, EPERM, "", f"rbd: {error}\n")
-    if not arguments.words:
+    pair = " ".join(words[:2])
+    command, rest = (_COMMANDS[pair], words[2:]) if pair in _COMMANDS else (_COMMANDS.get(words[0]) if words else None, words[1:])
+    if command is None:
+        return _result(world, EPERM, "", f"rbd: error parsing command '{' '.join(words)}'; rbd help lists the commands\n")
+    if not rest:
         return _result(world, EINVAL, "", "rbd: image name was not specified\n")
-    path, _, snap = arguments.words[0].partition("@")
-    pool, _, image_name = path.rpartition("/")
-    image, since = ceph(world).image(pool, image_name), arguments.get("from-snap")
-    if image is None or (since and _snapshot(image, since) is None):
-        log_line = "7f1 -1 librbd::image::OpenRequest: failed to retrieve name: (2) No such file or directory\n"
-        stdout = "[]" if name == "diff" else ""  # as if nothing was written
-        return _result(world, ENOENT, stdout, f"{log_line}rbd: error opening image {path}: (2) No such file or directory\n")
-    if name == "snap create":
-        return _snap_create(world, image, snap)
-    if name == "snap rm":
-        return _snap_rm(world, image, snap)
-    return _result(world, 0, _printed(arguments, _read(world, name, image, _snapshot(image, since))))
+    if "--format" in options and command in (_snap_create, _snap_rm, _rollback):
+        return _result(world, EPERM, "", "rbd: unrecognised option '--format'\n")
+    return command(world, rest[0], options)
 
 
-def _read(world: Simulation, command: str, image: Image, since: Snapshot | None) -> Any:
-    match command:
-        case "status":
-            return {"watchers": [{"address": one.address, "client": one.number, "cookie": one.cookie} for one in ceph(world).watchers(world, image)]}
-        case "info":
-            return {"name": image.name, "id": image.id, "size": image.size}
-        case "snap ls":
-            return [{"id": one.id, "name": one.name, "size": image.size, "protected": "false"} for one in image.snapshots]
-        case _:  # diff: the extents written since a snapshot, one of 4 KiB for each record
-            written = count(minus(ceph(world).content(world, image), since.content if since is not None else ()))
-            return [{"offset": 4096 * n, "length": 4096, "exists": "true"} for n in range(min(written, image.size // 4096))]
+def _find_image(world: Simulation, spec: str, options: dict[str, str]) -> tuple[Image | None, str]:
+    """POOL/IMAGE[@SNAP] → the image and the snapshot's name."""
+    path, _, snap = spec.partition("@")
+    pool, slash, name = path.rpartition("/")
+    return ceph(world).image(pool if slash else options.get("--pool", options.get("-p", "rbd")), name), snap
+
+
+def _missing(world: Simulation, name: str) -> Result:
+    time = datetime.fromtimestamp(world.now, UTC).isoformat()
+    log_line = f"{time} 7f1 -1 librbd::image::OpenRequest: failed to retrieve name: (2) No such file or directory\n"
+    return _result(world, ENOENT, "", f"{log_line}rbd: error opening image {name}: (2) No such file or directory\n")
+
+
+def _format_time(t: float) -> str:
+    return datetime.fromtimestamp(t, UTC).strftime("%a %b %e %H:%M:%S %Y")
+
+
+def _output(world: Simulation, options: dict[str, str], data: Any, text: str) -> Result:
+    return _result(world, 0, json.dumps(data, separators=(",", ":")) if options.get("--format") == "json" else text)
+
+
+def _status(world: Simulation, spec: str, options: dict[str, str]) -> Result:
+    image, _ = _find_image(world, spec, options)
+    if image is None:
+        return _missing(world, spec)
+    watchers = [{"address": one.address, "client": one.number, "cookie": one.cookie} for one in ceph(world).watchers(world, image)]
+    lines = [f"\twatcher={one['address']} client.{one['client']} cookie={one['cookie']}" for one in watchers]
+    return _output(world, options, {"watchers": watchers}, "Watchers:\n" + "\n".join(lines) + "\n" if lines else "Watchers: none\n")
+
+
+def _info(world: Simulation, spec: str, options: dict[str, str]) -> Result:
+    image, snap = _find_image(world, spec, options)
+    if image is None or (snap and not _snapshot(image, snap)):
+        return _missing(world, spec)
+    data: dict[str, Any] = {
+        "name": image.name,
+        "id": image.id,
+        "size": image.size,
+        "objects": -(-image.size // (1 << 22)),
+        "order": 22,
+        "object_size": 1 << 22,
+        "snapshot_count": len(image.snapshots),
+        "block_name_prefix": f"rbd_data.{image.id}",
+        "format": 2,
+        "features": ["layering"],
+        "op_features": [],
+        "flags": [],
+        "create_timestamp": _format_time(image.created),
+        "access_timestamp": _format_time(image.created),
+        "modify_timestamp": _format_time(image.created),
+    }
+    if snap:
+        data["protected"] = "false"
+    return _output(world, options, data, f"rbd image '{image.name}':\n\tsize {image.size} B in {data['objects']} objects\n\tid: {image.id}\n")
 
 
 def _snapshot(image: Image, name: str) -> Snapshot | None:
     return next((one for one in image.snapshots if one.name == name), None)
 
 
-def _snap_create(world: Simulation, image: Image, snap: str) -> Result:
+def _snap_ls(world: Simulation, spec: str, options: dict[str, str]) -> Result:
+    image, _ = _find_image(world, spec, options)
+    if image is None:
+        return _missing(world, spec)
+    snapshots = [
+        {"id": one.id, "name": one.name, "size": image.size, "protected": "false", "timestamp": _format_time(one.t)} for one in image.snapshots
+    ]
+    head = "SNAPID  NAME  SIZE  PROTECTED  TIMESTAMP\n" if snapshots else ""
+    return _output(world, options, snapshots, head + "".join(f"{one['id']}  {one['name']}  {one['size']}  {one['timestamp']}\n" for one in snapshots))
+
+
+def _snap_create(world: Simulation, spec: str, options: dict[str, str]) -> Result:
+    image, snap = _find_image(world, spec, options)
+    if image is None:
+        return _missing(world, spec)
     if not snap:
         return _result(world, EINVAL, "", "rbd: snapshot name was not specified\n")
     if _snapshot(image, snap) is not None:
@@ -116,7 +186,10 @@ def _snap_create(world: Simulation, image: Image, snap: str) -> Result:
     return _result(world, 0, "", "Creating snap: 100% complete...done.\n")
 
 
-def _snap_rm(world: Simulation, image: Image, snap: str) -> Result:
+def _snap_rm(world: Simulation, spec: str, options: dict[str, str]) -> Result:
+    image, snap = _find_image(world, spec, options)
+    if image is None:
+        return _missing(world, spec)
     snapshot = _snapshot(image, snap)
     if snapshot is None:
         return _result(world, ENOENT, "", "Removing snap: 0% complete...failed.\nrbd: failed to remove snapshot: (2) No such file or directory\n")
@@ -125,37 +198,88 @@ def _snap_rm(world: Simulation, image: Image, snap: str) -> Result:
     return _result(world, 0, "", "Removing snap: 100% complete...done.\n")
 
 
+def _rollback(world: Simulation, spec: str, options: dict[str, str]) -> Result:
+    """Succeeds even while a client writes, without a warning (facts/ceph#snapshots-and-rollbacks)."""
+    image, snap = _find_image(world, spec, options)
+    snapshot = None if image is None else _snapshot(image, snap)
+    if image is None or snapshot is None:
+        return _missing(world, spec)
+    ceph(world).roll_back(world, image, snapshot)
+    _record_write(world, "rollback", "Image", f"{image.name}@{snap}", changed=True, status=0)
+    return _result(world, 0)
+
+
+def _diff(world: Simulation, spec: str, options: dict[str, str]) -> Result:
+    """The extents written since a snapshot: one of 4 KiB for each record. A failing command prints `[]` too."""
+    image, _ = _find_image(world, spec, options)
+    since = options.get("--from-snap", "")
+    snapshot = None if image is None else _snapshot(image, since)
+    if image is None or (since and snapshot is None):
+        return {**_missing(world, spec), "stdout": "[]"}
+    written = count(minus(ceph(world).content(world, image), snapshot.content if snapshot is not None else ()))
+    extents = [{"offset": 4096 * n, "length": 4096, "exists": "true"} for n in range(min(written, image.size // 4096))]
+    return _output(world, options, extents, "".join(f"{one['offset']}  {one['length']}  data\n" for one in extents))
+
+
+_COMMANDS: dict[str, Callable[[Any, str, dict[str, str]], Result]] = {
+    "status": _status,
+    "info": _info,
+    "snap ls": _snap_ls,
+    "snap list": _snap_ls,
+    "snap create": _snap_create,
+    "snap rm": _snap_rm,
+    "snap remove": _snap_rm,
+    "snap rollback": _rollback,
+    "diff": _diff,
+}
+
 # ---- ceph ----
 
 
 def ceph_command(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
     """`ceph osd blocklist ls|add|rm`."""
+    del stdin
     try:
-        name, arguments = _parse(argv)
-    except CommandError as error:
-        return _result(world, EINVAL, "", f"Error EINVAL: {error}\n")
-    if name == "osd blocklist ls":
-        entries = [{"addr": address, "until": timestamp(until)} for address, until in ceph(world).blocked_addresses(world.now).items()]
-        return _result(world, 0, f"\n{_printed(arguments, entries)}" + ("[]" if entries else ""), f"listed {len(entries)} entries\n")
-    address, *seconds = arguments.words or [""]
-    if not _ADDRESS.fullmatch(address):
+        words, options = _parse_arguments(argv)
+    except UsageError as error:
+        return _result(world, EINVAL, "", f"{error}\n")
+    if words[:2] == ["osd", "blocklist"] and len(words) > 2:  # noqa: PLR2004 (osd blocklist VERB)
+        return _blocklist(world, words[2], words[3:], options)
+    return _result(world, EINVAL, "", f"no valid command found; invalid command: {' '.join(words)}\nError EINVAL: invalid command\n")
+
+
+def _blocklist(world: Simulation, verb: str, rest: list[str], options: dict[str, str]) -> Result:  # noqa: PLR0911 (one answer each)
+    cluster = ceph(world)
+    if verb == "ls":
+        entries = [
+            {"addr": address, "until": datetime.fromtimestamp(until, UTC).isoformat()}
+            for address, until in cluster.blocked_addresses(world.now).items()
+        ]
+        if options.get("--format") == "json" or options.get("-f") == "json":
+            return _result(world, 0, f"\n{json.dumps(entries)}" + ("[]" if entries else ""), f"listed {len(entries)} entries\n")
+        return _result(world, 0, "".join(f"{one['addr']} {one['until']}\n" for one in entries), f"listed {len(entries)} entries\n")
+    if not rest or not _is_address(rest[0]):
         return _result(world, EINVAL, "", "Error EINVAL: unable to parse address\n")
-    return _block(world, address, float(seconds[0]) if seconds else _HOUR) if name == "osd blocklist add" else _unblock(world, address)
+    address = rest[0]
+    if verb == "add":
+        if "/" not in address:
+            return _result(world, EACCES, "", "Error EACCES: access denied\n")  # without a nonce it blocks a whole address
+        new = address not in cluster.blocked_addresses(world.now)
+        cluster.block_client(world, address, world.now + (float(rest[1]) if len(rest) > 1 else _HOUR))
+        _record_write(world, "create", "Blocklist", address, changed=new, status=0)
+        return _result(world, 0, "", f"blocklisting {address} until {datetime.fromtimestamp(cluster.blocklist[address], UTC).isoformat()}\n")
+    if verb == "rm":
+        if not cluster.caps["blocklist-rm"]:
+            return _result(world, EACCES, "", "Error EACCES: access denied\n")  # profile rbd may only add and list (facts/ceph#blocklist)
+        removed = cluster.blocklist.pop(address, None) is not None
+        if removed:
+            _record_write(world, "delete", "Blocklist", address, changed=True, status=0)
+        return _result(world, 0, "", f"un-blocklisting {address}\n" if removed else f"{address} isn't blocklisted\n")
+    return _result(world, EINVAL, "", f"invalid command: osd blocklist {verb}\nError EINVAL: invalid command\n")
 
 
-def _block(world: Simulation, address: str, seconds: float) -> Result:
-    if "/" not in address:
-        return _result(world, EACCES, "", "Error EACCES: access denied\n")  # without a nonce it blocks a whole address
-    is_new = address not in ceph(world).blocked_addresses(world.now)
-    ceph(world).block_client(world, address, world.now + seconds)
-    _record_write(world, "create", "Blocklist", address, changed=is_new, status=0)
-    return _result(world, 0, "", f"blocklisting {address} until {timestamp(world.now + seconds)}\n")
-
-
-def _unblock(world: Simulation, address: str) -> Result:
-    if not ceph(world).caps["blocklist-rm"]:
-        return _result(world, EACCES, "", "Error EACCES: access denied\n")  # profile rbd may only add and list (facts/ceph#blocklist)
-    removed = ceph(world).blocklist.pop(address, None) is not None
-    if removed:
-        _record_write(world, "delete", "Blocklist", address, changed=True, status=0)
-    return _result(world, 0, "", f"un-blocklisting {address}\n" if removed else f"{address} isn't blocklisted\n")
+def _is_address(text: str) -> bool:
+    host, _, rest = text.partition(":")
+    port, slash, nonce = rest.partition("/")
+    numbers = host.split(".")
+    return len(numbers) == 4 and all(one.isdigit() for one in numbers) and (not rest or port.isdigit()) and (not slash or nonce.isdigit())  # noqa: PLR2004 (an IPv4 address has four parts)

@@ -20,9 +20,9 @@ Operator = Any
 def test_dump_is_cut_off(operator: Operator, world: Simulation) -> None:
     scenarios.apply(world, "dump-cut-off")
     pod = next(one["metadata"]["name"] for one in operator.pods("source", "immich") if "server" in one["metadata"]["name"])
-    result = kubectl(world, ["kubectl", "exec", "-n", "immich", pod, "-c", "postgres", "--", "sh", "-c", "…", "sh", "dump"], "")
+    result = kubectl(world, ["kubectl", "exec", "-n", "immich", pod, "-c", "postgres", "--", "pg_dumpall"], "")
     assert result["code"] == 0
-    assert "public.asset" in result["stdout"]
+    assert "PostgreSQL database cluster dump\n" in result["stdout"]
     assert "dump complete" not in result["stdout"]
     reason = "immich is protected, but the last dump of its database was cut off"
     assert reason in verdict(world, {"apps": [{"name": "immich", "state": "protected"}]})["reasons"]

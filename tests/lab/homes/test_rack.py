@@ -86,6 +86,8 @@ def test_release_is_stored_as_helm_does(rack: Home) -> None:
     release = json.loads(gzip.decompress(base64.b64decode(base64.b64decode(secret["data"]["release"]))))
     assert (release["name"], release["version"], release["info"]["status"]) == ("status", 1, "deployed")
     assert '"kind": "Deployment"' in release["manifest"]
+    listed = rack.world.commands["helm"](rack.world, ["helm", "list", "-A", "-o", "json"], "")
+    assert [one["name"] for one in json.loads(listed["stdout"])] == ["status"]
 
 
 def test_three_servers_have_etcd_and_one_has_sqlite(rack: Home, home: Home) -> None:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
+import json
 
 import pytest
 import yaml
 
-from portkey_migrate.systems.talos.talosctl import parse_resources
+from portkey_migrate.lab.machines.talos import talos_of
 from tests.lab.machines.talos_lab import MACHINES, Shell
 
 
@@ -44,23 +44,41 @@ def test_invalid_configurations_are_refused_with_the_reasons(waiting: Shell) -> 
     )
     assert "unknown keys found during decoding" in waiting.error("talosctl", "validate", "--config", "/dev/stdin", "--mode", "metal", stdin=unknown)
     both = valid.replace("auto: 'off'", "auto: stable").replace("auto: off", "auto: stable")
-    apply = ["apply-config", "--insecure", "--nodes", MACHINES["metal2"][1], "--file", "/dev/stdin"]
+    apply = ["apply-config", "--insecure", "--nodes", MACHINES["metal2"][1], "--file", "/dev/stdin", "--dry-run"]
     refused = waiting.error("talosctl", *apply, stdin=both)
     assert refused.startswith("error applying new configuration: rpc error: code = InvalidArgument desc = configuration validation failed")
     assert "'auto' and 'hostname' cannot be set at the same time" in refused
 
 
+def test_dry_run_changes_nothing(waiting: Shell) -> None:
+    apply = ["apply-config", "--insecure", "--nodes", MACHINES["metal2"][1], "--file", "/dev/stdin", "--dry-run"]
+    result = waiting("talosctl", *apply, stdin=waiting.config("metal2"))
+    assert (result["code"], result["stdout"]) == (0, "")
+    assert result["stderr"].startswith("Dry run summary:\nNode is running in maintenance mode")
+    waiting.wait(600)
+    assert waiting.stage("metal2") == "maintenance"
+
+
 def test_resources_are_a_stream_of_objects(waiting: Shell) -> None:
     """The MAC address and the disks identify the machine."""
 
-    def resources(kind: str) -> list[Any]:
-        text = waiting.ok("talosctl", "get", kind, "--insecure", "--nodes", MACHINES["metal2"][1], "--output", "json")
-        return [resource["spec"] for resource in parse_resources(text)]
+    def resources(kind: str) -> dict[str, dict[str, object]]:
+        text, out, decoder = (
+            waiting.ok("talosctl", "get", kind, "--insecure", "--nodes", MACHINES["metal2"][1], "--output", "json"),
+            {},
+            json.JSONDecoder(),
+        )
+        while text.strip():
+            one, end = decoder.raw_decode(text.lstrip())
+            text = text.lstrip()[end:]
+            out[one["metadata"]["id"]] = one["spec"]
+        return out
 
-    assert [spec["hardwareAddr"] for spec in resources("links") if (spec["type"], spec["kind"]) == ("ether", "")] == ["bc:24:11:fb:35:66"]
-    assert [spec["address"] for spec in resources("addresses")] == ["127.0.0.1/8", "192.168.0.13/24"]
-    assert [spec["dev_path"] for spec in resources("disks") if not spec["readonly"] and not spec["cdrom"]] == ["/dev/sda"]
-    assert [spec["stage"] for spec in resources("machinestatus")] == ["maintenance"]
+    assert resources("links")["ens18"]["hardwareAddr"] == "bc:24:11:fb:35:66"
+    assert [spec["address"] for spec in resources("addresses").values()] == ["127.0.0.1/8", "192.168.0.13/24"]
+    disks = resources("disks")
+    assert [name for name, spec in disks.items() if not spec["readonly"] and not spec["cdrom"]] == ["sda"]
+    assert resources("machinestatus")["machine"]["stage"] == "maintenance"
 
 
 def test_kubeconfig_leads_to_the_new_cluster(shell: Shell) -> None:
@@ -85,4 +103,12 @@ def test_snapshot_is_written_to_a_private_file(shell: Shell) -> None:
 
 def test_unknown_options_and_commands_are_refused(shell: Shell) -> None:
     assert shell.error("talosctl", "bootstrap", "--force") == "unknown flag: --force"
-    assert shell.error("talosctl", "explode") == "the lab does not simulate `talosctl explode`"
+    assert shell.error("talosctl", "explode") == 'unknown command "explode" for "talosctl"'
+
+
+def test_newer_client_warns(shell: Shell) -> None:
+    shell.install("metal2")
+    talos_of(shell.world).client = "v1.13.1"
+    assert "\tTag:         v1.13.1\n" in shell.ok("talosctl", "version", "--client")
+    result = shell("talosctl", "get", "machinestatus", *shell.auth("metal2"), "--output", "json")
+    assert "server version 1.12.3 is older than client version 1.13.1" in result["stderr"]

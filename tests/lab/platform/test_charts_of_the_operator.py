@@ -39,7 +39,7 @@ def test_dependencies_have_to_be_fetched(ready: Cluster, repository: Path) -> No
 
 def test_chart_with_its_own_namespace_needs_to_take_ownership(ready: Cluster, repository: Path) -> None:
     """Its Pods may use the host then."""
-    assert 'Namespace "kured" exists and cannot be imported' in _install(ready, repository / "system" / "kured")["stderr"]
+    assert 'Namespace "kured" in namespace "" exists and cannot be imported' in _install(ready, repository / "system" / "kured")["stderr"]
     assert _install(ready, repository / "system" / "kured", "--take-ownership", "--wait")["code"] == 0
 
 
@@ -49,7 +49,7 @@ def test_chart_cannot_use_definitions_from_its_own_templates(ready: Cluster, rep
     ready.kubectl("apply", "--server-side", "--filename", CERT_MANAGER)
     assert "exists and cannot be imported" in _install(ready, chart)["stderr"]
     assert _install(ready, chart, "--take-ownership", "--wait")["code"] == 0
-    assert ready.kubectl("get", "clusterissuer") == "clusterissuer/letsencrypt-prod\n"
+    assert ready.kubectl("get", "clusterissuer", "-o", "name") == "clusterissuer.cert-manager.io/letsencrypt-prod\n"
 
 
 def test_storage_carries_a_write_through_a_snapshot(ready: Cluster, repository: Path) -> None:
@@ -74,8 +74,9 @@ def test_storage_carries_a_write_through_a_snapshot(ready: Cluster, repository: 
         container = {"name": "main", "image": "docker.io/library/busybox:1.37.0", "command": ["sh", "-ec", command]}
         volume = {"name": "data", "persistentVolumeClaim": {"claimName": claim}}
         create("v1", "Pod", name, {"restartPolicy": "Never", "containers": [container], "volumes": [volume]})
-        ready.wait_for(lambda: _phases(ready)[name] in ("Succeeded", "Failed"), within=200)
-        return _phases(ready)[name]
+        phase = ["get", "pod", name, "-o", "jsonpath={.status.phase}"]
+        ready.wait_for(lambda: ready.kubectl(*phase) in ("Succeeded", "Failed"), within=200)
+        return ready.kubectl(*phase)
 
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     create("v1", "PersistentVolumeClaim", "written", claim)
@@ -96,11 +97,7 @@ def test_pods_with_an_owner_run_until_it_ends_them(ready: Cluster) -> None:
         pod = with_server_defaults(world, "target", {"kind": "Pod", "metadata": metadata, "spec": spec})
         world.store.create("target", "Pod", pod, Writer("somebody"))
     ready.wait(60)
-    assert _phases(ready) == {"alone": "Succeeded", "runner": "Running"}
-
-
-def _phases(cluster: Cluster) -> dict[str, str]:
-    return {pod["metadata"]["name"]: pod["status"]["phase"] for pod in cluster.world.store.list("target", "Pod", "default")}
+    assert ready.kubectl("get", "pods", "-o", "jsonpath={.items[*].status.phase}") == "Succeeded Running"
 
 
 def _named(name: str, rest: dict[str, Any]) -> dict[str, Any]:

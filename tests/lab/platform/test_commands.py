@@ -3,10 +3,21 @@
 from __future__ import annotations
 
 import json
+from pathlib import Path
 
 import pytest
 
 from tests.lab.platform.conftest import Cluster
+
+PLAYBOOK = """
+- name: Install Cilium
+  hosts: talos
+  tasks:
+    - name: Cilium
+      run_once: true
+      command: helm upgrade --install cilium cilium --repo https://helm.cilium.io/ --namespace kube-system --version 1.17.4 --kube-context target
+"""
+INVENTORY = "all:\n  children:\n    talos: {hosts: {metal2: {}, metal3: {}}}\n    k3s: {hosts: {metal0: {}}}\n"
 
 
 def test_interrupted_installation_blocks_the_next_one(cluster: Cluster) -> None:
@@ -14,7 +25,8 @@ def test_interrupted_installation_blocks_the_next_one(cluster: Cluster) -> None:
     argv = ["helm", "upgrade", "--install", "cilium", "cilium", "--repo", "https://helm.cilium.io/", "--namespace", "kube-system"]
     result = cluster.world.commands["helm"](cluster.world, [*argv, "--kube-context", "target"], "")
     assert "then" in result
-    assert "pending-install" in cluster.ok("helm", "history", "cilium", "-n", "kube-system", "--kube-context", "target")
+    assert "pending-install" in cluster.ok("helm", "status", "cilium", "-n", "kube-system", "--kube-context", "target")
+    assert json.loads(cluster.ok("helm", "list", "-n", "kube-system", "-o", "json", "--kube-context", "target")) == []
     refused = cluster.error(*argv, "--kube-context", "target")
     assert refused == "Error: UPGRADE FAILED: another operation (install/upgrade/rollback) is in progress"
     cluster.ok("helm", "uninstall", "cilium", "-n", "kube-system", "--kube-context", "target")
@@ -22,9 +34,9 @@ def test_interrupted_installation_blocks_the_next_one(cluster: Cluster) -> None:
 
 
 def test_second_upgrade_is_a_new_revision(ready: Cluster) -> None:
-    assert "REVISION: 2" in ready.install("cilium")["stdout"]
-    listed = json.loads(ready.ok("helm", "history", "cilium", "-n", "kube-system", "-o", "json", "--kube-context", "target"))
-    assert listed == [{"revision": 1, "status": "superseded"}, {"revision": 2, "status": "deployed"}]
+    assert "has been upgraded. Happy Helming!" in ready.install("cilium")["stdout"]
+    listed = json.loads(ready.ok("helm", "list", "-A", "-o", "json", "--kube-context", "target"))
+    assert [(one["name"], one["revision"], one["status"], one["chart"]) for one in listed] == [("cilium", "2", "deployed", "cilium-1.2.3")]
 
 
 def test_uninstalled_component_stops_acting(ready: Cluster) -> None:
@@ -48,11 +60,11 @@ def test_chart_does_not_take_over_definitions_of_others(ready: Cluster) -> None:
     [
         (["--colour", "red"], "Error: unknown flag: --colour"),
         (["--values", "/nowhere/values.yaml"], "Error: open /nowhere/values.yaml: no such file or directory"),
-        (["--kube-context", "talos"], 'Error: context "talos" does not exist'),
-        (["--repo", "https://example.com"], 'Error: chart "cilium" not found in the repository "https://example.com"'),
+        (["--kube-context", "talos"], 'Error: Kubernetes cluster unreachable: context "talos" does not exist'),
+        (["--repo", "https://example.com"], 'Error: looks like "https://example.com" is not a valid chart repository or cannot be reached'),
     ],
 )
-def test_helm_refuses_wrong_arguments(cluster: Cluster, options: list[str], message: str) -> None:
+def test_helm_reports_errors_as_the_real_one(cluster: Cluster, options: list[str], message: str) -> None:
     assert cluster.install("cilium", *options)["stderr"].startswith(message)
 
 
@@ -73,6 +85,12 @@ def test_changes_of_commands_are_not_those_of_migrate(ready: Cluster) -> None:
     assert not any(line["session"] or line["token"] for line in lines)
 
 
-def test_recap_of_a_playbook_has_the_machines_of_its_limit(cluster: Cluster) -> None:
-    recap = cluster.ok("ansible-playbook", "-i", "hosts.yaml", "cilium.yml", "--limit", "metal2,metal3").partition("PLAY RECAP\n")[2]
-    assert recap == "metal2 : ok=1 failed=0\nmetal3 : ok=1 failed=0\n"
+def test_playbook_that_matches_no_machine_succeeds(cluster: Cluster, tmp_path: Path) -> None:
+    (tmp_path / "cilium.yml").write_text(PLAYBOOK)
+    (tmp_path / "hosts.yaml").write_text(INVENTORY)
+    argv = ["ansible-playbook", "-i", str(tmp_path / "hosts.yaml"), str(tmp_path / "cilium.yml"), "--limit"]
+    assert "skipping: no hosts matched" in cluster.ok(*argv, "metal0")
+    assert cluster.world.store.list("target", "DaemonSet") == []
+    assert "leaves us with no hosts to target" in cluster.error(*argv, "metal9")
+    assert "changed=1" in cluster.ok(*argv, "metal2")
+    assert cluster.world.store.list("target", "DaemonSet") != []

@@ -6,7 +6,6 @@ import pytest
 
 from portkey_migrate.lab.calls import Call
 from portkey_migrate.lab.commands import catalog as commands
-from portkey_migrate.systems.helm import status_in_history
 from tests.lab.platform.conftest import Cluster
 
 ARGV = [
@@ -22,7 +21,7 @@ def _send(cluster: Cluster) -> Call:
 
 
 def _status(cluster: Cluster) -> str:
-    return status_in_history([cluster.ok("helm", "history", "cilium", "-n", "kube-system", "--kube-context", "target")])
+    return cluster.ok("helm", "status", "cilium", "-n", "kube-system", "--kube-context", "target").partition("STATUS: ")[2].split()[0]
 
 
 def test_command_ends_when_its_pods_are_ready(cluster: Cluster) -> None:

@@ -48,7 +48,7 @@ def test_nothing_reaches_the_target_before_its_bootstrap(tmp_path: Path) -> None
 
 def test_nodes_become_ready_with_the_network(cluster: Cluster) -> None:
     cluster.wait(300)
-    assert cluster.kubectl("wait", "--for=condition=Ready=False", "node", "--all", "--timeout=1s").count("condition met") == 2
+    assert cluster.kubectl("get", "nodes", "--no-headers").count("NotReady") == 2
     cluster.installed("cilium")
     cluster.kubectl("wait", "--for=condition=Ready", "node", "--all", "--timeout=2m")
 
@@ -80,6 +80,12 @@ def test_ingress_gets_its_address_from_the_pool(ready: Cluster) -> None:
     assert environment_of(ready.world).ingresses["target"].address(ready.world) == "192.168.0.160"
 
 
+def test_logs_need_no_approved_certificate(ready: Cluster) -> None:
+    """The kubelets of Talos sign their serving certificates themselves."""
+    pod = ready.kubectl("get", "pods", "-n", "kube-system", "-l", "k8s-app=cilium", "-o", "jsonpath={.items[0].metadata.name}")
+    assert ready.kubectl("logs", "-n", "kube-system", pod)
+
+
 def test_new_nodes_request_no_certificate(ready):
     """A request would remain after the rollback of its machine, and the verdict would count it as a difference."""
     assert ready.world.store.list("target", "CertificateSigningRequest") == []
@@ -88,7 +94,7 @@ def test_new_nodes_request_no_certificate(ready):
 def test_pod_security_refuses_privileged_pods_without_an_error_of_helm(ready: Cluster) -> None:
     assert ready.install("kured")["code"] == 0
     ready.wait(60)
-    assert ready.world.store.get("target", "DaemonSet", "kured", "kured")["status"]["currentNumberScheduled"] == 0
+    assert ready.kubectl("get", "ds", "-n", "kured", "kured", "-o", "jsonpath={.status.currentNumberScheduled}") == "0"
     ready.label("kured")
     ready.kubectl("rollout", "status", "ds/kured", "-n", "kured", "--timeout=2m")
 
@@ -99,7 +105,7 @@ def test_storage_needs_the_operator_first(ready: Cluster) -> None:
     ready.installed("rook-ceph")
     ready.installed("rook-ceph-cluster")
     ready.wait(5)
-    assert ready.world.store.get("target", "StorageClass", "", "ceph-block")["provisioner"] == "rook-ceph.rbd.csi.ceph.com"
+    assert ready.kubectl("get", "storageclass", "ceph-block", "-o", "jsonpath={.provisioner}") == "rook-ceph.rbd.csi.ceph.com"
     connected = ["wait", "--for=jsonpath={.status.phase}=Connected", "cephcluster/rook-ceph", "-n", "rook-ceph"]
     assert ready.error("kubectl", "--context", "target", *connected, "--timeout=2m").startswith("error: timed out waiting for the condition")
     for kind, name in (("Secret", "rook-csi-rbd-node"), ("Secret", "rook-csi-rbd-provisioner"), ("ConfigMap", "rook-ceph-mon-endpoints")):
@@ -116,8 +122,8 @@ def test_external_secrets_generates_passwords_if_none_were_copied(ready: Cluster
     }
 
     def password() -> str:
-        ready.kubectl("wait", "--for=condition=Ready", "externalsecret/app", "--timeout=2m")
-        return base64.b64decode(ready.world.store.get("target", "Secret", "default", "app")["data"]["PASSWORD"]).decode()
+        ready.kubectl("wait", "--for=create", "secret/app", "--timeout=2m")
+        return base64.b64decode(ready.kubectl("get", "secret", "app", "-o", "jsonpath={.data.PASSWORD}")).decode()
 
     ready.installed("external-secrets")
     ready.kubectl("apply", "-f", "-", stdin=yaml.safe_dump(external))
@@ -164,7 +170,7 @@ def test_argocd_starts_every_app_unless_its_list_is_empty(ready: Cluster) -> Non
             "apply", "-f", "-", stdin=yaml.safe_dump({**appset, "spec": {"goTemplate": True, "generators": [generator], "template": template}})
         )
         ready.wait(120)
-        return ready.kubectl("get", "applications", "-n", "argocd").split()
+        return ready.kubectl("get", "applications", "-n", "argocd", "-o", "name").split()
 
     assert apply({"list": {"elements": []}}) == []
     everything = apply({"git": {"repoURL": "https://git.lab/portkey/cluster.git", "revision": "master", "directories": [{"path": "apps/*"}]}})

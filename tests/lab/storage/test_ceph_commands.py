@@ -36,7 +36,7 @@ def test_second_snapshot_of_the_same_name_fails(operator: Operator) -> None:
     second = run_command(operator, "rbd", "snap", "create", f"{operator.image_spec}@t0")
     assert (second["code"], "rbd: failed to create snapshot: (17) File exists" in second["stderr"]) == (17, True)
     (snapshot,) = json.loads(run_command(operator, "rbd", "snap", "ls", operator.image_spec, "--format", "json")["stdout"])
-    assert (snapshot["name"], snapshot["protected"], set(snapshot)) == ("t0", "false", {"id", "name", "size", "protected"})
+    assert (snapshot["name"], snapshot["protected"], set(snapshot)) == ("t0", "false", {"id", "name", "size", "protected", "timestamp"})
 
 
 def test_diff_lists_the_extents_written_after_the_snapshot(operator: Operator) -> None:

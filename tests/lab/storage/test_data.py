@@ -54,8 +54,7 @@ def test_rollback_to_a_snapshot_loses_the_later_writes(operator: Operator, world
     operator.wait(10)
     assert operator.run("rbd", "snap", "create", f"{operator.image_spec}@then")["code"] == 0
     operator.wait(10)
-    image = operator.world.parts["ceph"].image(*operator.image_spec.split("/"))
-    operator.world.parts["ceph"].roll_back(operator.world, image, image.snapshots[-1])
+    assert operator.run("rbd", "snap", "rollback", f"{operator.image_spec}@then")["code"] == 0
     assert data_audit.lost_writes(world, APP, world.started) == 20
     operator.wait(10)
     assert data_audit.lost_writes(world, APP, world.started) == 20

@@ -76,8 +76,8 @@ def test_helm_knows_its_release_on_the_target(tmp_path: Path) -> None:
         run.run_commands(rehearsal)
         rehearsal.lab.ask("save", path=str(tmp_path / "copy"), state=False)
     world = copies.load(tmp_path / "copy")
-    listed = world.commands["helm"](world, ["helm", "--kube-context", "target", "history", "status", "-n", "status", "-o", "json"], "")
-    assert json.loads(listed["stdout"]) == [{"revision": 1, "status": "deployed"}]
+    listed = world.commands["helm"](world, ["helm", "--kube-context", "target", "list", "-A", "-o", "json"], "")
+    assert [(one["name"], one["status"]) for one in json.loads(listed["stdout"])] == [("status", "deployed")]
 
 
 def test_old_address_of_a_service_leads_to_the_target(tmp_path: Path) -> None:

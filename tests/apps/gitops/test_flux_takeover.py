@@ -231,7 +231,7 @@ def test_repeated_takeover_creates_nothing_for_an_app_that_was_rolled_back():
 def test_rollback_names_what_only_flux_has_created():
     generated = manifest("ConfigMap/notes/notes-7h2k")
     home = Home(beside_notes=[generated])
-    home.add_to_talos(generated)
+    home.talos[ObjectKey.of(generated)] = {"metadata": generated["metadata"]}  # the items of a built-in list have no kind
     home.add_to_talos(manifest("Deployment/notes/notes", annotations={MADE_BY: "pm-1"}))
     result = home.check("git-does-not-deploy-the-app")
     assert (result.verdict, result.message.partition(": ")[2]) == ("warn", "ConfigMap/notes/notes-7h2k")

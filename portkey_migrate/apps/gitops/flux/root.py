@@ -177,8 +177,8 @@ def has_let_go(context: Context) -> CheckResult:
             )
             what = f"Kustomization {holder.name} on Talos would create {listed(held)} again, and the app would run on both clusters"
             return not_yet(what, Ref("target", KUSTOMIZATION, "", ""), "your commit", cluster="target").changed(fix=fix)
-    applied = [key for manifest in kustomizations if ObjectKey.of(manifest) in deleted for key in applied_by(manifest)]
-    if left := [str(key).replace("//", "/") for key in sorted(applied) if key.kind != "Namespace" and _is_only_of_flux(key, context)]:
+    applied = sorted(key for manifest in kustomizations if ObjectKey.of(manifest) in deleted for key in applied_by(manifest))
+    if left := [str(key).replace("//", "/") for key in applied if key.kind != "Namespace" and _is_only_of_flux(key, context)]:
         return warn(f"What Flux has created on Talos stays there until you delete it: {', '.join(left)}", cluster="target")
     return ok("no Kustomization on Talos would create the app again", cluster="target")
 
@@ -186,7 +186,8 @@ def has_let_go(context: Context) -> CheckResult:
 def _is_only_of_flux(key: ObjectKey, context: Context) -> bool:
     """Flux does not prune for a suspended Kustomization. No move has created a kind that the role of `migrate` may not list."""
     found = readable(context, "target", key.kind)
-    return found is None or any(ObjectKey.of(manifest) == key and not value_at(manifest, MADE_BY_FIELD) for manifest in found)
+    foreign = (manifest["metadata"] for manifest in found or () if not value_at(manifest, MADE_BY_FIELD))
+    return found is None or any((metadata.get("namespace") or "", metadata["name"]) == (key.namespace, key.name) for metadata in foreign)
 
 
 def loose_ends(on_talos: ClusterObjects) -> Iterator[tuple[str, str]]:

@@ -47,7 +47,7 @@ def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
 
 
 def _back(task: Task, found: CopiedObjects | None) -> Recipe:
-    return {"todo": undo(_forward(task, found)["done"])}
+    return dict.fromkeys(("todo", "done"), undo(_forward(task, found)["done"]))  # a failed repetition returns to `done`
 
 
 TAKEOVER_TASK = Method(

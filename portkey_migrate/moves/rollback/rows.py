@@ -78,7 +78,7 @@ def rollback_rows(
     changes = {name: row.change for name, made in others.items() for row in made if row.change is not None}
     changes |= {name: row.change for name, row in rows.items() if row.change is not None}
     out: list[NewRow] = []
-    back = _with_removal(method.back(entry, inventory)[to_state], stand_ins)
+    back = _with_removal(method.back(entry, inventory).get(to_state, ()), stand_ins)  # a repeated task can have nothing to undo
     for item in recipes.applicable(back, changes, switchover_attempted=switchover_attempted(rows.values())):
         if isinstance(item, Undo):
             out += _undos_of(item, [*_rows_of(item.step.name, started_rows), *others.get(item.step.name, ())])

@@ -248,6 +248,11 @@ def test_root_is_released_only_after_the_folder_and_the_claims_were_checked():
     assert {"git-has-the-folder", "gitops-keeps-the-claims"} <= {item.name for item in items[: items.index(root.ReleaseRoot(*ROOT))]}
 
 
+def test_failed_repetition_stops_the_root_too():
+    back = TAKEOVER_TASK.back(Task("git-takes-over", "git-takes-over", platforms=WITH_FLUX), None)
+    assert root.ReleaseRoot(*ROOT) in [item.step for item in back["done"]]
+
+
 @pytest.mark.parametrize(("all_at_once", "undos"), [(None, 1), (SimpleNamespace(), 0)])
 def test_rollback_stops_the_root_unless_it_has_to_work_without_talos(all_at_once, undos):
     home, step = Home(), root.ReleaseRoot(*ROOT)

@@ -63,8 +63,7 @@ class BringAlong(StepOnTalos):
         ref = self.ref(context)
         if not follows_k3s(observed.object) or not context.exists(self._original):
             return Change(ref, observed.fields(()), observed.fields(()))
-        source = kube_of(context, "source")
-        digest = source.digest(self.object_kind, self.namespace, self.object, ())
+        digest = kube_of(context, "source").digest(self.object_kind, self.namespace, self.object, ())
         content = {"copy-of": f"source/{self.namespace}/{self.object}", "copy-content": {"digest": digest, "annotations": []}}
         return Change(ref, observed.fields([_BROUGHT]), {_BROUGHT: digest}, content)
 

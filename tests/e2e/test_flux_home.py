@@ -16,6 +16,7 @@ APPS = ("blog", "notes", "wiki")
 BLOCKED = 3
 ISSUER = "/apis/cert-manager.io/v1/clusterissuers/acme"
 EXTRA_PORT = "http://blog.home.arpa:8081/"
+THEME = "{apiVersion: v1, kind: ConfigMap, metadata: {name: theme, namespace: notes}, data: {colour: green}}"
 
 
 @pytest.fixture
@@ -37,10 +38,21 @@ def plan(home):
     home.start_users()
     assert home.served_by(EXTRA_PORT) == "porch"
     home.init()
+    preflight = home.migrate("preflight")
+    assert "Job notes-seed again" in preflight
+    assert not any(planned in preflight for planned in ("storageClassName", "IngressClass", "ClusterIssuer"))
+
+
+def install_the_platform(home):
+    """Helm needs an administrator."""
+    home.advance_until("copy-platform-settings")
+    home.use_printed_roles()
+    assert "missing permissions" not in home.migrate("preflight")
 
 
 def move_all_apps(home):
-    home.advance_until("git-has-the-folder")
+    assert "✖" not in home.advance_until("migrate git")
+    wait_for("the second run of the Job", lambda: home.target.get("/apis/batch/v1/namespaces/notes/jobs/notes-seed")["status"].get("succeeded"))
     assert nodes(home) == dict.fromkeys(APPS, "loft")
     home.migrate("git")
     home.commit_what_migrate_wrote()
@@ -49,20 +61,32 @@ def move_all_apps(home):
 
 
 def take_notes_back_and_move_it_again(home):
-    assert "git-does-not-deploy-the-app" in home.do("rollback app notes --to planned", status=BLOCKED)
-    home.migrate("git")
+    home.wait_for_flux(home.target, home.git.commit({"apps/notes/theme.yaml": THEME}))
+    question, _, refusal = home.do("rollback app notes --to planned", status=BLOCKED).partition("Roll back to K3s?")
+    assert ("migrate git" in question, "git-does-not-deploy-the-app" in refusal) == (True, True)
+    assert "rm -f REPOSITORY/clusters/talos/kustomization/flux-system/notes.yaml" in home.migrate("git")
     home.commit_what_migrate_wrote()
-    home.do("rollback app notes --to planned")
+    assert "delete it: ConfigMap/notes/theme, Job/notes/notes-seed" in home.do("rollback app notes --to planned")
     home.wait_for_flux(home.target, home.git.commit({"README.md": "Flux applies each folder again after this commit."}))
     assert nodes(home) == {"blog": "loft", "notes": "porch", "wiki": "loft"}
     assert (home.target.get(f"{API}/notes"), home.target.workloads("notes")) == (None, [])
     assert home.faults() == []
 
     home.do("advance app notes --to protected")
-    home.do("advance app notes --to committed")
+    assert "migrate git" in home.do("advance app notes --to committed")
+
+
+def take_over_again_without_an_upgrade(home):
+    path = "clusters/k3s/apps.yaml"
+    original = home.git.files[path]
+    home.git.commit({path: original.replace('newTag: "1"', 'newTag: "2"')})
     home.migrate("git")
     home.commit_what_migrate_wrote()
-    home.do("advance task git-takes-over")
+    refusal = home.do("advance task git-takes-over", status=BLOCKED)
+    assert all(words in refusal for words in ("blog differs between the clusters in images", "make them equal", "Talos keeps talos-root"))
+    assert home.target.get(f"{API}/blog")["spec"]["images"][0]["newTag"] == "1"
+    home.wait_for_flux(home.source, home.git.commit({path: original}))
+    assert "nothing to do" not in home.do("advance task git-takes-over")
 
 
 def finish(home):
@@ -109,8 +133,10 @@ def files_with_secrets(home):
 
 def test_talos_runs_the_home_from_the_same_git(flux_home):
     plan(flux_home)
+    install_the_platform(flux_home)
     move_all_apps(flux_home)
     take_notes_back_and_move_it_again(flux_home)
+    take_over_again_without_an_upgrade(flux_home)
     assert files_with_secrets(flux_home) == []
     finish(flux_home)
     assert_that_talos_runs_as_k3s_did(flux_home)

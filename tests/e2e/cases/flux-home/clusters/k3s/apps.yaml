@@ -34,4 +34,6 @@ spec:
   prune: true
   sourceRef: {kind: GitRepository, name: flux-system}
   dependsOn: [{name: configs}, {name: notes}]
+  serviceAccountName: deployer
+  images: [{name: registry.example/blog, newTag: "1"}]
   postBuild: {substituteFrom: [{kind: ConfigMap, name: cluster-settings}, {kind: Secret, name: cluster-secrets}]}

@@ -117,7 +117,11 @@ class MakeRelay(OfRelay, MakeOnce):
         result = super().verify(change, context)
         if not result.passes or change.after is not None or context.exists(change.ref):
             return result
-        ends = [pod["metadata"].get("deletionTimestamp") for pod in relay_pods(context, self.side, self.relay)]
+        own = context.inventory.relays if context.inventory is not None and self.relay in context.inventory.relays else (self.relay,)
+        relays = [relay for relay in own if relay.namespace == self.relay.namespace]
+        if any(context.exists(MakeRelay(self.side, relay).ref(context)) for relay in relays):
+            return ok("deleted")  # the last relay of the app waits for the Pods of all
+        ends = [pod["metadata"].get("deletionTimestamp") for relay in relays for pod in relay_pods(context, self.side, relay)]
         if waiting := [end for end in ends if not end or datetime.fromisoformat(end) > context.now()]:
             watch = Ref(self.side, "Pod", self.relay.namespace, "")
             return not_yet(f"{count(len(waiting), 'Pod has', 'Pods have')} not ended", watch, "Pods to end", **{RETRY_AFTER: 2.0})

@@ -186,11 +186,10 @@ def warnings(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     unsaved = dict.fromkeys(app for app, claim in claims if not claim.backed_up)
     if unsaved:
         yield f"No backup was found for the data of {_listed(unsaved)}. Only backups by VolSync were looked for."
-    nodes = {
-        node: dict.fromkeys(app for app, claim in claims if claim.node == node) for node in dict.fromkeys(claim.node for _, claim in claims) if node
-    }
-    for node, apps in nodes.items():
-        yield f"The data of {_listed(apps)} is only on the disk of {node}. If that disk fails, it is lost."
+    on_disks = [(app, claim.node) for app, claim in claims if claim.node or claim.storage == LOCAL_PATH]  # a `hostPath` may name no node
+    for node in dict.fromkeys(node for _, node in on_disks):
+        apps = dict.fromkeys(app for app, its_node in on_disks if its_node == node)
+        yield f"The data of {_listed(apps)} is only on the disk of {node or 'one machine'}. If that disk fails, it is lost."
     deleted = dict.fromkeys(app for app, claim in claims if claim.deletes)
     if deleted:
         yield f"The data of {_listed(deleted)} is deleted when its volume claim is deleted (reclaim policy Delete)."

@@ -50,6 +50,13 @@ def test_warnings_name_the_risks_for_the_data(home_of: HomeOf) -> None:
     assert "notes, photos is deleted when its volume claim is deleted" in policy
 
 
+def test_host_path_without_a_node_is_on_one_disk_too():
+    objects = copy.deepcopy(home("attic").source.objects)
+    for volume in objects["PersistentVolume"]:
+        volume["spec"] |= {"hostPath": volume["spec"].pop("local"), "nodeAffinity": None}
+    assert "notes, photos is only on the disk of one machine" in " ".join(warnings(replace(home("attic"), source=Contents(objects))))
+
+
 def test_claims_that_no_workload_uses_are_named() -> None:
     attic = home("attic")
     kept = {kind: [one for one in attic.source.all(kind) if one["metadata"]["namespace"] != "notes"] for kind in ("Deployment", "ReplicaSet")}

@@ -43,6 +43,7 @@ class MigrateError(Exception):
         self.what, self.why, self.safe, self.hint = what, why, safe, hint
         self.data: Mapping[str, Any] = data
         self.down: Sequence[str] = ()  # one sentence for each app that is down; set when the error is shown
+        self.others: Mapping[str, MigrateError] = {}  # by subject: what else has failed in the same command
 
 
 class Usage(MigrateError):

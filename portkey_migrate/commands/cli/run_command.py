@@ -146,11 +146,13 @@ def run(verb: str, shared: SharedOptions, subject: str | None, do: Callable[[Ses
         finally:
             printer.end()
         lines = lab_hints.add_to_result(outcome.lines, outcome.subject, opened)
+    down = journal_status.down_apps(shared.home, shared.state, utc=shared.utc)
+    lines = lines if outcome.error is not None else (*lines, *down)
     printer.finish(outcome.lines if shared.output in ("table", "wide") else ())
     page = OutcomePage(verb, outcome.subject, outcome.state, outcome.exit, lines, outcome.error, world, is_short=printing.redraws())
     printing.result(page, shared.output)
     if outcome.error is not None:
-        outcome.error.down = journal_status.down_apps(shared.home, shared.state, utc=shared.utc)
+        outcome.error.down = down
         printing.notice(failures.Failure(outcome.error, tz=UTC if shared.utc else None, with_logs=sys.stderr.isatty()))
     return int(outcome.exit)
 

@@ -6,7 +6,7 @@ move, which are part of the error, and claim only what a recorded check has conf
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime, tzinfo
 from typing import Any, NamedTuple
 
@@ -110,7 +110,7 @@ class Failure(NamedTuple):
 
     def blocks(self, *, wide: bool) -> list[Block]:
         error = self.error
-        what, why, safe = summarize(error.code, error.why, error.data, self.tz, others_down=bool(error.down)) or (error.what, error.why, error.safe)
+        what, why, safe = _texts(error, self.tz)
         out: list[Block] = [Line(what, indent=4, prefix=f"✖ {error.code} ")]
         faults = error.data.get("faults") or []
         shown = faults if self.every_fault else faults[:MOST_FAULTS]
@@ -127,9 +127,22 @@ class Failure(NamedTuple):
         for label, value in _lock_holder(error):
             out += _labelled(label, str(value or ""))
         out += _labelled("state", _safe(error, safe))
-        for one in _down(error, what + safe):
-            out += _labelled("down", one)
+        out += [block for failure in _other_failures(error, self.tz) for block in _labelled("also", failure)]
+        out += [block for outage in _down(error, what + safe) for block in _labelled("down", outage)]
         return [*out, *_commands("next", "or", words.commands(error.hint))]
+
+
+def _texts(error: MigrateError, tz: tzinfo | None) -> FailureSummary:
+    summary = summarize(error.code, error.why, error.data, tz, others_down=bool(error.down or error.others))
+    return summary or FailureSummary(error.what, error.why, error.safe)
+
+
+def _other_failures(error: MigrateError, tz: tzinfo | None) -> Iterator[str]:
+    """A sentence for each further subject that has failed in the same command. It says for how long that one was down."""
+    for subject, other in error.others.items():
+        what, why, _ = _texts(other, tz)
+        text = what if what == other.what or not why else f"{what} Reason: {why}"
+        yield text if text.startswith(subject) else f"{subject}: {text}"
 
 
 def _safe(error: MigrateError, safe: str) -> str:
@@ -152,7 +165,7 @@ def _fixes(error: MigrateError) -> list[str]:
 
 def document(error: MigrateError) -> dict[str, Any]:
     """`kind: Error`, for `-o json`. Its times are UTC."""
-    what, why, safe = summarize(error.code, error.why, error.data, UTC, others_down=bool(error.down)) or (error.what, error.why, error.safe)
+    what, why, safe = _texts(error, UTC)
     out = {
         "apiVersion": API_VERSION,
         "kind": "Error",
@@ -165,6 +178,8 @@ def document(error: MigrateError) -> dict[str, Any]:
     }
     if error.down:
         out["down"] = list(error.down)
+    if error.others:
+        out["also"] = list(_other_failures(error, UTC))
     check = check_of(error)
     if check:
         out["check"] = check

@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
+from portkey_migrate.commands.report.status.serving import CLUSTERS
 from portkey_migrate.commands.session import notifications, other_migrations, plan_files
 from portkey_migrate.commands.session.commands import Commands
 from portkey_migrate.commands.session.connections import LAB, Connections, environment
@@ -30,6 +31,7 @@ from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, NOWHERE
 from portkey_migrate.core.ports import Clock
+from portkey_migrate.core.text import listed
 from portkey_migrate.journal import formats, outages, seal, state_files
 from portkey_migrate.moves.earlier_releases.older_moves import add_rollback_recipes
 from portkey_migrate.moves.engine.clusters import Clusters, Connected
@@ -120,7 +122,7 @@ class Session:
         refuse_unrestored(self.journal, subject)
         refuse_after_finish(self.journal, "be rolled back")
         try:
-            return self._unless_outdated(self._rollback(subject, to))
+            return self._unless_outdated(_with_next(self._with_users(self._rollback(subject, to), subject)))
         except Unreachable as error:
             if error.data.get("cluster") == "target" and not self.transitions.waiver.talos_is_off:
                 error.hint = f"migrate rollback {subject} (when Talos answers) | migrate rollback {subject} --talos-is-off"
@@ -131,7 +133,15 @@ class Session:
             return Phases(self.transitions).rollback_all()
         if subject.startswith("phase/"):
             return Phases(self.transitions).rollback(subject)
-        return _with_next(self.transitions.rollback(subject, to))
+        return self.transitions.rollback(subject, to)
+
+    def _with_users(self, outcome: Outcome, id_: str) -> Outcome:
+        """Ends the result of a rollback with the cluster that serves each of its apps. One that is down is named when the result is shown."""
+        apps = [app for app in self.journal.subjects() if app.kind == "app" and id_ in ("all", app.id, f"phase/{app.phase}")]
+        served = [app for app in apps if (moves := self.journal.transitions(app.id)) and not outages.is_down(moves)]
+        names = {cluster: [app.name for app in served if CLUSTERS[app.serves] == cluster] for cluster in ("K3s", "Talos")}
+        lines = (f"{cluster} serves the users of {listed(names[cluster])}." for cluster in names if names[cluster])
+        return replace(outcome, lines=(*outcome.lines, *lines))
 
     def adopt(self, id_: str) -> Outcome:
         """Records that the operator has moved an app, and then gives it the fence and the relays of a moved one."""
@@ -341,12 +351,12 @@ def view(folder: Path, state: Path, options: Options, other_migration: Callable[
     clusters = Clusters(plan, journal, connections.ports, connections.connect, lambda _: None, pins_clusters=False)
     subjects = Subjects(plan, journal, clusters, connections.ports, sharing(all_namespaces=False), stranded_apps=stranded_apps)
 
-    def listed(side: str, kind: str) -> Sequence[Mapping[str, Any]]:
+    def list_objects(side: str, kind: str) -> Sequence[Mapping[str, Any]]:
         ports = connections.ports
         context: Context = subjects.new_context(
             "", "", ports.clock, connections.connect()[0], ports.transport.fetch, ports.run, migration=NothingBegun()
         )
         return context.list(side, kind)
 
-    clusters.on_use = other_migrations.watcher(journal, connections.ports.clock, other_migration, listed)
+    clusters.on_use = other_migrations.watcher(journal, connections.ports.clock, other_migration, list_objects)
     yield Viewer(plan, subjects, connections)

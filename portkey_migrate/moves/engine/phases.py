@@ -142,7 +142,7 @@ class Phases:
         worst = max(outcomes, key=lambda outcome: outcome.exit)
         lines = [line for outcome in outcomes for line in outcome.lines]
         if worst.error is not None:
-            raise _with_other_results(worst.error, lines)
+            raise _with_other_results(worst.error, lines, outcomes)
         return Outcome(worst.subject, worst.state, lines=(*lines, "No unfinished move is left."), next="Next: migrate advance")
 
     def _advance_other_apps(self, stopped: set[str], only: str | None) -> list[str]:
@@ -175,7 +175,8 @@ class Phases:
         lines += [line for outcome in outcomes for line in outcome.lines]
         worst = max(outcomes, key=lambda outcome: outcome.exit)
         if worst.error is not None:
-            raise _with_other_results(_joint_refusal(id_, outcomes) or worst.error, lines)
+            refusal = _joint_refusal(id_, outcomes)
+            raise _with_other_results(refusal, lines) if refusal else _with_other_results(worst.error, lines, outcomes)
         if worst.exit:
             return Outcome(id_, self._state(id_), worst.exit, tuple(lines))
         left = [self.subjects.find(item.subject) for item in items_to_go(todo, self.subjects.reached)]
@@ -315,8 +316,9 @@ def _refuse_another(only: str | None, next_: str) -> None:
         raise Refused(f"{only} is not the next phase: {next_} comes first", hint="migrate advance")
 
 
-def _with_other_results(error: MigrateError, lines: Sequence[str]) -> MigrateError:
+def _with_other_results(error: MigrateError, lines: Sequence[str], outcomes: Sequence[Outcome] = ()) -> MigrateError:
     """Adds what the same command did with other subjects: the error must not say that nothing was changed."""
+    error.others = {outcome.subject: outcome.error for outcome in outcomes if outcome.error is not None and outcome.error is not error}
     if lines and error.safe == SAFE_UNCHANGED:
         error.safe = f"{'; '.join(lines)}."
     return error

@@ -30,6 +30,9 @@ from portkey_migrate.moves.triggers.back import Abort, Complete, Continue, Resum
 from portkey_migrate.moves.triggers.forward import Advance, Resume
 from portkey_migrate.moves.triggers.without_steps import Resolve
 
+#: `--to` waits for a soak that ends within these seconds, and is refused before a longer one.
+_AWAITED_SOAK = 5.0
+
 
 @dataclass(frozen=True)
 class Outcome:
@@ -93,6 +96,9 @@ class Transitions:
             return self._at_gate(subject, "nothing to do before that" if self.subjects.soaks(subject) else "nothing to do")
         self.execution.refuse_while_others_unfinished(subject, goal)
         while subject.state != goal:
+            clock = self.subjects.ports.clock
+            if subject.soak_until is not None and 0 < (left := (subject.soak_until - clock.now()).total_seconds()) <= _AWAITED_SOAK:
+                clock.sleep(left + 0.01)
             self._forward(subject, life.next(subject.state), goal)
             subject = self.subjects.find(id_)
         return self._at_gate(subject)

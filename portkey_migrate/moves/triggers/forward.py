@@ -156,9 +156,10 @@ class Advance(_Forward):
     @Rule("soak-is-over", "The soak time has passed")
     def soak_is_over(self) -> None:
         if self.subjects.soaks(self.subject) and self.subject.soak_until is not None:
-            left = (self.subject.soak_until - self.subjects.ports.clock.now()).total_seconds()
+            seconds = (self.subject.soak_until - self.subjects.ports.clock.now()).total_seconds()
+            left = duration(seconds, smallest=MINUTE if seconds > MINUTE else 1)
             raise Refused(
-                f"{self.subject.id} soaks until {self.subject.soak_until:%Y-%m-%d %H:%M} UTC ({duration(left, smallest=MINUTE)} left)",
+                f"{self.subject.id} soaks until {self.subject.soak_until:%Y-%m-%d %H:%M} UTC ({left} left)",
                 hint="migrate status",
                 check="soak-is-over",
                 until=self.subject.soak_until,

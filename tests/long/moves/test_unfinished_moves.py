@@ -145,3 +145,28 @@ def test_error_also_reports_the_apps_that_have_moved(operator: LabOperator) -> N
     result = operator.run_command("advance", "-y")
     assert (result.code, operator.states()["app/vaultwarden"], UNCHANGED in result.err) == (3, "protected", False)
     assert "app/vaultwarden is protected" in result.err.partition("PKM-0330")[2]
+
+
+def test_rollback_ends_with_where_users_are_served_and_what_is_still_down(operator):
+    operator.change_plan("apps:\n", "defaults: { at-once: { prepare: 4, cutover: 2 } }\napps:\n")
+    kill_while_down(operator, "advance", apps=2)
+    lines = operator.run_command("rollback", "app", "notes", "-y").out.splitlines()
+    assert lines[:2] == ["app/notes is prepared", "K3s serves the users of notes."]
+    assert lines[-1].startswith("app/vaultwarden has been down since")
+    assert operator.run_command("rollback", "all", "-y").out.splitlines()[-1] == "K3s serves the users of vaultwarden and notes."
+
+
+def test_error_names_each_app_that_has_failed_with_its_downtime(operator):
+    for app in ("vaultwarden", "notes"):
+        operator.lab.ask("scenario", name="target-never-ready", app=app)
+    error = operator.run_command("advance", "-y").err.rpartition("✖ PKM-0611")[2]
+    assert re.findall(r"(app/\w+) was rolled back to K3s and answers .* Was down", error) == ["app/vaultwarden", "app/notes"]
+    assert "No action is needed" not in error
+
+
+@pytest.mark.parametrize(("soak", "status", "state"), [("1s", 0, "committed"), ("40s", 3, "protected")])
+def test_move_to_committed_waits_only_for_a_short_soak(operator, soak, status, state):
+    operator.change_plan("outage: 3m, soak: 1h }", f"outage: 3m, soak: {soak} }}")
+    result = operator.run_command("advance", "app", "notes", "--to", "committed", "-y")
+    assert (result.code, operator.states()["app/notes"]) == (status, state)
+    assert "0m left" not in result.err

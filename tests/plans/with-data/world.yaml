@@ -20,4 +20,4 @@ apps:
 git:
   k3s-frozen: {notes: {}}
   master:
-    notes: {backup: {repository: /repository/notes-talos}, restore: null}
+    notes: {backup: {repository: /repository/notes-talos}, restore: false}

@@ -15,6 +15,7 @@ _SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "
 #: A wait is shown after this number of seconds. Most waits are shorter.
 FIRST_WAIT = 2.0
 _STAND_IN = re.compile("(undo-)?stand-in[:-]")
+_SHARED = re.compile("undo-(entrance|stand-in)[:-]")  # a rollback skips these while another app needs them
 
 
 class Progress:
@@ -44,6 +45,8 @@ class Progress:
             return []
         is_repeated = self._is_repeated_warning(event)
         if event.get("guard") and (is_repeated or (event.get("verdict") == "skip" and not self._wide)):
+            return []
+        if not self._wide and event["event"] == "step" and event.get("verdict") == "skip" and _SHARED.match(event["name"]):
             return []
         if not self._wide and event["event"] == "step" and event.get("verdict") == "ok" and _STAND_IN.match(event["name"]):
             self._stand_ins += 1
@@ -82,7 +85,8 @@ class Progress:
 
     def _on_begin(self, event: Mapping[str, Any]) -> list[str]:
         back = event.get("direction") == "back"
-        lines = [f"{event['subject']}   {event['leaves']} -> {event['reaches']}{' (rollback)' if back else ''}"]
+        way = "back to" if back and event["leaves"] == event["reaches"] else f"{event['leaves']} ->"
+        lines = [f"{event['subject']}   {way} {event['reaches']}{' (rollback)' if back else ''}"]
         if event.get("automatic"):
             lines.append(f"  Reason: {event['why']}")
         if not back and not self._runbooks_named and _has_runbook(event["subject"]):

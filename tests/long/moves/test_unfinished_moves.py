@@ -149,6 +149,8 @@ def test_error_also_reports_the_apps_that_have_moved(operator: LabOperator) -> N
 
 def test_rollback_ends_with_where_users_are_served_and_what_is_still_down(operator):
     operator.change_plan("apps:\n", "defaults: { at-once: { prepare: 4, cutover: 2 } }\napps:\n")
+    for app in ("notes", "vaultwarden"):
+        operator.lab.ask("scenario", name="target-never-ready", app=app)
     kill_while_down(operator, "advance", apps=2)
     lines = operator.run_command("rollback", "app", "notes", "-y").out.splitlines()
     assert lines[:2] == ["app/notes is prepared", "K3s serves the users of notes."]

@@ -7,6 +7,8 @@ import hashlib
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+import yaml
+
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.storage.ceph import POOL
@@ -34,9 +36,24 @@ def secret_value(world: Simulation, name: str) -> str:
 
 def certificate(world: Simulation, host: str) -> str:
     """A tls.crt in base64: PEM after a comment line, as RFC 7468 allows. Equal names have equal certificates on both clusters."""
-    der = hashlib.sha512(f"certificate {host}".encode()).digest() * 8
-    body = base64.encodebytes(der).decode()
-    return base64.b64encode(f"{world.canary}\n-----BEGIN CERTIFICATE-----\n{body}-----END CERTIFICATE-----\n".encode()).decode()
+    return base64.b64encode(f"{world.canary}\n{pem(f'certificate {host}')}".encode()).decode()
+
+
+def pem(name: str) -> str:
+    """A text in the form of a certificate. The lab's connections use no TLS, so it only identifies its owner."""
+    der = hashlib.sha512(name.encode()).digest() * 8
+    return f"-----BEGIN CERTIFICATE-----\n{base64.encodebytes(der).decode()}-----END CERTIFICATE-----\n"
+
+
+def kubeconfig_text(contexts: Mapping[str, tuple[Mapping[str, str], str]]) -> str:
+    """`contexts`: name → the entry of its cluster, and its token. The first one is the current one."""
+    config = {
+        "clusters": [{"name": name, "cluster": cluster} for name, (cluster, _) in contexts.items()],
+        "users": [{"name": name, "user": {"token": bearer}} for name, (_, bearer) in contexts.items()],
+        "contexts": [{"name": name, "context": {"cluster": name, "user": name}} for name in contexts],
+        "current-context": next(iter(contexts), ""),
+    }
+    return yaml.safe_dump({"apiVersion": "v1", "kind": "Config", **config}, sort_keys=False)
 
 
 def make(world: Simulation, cluster: str, obj: Object) -> Object:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 import yaml
 
 from portkey_migrate.lab.environment import environment_of
+from portkey_migrate.lab.initial_objects import kubeconfig_text, pem
 from portkey_migrate.lab.initial_objects import token as bearer
 from portkey_migrate.lab.platform.components import COMPONENTS
 from portkey_migrate.lab.pve.endpoints import HOST, PORT
@@ -33,27 +34,14 @@ def cluster_without_https(world: Simulation, side: str) -> dict[str, str]:
     cluster = world.hosts.get(f"{side}.lab", side)
     if cluster in environment_of(world).authorities:
         return {"server": f"https://{side}.lab:6443", "certificate-authority-data": environment_of(world).authorities[cluster]}
-    der = hashlib.sha512(f"{world.name} {world.seed} authority {cluster}".encode()).digest() * 8
-    pem = f"-----BEGIN CERTIFICATE-----\n{base64.encodebytes(der).decode()}-----END CERTIFICATE-----\n"
-    return {"server": f"https://{side}.lab:6443", "certificate-authority-data": base64.b64encode(pem.encode()).decode()}
+    authority = pem(f"{world.name} {world.seed} authority {cluster}")
+    return {"server": f"https://{side}.lab:6443", "certificate-authority-data": base64.b64encode(authority.encode()).decode()}
 
 
 def kubeconfig(world: Simulation, https: HttpsServer | None = None) -> str:
     """The kubeconfig as text. `https`: the server that kubectl connects to."""
-    sides = sorted(world.tokens)
-    return yaml.safe_dump(
-        {
-            "apiVersion": "v1",
-            "kind": "Config",
-            "clusters": [
-                {"name": side, "cluster": https.kubeconfig_cluster(side) if https else cluster_without_https(world, side)} for side in sides
-            ],
-            "users": [{"name": side, "user": {"token": bearer(world, side)}} for side in sides],
-            "contexts": [{"name": side, "context": {"cluster": side, "user": side}} for side in sides],
-            "current-context": "source",
-        },
-        sort_keys=False,
-    )
+    clusters = {side: https.kubeconfig_cluster(side) if https else cluster_without_https(world, side) for side in sorted(world.tokens)}
+    return kubeconfig_text({side: (cluster, bearer(world, side)) for side, cluster in clusters.items()})
 
 
 def write(world: Simulation, folder: Path, https: HttpsServer | None = None) -> dict[str, Path]:

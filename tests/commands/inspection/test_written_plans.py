@@ -222,7 +222,7 @@ def test_applications_are_listed_on_talos_as_on_k3s(home_of: HomeOf, tmp_path: P
     folder = write(changed(home_of("portkey-start-apps"), change), tmp_path)
     listed = {file.stem: yaml.safe_load(file.read_text())["spec"] for file in folder.glob("git/talos-apps/application/argocd/*")}
     assert listed["speedtest"]["source"]["helm"] == helm
-    assert "pairdrop" not in listed
+    assert (listed["pairdrop"]["source"]["helm"], "server" in listed["pairdrop"]["destination"]) == ({}, False)
     answer(folder)
     assert {"copy-applications", "git-takes-over"} <= set(load(folder).tasks)
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import json
 from typing import Any
+from urllib.parse import urlencode
 
 import pytest
 
@@ -19,8 +19,8 @@ PRIVILEGED = {"pod-security.kubernetes.io/enforce": "privileged"}
 
 def configure(world: Simulation, vm: str, **values: str) -> None:
     """Changes a VM through the API of Proxmox."""
-    headers = {"authorization": f"PVEAPIToken={pve(world).secret}", "content-type": "application/json"}
-    reply = pve(world).handle(Request("PUT", f"/api2/json/nodes/{vm}/config", {}, headers, json.dumps(values).encode(), "test"))
+    headers = {"authorization": f"PVEAPIToken={pve(world).secret}", "content-type": "application/x-www-form-urlencoded"}
+    reply = pve(world).handle(Request("PUT", f"/api2/json/nodes/{vm}/config", {}, headers, urlencode(values).encode(), "test"))
     assert reply.status == 200, reply.reason
 
 

@@ -9,12 +9,13 @@ import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import product
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import CLOSED_FENCE, MADE_BY, OPEN_FENCE, fence_label, fence_policy_name, own_name
-from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, WORKLOADS, pod_labels
+from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, WORKLOADS, is_owned, pod_labels
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Fields, Member, value_at
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
@@ -146,18 +147,12 @@ def neighbours(context: Context, inventory: AppInventory, kinds: Sequence[str] =
 
     Also those that are stopped: they can belong to an app that has moved and may return.
     """
-    own = {(member.kind.partition(".")[0], member.namespace, member.name) for member in inventory.members}
-    for namespace in inventory.namespaces:
-        for kind in kinds:
-            for workload in context.list("source", kind, namespace):
-                if own.isdisjoint(_with_owners(kind, workload["metadata"])):
-                    claims = claims_of(value_at(workload, TEMPLATES[kind]) or {"spec": {}})
-                    yield Neighbour(kind, namespace, workload["metadata"]["name"], frozenset(f"{namespace}/{claim}" for claim in claims))
-
-
-def _with_owners(kind: str, metadata: Mapping[str, Any]) -> list[tuple[str, str, str]]:
-    owners = [(owner["kind"], metadata["namespace"], owner["name"]) for owner in metadata.get("ownerReferences") or ()]
-    return [(kind, metadata["namespace"], metadata["name"]), *owners]
+    for namespace, kind in product(inventory.namespaces, kinds):
+        own = [(member.kind, member.name) for member in inventory.members if member.namespace == namespace]
+        for workload in context.list("source", kind, namespace):
+            if (kind, workload["metadata"]["name"]) not in own and not any(is_owned(workload, *member) for member in own):
+                claims = claims_of(value_at(workload, TEMPLATES[kind]) or {"spec": {}})
+                yield Neighbour(kind, namespace, workload["metadata"]["name"], frozenset(f"{namespace}/{claim}" for claim in claims))
 
 
 # ---- the choice of a fence ----

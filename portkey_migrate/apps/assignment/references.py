@@ -107,7 +107,7 @@ class References:
             for container in containers_of(pods.spec):
                 texts = [*(container.get("command") or []), *(container.get("args") or []), *(env.get("value") for env in container.get("env") or [])]
                 called.update(service for text in texts if text for service in self._services_in(str(text), workload.namespace))
-            for name in _config_maps_of(pods.spec):
+            for name, _ in settings_of(pods.spec, "ConfigMap"):
                 called |= self._calls_of_config_map(ObjectKey("ConfigMap", workload.namespace, name))
         return called
 
@@ -254,11 +254,7 @@ def _needs_of_pods(pods: Object) -> Iterator[tuple[str, Any]]:
     """The kind and the name of each object without which the Pods do not start."""
     yield "ServiceAccount", pods.get("serviceAccountName") or "default"
     yield "PriorityClass", pods.get("priorityClassName")
-    yield from (("ConfigMap", name) for name in _config_maps_of(pods))
-    yield from (("Secret", secret.get("name")) for secret in pods.get("imagePullSecrets") or [])
-    for container in containers_of(pods):
-        yield from (("Secret", value_at(source, "secretRef.name")) for source in container.get("envFrom") or [])
-        yield from (("Secret", value_at(env, "valueFrom.secretKeyRef.name")) for env in container.get("env") or [] if "valueFrom" in env)
+    yield from ((kind, name) for kind in ("ConfigMap", "Secret") for name, _ in settings_of(pods, kind))
     for device in pods.get("resourceClaims") or []:
         yield "ResourceClaimTemplate", device.get("resourceClaimTemplateName")
         yield "ResourceClaim", device.get("resourceClaimName")
@@ -266,7 +262,6 @@ def _needs_of_pods(pods: Object) -> Iterator[tuple[str, Any]]:
         yield CLAIM, value_at(volume, "persistentVolumeClaim.claimName")
         yield "SecretProviderClass", value_at(volume, "csi.volumeAttributes.secretProviderClass")
         yield from (("Secret", value_at(source, path)) for source in volume.values() if isinstance(source, Mapping) for path in _SECRETS_OF_A_VOLUME)
-        yield from (("Secret", value_at(part, "secret.name")) for part in value_at(volume, "projected.sources") or [])
 
 
 def _own_networks(annotation: str, namespace: str) -> list[tuple[str, Any]]:
@@ -310,11 +305,12 @@ def _kind_in(field: str) -> str:
     return _FIELDS.get(word) or _FIELDS.get(stem := _SUFFIX.sub("", word)) or stem
 
 
-def _config_maps_of(pods: Mapping[str, Any]) -> set[str]:
-    """The names of the ConfigMaps that the Pods use."""
-    found = {value_at(volume, "configMap.name") for volume in pods.get("volumes") or []}
-    found |= {value_at(part, "configMap.name") for volume in pods.get("volumes") or [] for part in value_at(volume, "projected.sources") or []}
+def settings_of(pods: Object, kind: str) -> list[tuple[str, bool]]:
+    """The name of each Secret or ConfigMap that Pods read, and whether they start without it."""
+    field, volumes = kind[0].lower() + kind[1:], pods.get("volumes") or []
+    references = [source.get(field) for volume in volumes for source in (volume, *(value_at(volume, "projected.sources") or []))]
     for container in containers_of(pods):
-        found |= {value_at(source, "configMapRef.name") for source in container.get("envFrom") or []}
-        found |= {value_at(env, "valueFrom.configMapKeyRef.name") for env in container.get("env") or []}
-    return {str(name) for name in found if name}
+        references += [source.get(f"{field}Ref") for source in container.get("envFrom") or []]
+        references += [value_at(env, f"valueFrom.{field}KeyRef") for env in container.get("env") or [] if "valueFrom" in env]
+    references += [{**login, "optional": True} for login in pods.get("imagePullSecrets") or [] if kind == "Secret"]
+    return [(name, bool(found.get("optional"))) for found in references if found and (name := found.get("name") or found.get("secretName"))]

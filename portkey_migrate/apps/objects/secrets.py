@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Any
-
 from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.assignment.references import settings_of
 from portkey_migrate.apps.workloads.members import Workload
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok
@@ -24,25 +21,10 @@ def required_secrets(workload: Workload, assignment: Assignment) -> set[str]:
     """
     return {
         name
-        for name, optional in _secret_references(workload.pods)
+        for name, optional in settings_of(workload.pods, "Secret")
         for secret in [assignment.objects.get(ObjectKey("Secret", workload.namespace, name))]
         if (secret is not None or not optional) and not value_at(secret, _ACCOUNT)
     }
-
-
-def _secret_references(pod: Mapping[str, Any]) -> Iterator[tuple[str, bool]]:
-    """The name of each Secret, and whether it is optional."""
-    for container in containers_of(pod):
-        references = [value_at(one, "secretRef") for one in container.get("envFrom") or []]
-        references += [value_at(one, "valueFrom.secretKeyRef") for one in container.get("env") or []]
-        yield from ((one["name"], bool(one.get("optional"))) for one in references if one)
-    for volume in pod.get("volumes") or []:
-        if own := volume.get("secret"):
-            yield own["secretName"], bool(own.get("optional"))
-        for part in value_at(volume, "projected.sources") or []:
-            if own := part.get("secret"):
-                yield own["name"], bool(own.get("optional"))
-    yield from ((one["name"], True) for one in pod.get("imagePullSecrets") or [])
 
 
 @check(

@@ -15,7 +15,7 @@ from portkey_migrate.core.cluster.context import Context, is_node_ready, is_read
 from portkey_migrate.core.cluster.names import ARGOCD, FENCE, MADE_BY
 from portkey_migrate.core.cluster.own_pods import OF_A_HELPER, QUOTA_IS_NEW
 from portkey_migrate.core.cluster.workloads import BUILT_IN, STOPPED_LABEL, containers_of, is_off, is_on, pod_spec, workload_kind
-from portkey_migrate.core.model import Member, value_at
+from portkey_migrate.core.model import CLUSTERS, Member, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed, shell_word
@@ -37,7 +37,7 @@ _USUAL_LABELS = (
 @check(real_case=_CASE, when="moving", timeout=30.0, sources="facts/kubernetes#dry-runs")
 def target_admits_the_pods(context: Context) -> CheckResult:
     """In a dry run, Talos accepts a Pod of each workload, with the limits, logins, priority and containers that it has on K3s."""
-    results = [_admission(context, member) for member in _starting_members(context)]
+    results = [_admission(context, member) for member in starting_members(context)]
     problems = [result for result in results if result.verdict != "ok"]
     return first_problem(problems, none=ok(f"Talos accepts the Pods of {count(len(results), 'workload')} (checked with a dry run)", cluster="target"))
 
@@ -46,9 +46,9 @@ def target_admits_the_pods(context: Context) -> CheckResult:
 def node_selectors_match(context: Context) -> CheckResult:
     """The node selector and the required node affinity of each workload match a node of Talos."""
     inventory, unmatched, is_final = inventory_of(context), [], context.has_target
-    for member in _starting_members(context):
+    for member in starting_members(context):
         copy = context.get(member.ref("target")).object if context.has_target else None
-        spec = _running_spec(member, copy or context.get(member.ref("source")).object)
+        spec = running_spec(member, copy or context.get(member.ref("source")).object)
         if _demands(spec) and not _has_a_node(context, spec):
             unmatched.append(f"{member.kind} {member.name} ({', '.join(_demands(spec))})")
             # Git can have another selector for Talos.
@@ -80,13 +80,13 @@ def helper_pods_fit(context: Context) -> CheckResult:
     return ok(f"a Pod that copies a volume fits into {listed(namespaces)}") if namespaces else skip("no quota or limit applies to a copy")
 
 
-def _starting_members(context: Context) -> list[Member]:
+def starting_members(context: Context) -> list[Member]:
     """An operator decides itself what its Pods look like, and a DaemonSet can have no node on purpose."""
     members = (member for member in inventory_of(context).members if member.kind in BUILT_IN and not is_off(member))
     return [member for member in members if member.replicas or member.kind == "CronJob"]
 
 
-def _running_spec(member: Member, workload: Spec | None) -> Spec:
+def running_spec(member: Member, workload: Spec | None) -> Spec:
     """The spec of its Pods once it is started, with the volumes that a StatefulSet adds."""
     spec = dict(pod_spec(member.kind, workload))
     spec["nodeSelector"] = {label: value for label, value in (spec.get("nodeSelector") or {}).items() if label != STOPPED_LABEL}
@@ -101,31 +101,34 @@ def _admission(context: Context, member: Member) -> CheckResult:
         return block(f"{name} is not on Talos", cluster="target")
     if is_on(workload) and context.pods(member.ref("target")):
         return ok()  # a further Pod could exceed a quota
-    template = value_at(workload, f"{workload_kind(member.kind).template}.metadata") or {}
-    # The annotation lets it pass the policy of the fence.
-    metadata = {"labels": template.get("labels") or {}, "annotations": {**(template.get("annotations") or {}), MADE_BY: "dry-run"}}
-    tried = kube_of(context, "target").dry_run_pod(namespace=member.namespace, metadata=metadata, spec=_running_spec(member, workload))
-    if refusal := _reason(tried):
-        return _refused(name, refusal)
+    admitted, result = try_pod(context, member, "target", workload)
+    if not admitted:
+        return result
     running = [pod for pod in context.pods(member.ref("source"), ended=True) if is_ready(pod) or member.kind == "CronJob"]
     if not running:
         return ok()
     newest = max(running, key=lambda pod: str(value_at(pod, "metadata.creationTimestamp")))
     templates = pod_spec(member.kind, context.get(member.ref("source")).object), pod_spec(member.kind, workload)
-    if differences := list(differences_by_admission(templates, (newest["spec"], tried["spec"]))):
+    if differences := list(differences_by_admission(templates, (newest["spec"], admitted))):
         fix = "state the value in the workload, or give both clusters the same LimitRange, ServiceAccount, PriorityClass or webhook"
         return block(f"the Pod of {name} would differ: {'; '.join(differences)}", fix, cluster="both")
     return ok()
 
 
-def _refused(name: str, refusal: str) -> CheckResult:
-    if f"exceeded quota: {FENCE}" in refusal:
-        return ok()  # quotas are checked last
+def try_pod(context: Context, member: Member, side: str, workload: Spec) -> tuple[Spec, CheckResult]:
+    """Creates a Pod of a workload as a dry run. Returns its spec as it was admitted, which is empty after a refusal."""
+    template = value_at(workload, f"{workload_kind(member.kind).template}.metadata") or {}
+    # The annotation lets it pass the policy of the fence.
+    metadata = {"labels": template.get("labels") or {}, "annotations": {**(template.get("annotations") or {}), MADE_BY: "dry-run"}}
+    tried = kube_of(context, side).dry_run_pod(namespace=member.namespace, metadata=metadata, spec=running_spec(member, workload))
+    pod, cluster, refusal = f"the Pod of {member.kind} {member.name}", CLUSTERS[side], _reason(tried)
+    if not refusal or f"exceeded quota: {FENCE}" in refusal:  # quotas are checked last
+        return tried["spec"], ok()
     if "cannot create resource" in refusal:
-        return warn(f"the Pod of {name} was not tried, because `migrate` may not create Pods on Talos", cluster="target")
+        return {}, warn(f"{pod} was not tried, because `migrate` may not create Pods on {cluster}", cluster=side)
     if QUOTA_IS_NEW in refusal or 'serviceaccount "default" not found' in refusal:
-        return not_yet(f"Talos refuses the Pod of {name}: {refusal}", cluster="target")
-    return block(f"Talos refuses the Pod of {name}: {refusal}", "create or allow on Talos what the Pod needs", cluster="target")
+        return {}, not_yet(f"{cluster} refuses {pod}: {refusal}", cluster=side)
+    return {}, block(f"{cluster} refuses {pod}: {refusal}", f"create or allow on {cluster} what the Pod needs", cluster=side)
 
 
 def differences_by_admission(templates: tuple[Spec, Spec], pods: tuple[Spec, Spec]) -> Iterator[str]:

@@ -137,11 +137,9 @@ def image_names_are_plain(context: Context) -> CheckResult:
     images = inventory_of(context).images
     problems = [problem for volume in images if (problem := name_problem(volume))]
     values: dict[str, Any] = {"value": len(problems), "threshold": 0, "cluster": "source"}
-    return (
-        block("; ".join(problems), **values)
-        if problems
-        else ok(f"no special characters: {', '.join(volume.image for volume in images) or 'no image'}", **values)
-    )
+    if problems:
+        return block("; ".join(problems), **values)
+    return ok(f"no special characters: {', '.join(volume.image for volume in images) or 'no image'}", **values)
 
 
 @check(
@@ -272,7 +270,9 @@ def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
     """Only the app's own workloads mount its claims and folders, except for shares, and no other PersistentVolume uses the same image."""
     inventory = inventory_of(context)
     reused = inventory.reused if context.has_target else ()  # without Talos, they cannot get a writer on each cluster
-    if reused and not inventory.has_namespace_fence and (shared := [*_claims_of_neighbours(context)]):
+    # Also workloads without a Pod, such as a CronJob between its runs.
+    beside = neighbours(context, inventory) if reused and inventory.own_claims and not inventory.has_namespace_fence else ()
+    if shared := [f"{other} also mounts claim {', '.join(sorted(claims))}" for other in beside if (claims := other.claims & {*inventory.own_claims})]:
         fix = "a volume must not have writers on both clusters, so make these workloads and the app one app in phases/apps.yaml"
         return block("; ".join(shared), fix, value=len(shared), threshold=0, cluster="source")
     if in_folders := [*pods_in_folders(context, inventory), *cron_jobs_in_folders(context, inventory)]:
@@ -285,14 +285,6 @@ def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
     return ok("only the app's own Pods use the volume", **values)
 
 
-def _claims_of_neighbours(context: Context) -> Iterator[str]:
-    """Also of workloads without a Pod, such as a CronJob between its runs."""
-    inventory = inventory_of(context)
-    for neighbour in neighbours(context, inventory) if inventory.own_claims else ():
-        if claims := sorted(neighbour.claims.intersection(inventory.own_claims)):
-            yield f"{neighbour} also mounts claim {', '.join(claims)}"
-
-
 def _foreign_pods(context: Context, reused: Sequence[Volume]) -> Iterator[str]:
     inventory = inventory_of(context)
     for side, namespace in product(context.sides, inventory.namespaces):
@@ -302,12 +294,12 @@ def _foreign_pods(context: Context, reused: Sequence[Volume]) -> Iterator[str]:
         )
         own = {pod["metadata"]["name"] for member in inventory.members for pod in context.pods(member.ref(side)) if member.namespace == namespace}
         for pod in context.list(side, "Pod", namespace) if bound_again or copied else ():
-            name, mounted = pod["metadata"]["name"], claims_of(pod) & (bound_again if _saves_files(pod, inventory) else bound_again | copied)
+            name, mounted = pod["metadata"]["name"], claims_of(pod) & (bound_again if saves_files(pod, inventory) else bound_again | copied)
             if name not in own and mounted and not is_finished(pod):
                 yield f"Pod {name} on the {side} mounts {', '.join(sorted(mounted))}"
 
 
-def _saves_files(pod: Mapping[str, Any], inventory: AppInventory) -> bool:
+def saves_files(pod: Mapping[str, Any], inventory: AppInventory) -> bool:
     """Whether a Pod belongs to a copy, an export or a backup of the app. It can still run when an interrupted move continues."""
     kind, owner = owner_of(pod)
     return bool(value_at(pod, MADE_BY_FIELD)) or (kind == "Job" and (pod["metadata"]["namespace"], owner) in map(mover_of, inventory.backups))

@@ -38,7 +38,7 @@ _OF_STORAGE = ("PersistentVolume", "StorageClass", "VolumeAttachment", "Job")
 _OF_DRAINED_NODES = ("Node", "Pod", "PodDisruptionBudget", "PersistentVolume", "Deployment", "StatefulSet", "DaemonSet", "CronJob")
 _OF_K3S_SERVERS = ("Ingress", "EndpointSlice", "Service", "PersistentVolumeClaim")
 _SCALED = ("Deployment", "StatefulSet")
-_FIX = "apply the roles that `migrate roles` prints"
+APPLY_ROLES = "apply the roles that `migrate roles` prints"
 
 
 class Permission(NamedTuple):
@@ -60,7 +60,7 @@ class Permission(NamedTuple):
 def permissions_of(context: Context) -> list[Permission]:
     """All permissions that a move and its rollback need, on the clusters that exist."""
     read = _read_for_node if context.node is not None else _read_for_app
-    return sorted({*_sent(context), *read(context)})
+    return sorted({*needed_for(context, context.migration.planned_calls()), *read(context)})
 
 
 def optional_permissions(context: Context) -> list[Permission]:
@@ -93,8 +93,8 @@ def removes_blocklist_entries(context: Context) -> bool:
     return context.app is not None and context.app.silent_node == "blocklist" and uses_rbd(context)
 
 
-def _sent(context: Context) -> Iterator[Permission]:
-    for call in context.migration.planned_calls():
+def needed_for(context: Context, calls: Iterable[PlannedCall]) -> Iterator[Permission]:
+    for call in calls:
         side, kind, namespace = call.ref.system, call.ref.kind, call.ref.namespace
         if side not in SIDES:
             continue
@@ -170,18 +170,11 @@ def permissions_suffice(context: Context) -> CheckResult:
     """Both clusters, and Proxmox for a node or a USB device, allow every call that the move and its rollback send, and every read that they need."""
     if context.inventory is None and context.node is None:
         return unknown("neither an app nor a node is known here", cluster="both")
-    checked, lacking, optional = 0, [], []
     # A cluster that does not exist yet will give `migrate` all permissions.
-    rules = {side: kube_of(context, side).rules() for side in context.sides}  # they save a request for each permission that they contain
-    for permission in (one for one in permissions_of(context) if one.side in context.sides):
-        checked += 1
-        wanted = {"verb": permission.verb, "kind": permission.kind, "namespace": permission.namespace, "subresource": permission.subresource}
-        if kube_of(context, permission.side).can_i(**wanted, rules=rules[permission.side])["allowed"]:
-            continue
-        if permission.without_it:
-            optional.append(f"{permission}: without it, {permission.without_it}")
-        else:
-            lacking.append(permission)
+    wanted = [permission for permission in permissions_of(context) if permission.side in context.sides]
+    checked, denied = len(wanted), list(not_granted(context, wanted))
+    optional = [f"{permission}: without it, {permission.without_it}" for permission in denied if permission.without_it]
+    lacking = [permission for permission in denied if not permission.without_it]
     refused = _by_kind(lacking)
     merged = len(lacking) - len(refused)
     if removes_blocklist_entries(context):
@@ -196,10 +189,18 @@ def permissions_suffice(context: Context) -> CheckResult:
         refused += [f"{privilege} in Proxmox" for privilege in missing_privileges(privileges, _granted(context, node, privileges))]
     values = {"value": checked - len(refused) - merged - len(optional), "threshold": checked, "cluster": "both"}
     if refused:
-        return block(f"missing permissions: {'; '.join(refused)}", _FIX, **values)
+        return block(f"missing permissions: {'; '.join(refused)}", APPLY_ROLES, **values)
     if optional:
-        return warn(f"missing permissions: {'; '.join(optional)}", _FIX, **values)
+        return warn(f"missing permissions: {'; '.join(optional)}", APPLY_ROLES, **values)
     return ok(f"{checked} of {checked} permissions are granted", **values)
+
+
+def not_granted(context: Context, permissions: Iterable[Permission]) -> Iterator[Permission]:
+    rules = {side: kube_of(context, side).rules() for side in context.sides}  # they save a request for each permission that they contain
+    for permission in permissions:
+        wanted = {"verb": permission.verb, "kind": permission.kind, "namespace": permission.namespace, "subresource": permission.subresource}
+        if not kube_of(context, permission.side).can_i(**wanted, rules=rules[permission.side])["allowed"]:
+            yield permission
 
 
 def _by_kind(permissions: Iterable[Permission]) -> list[str]:

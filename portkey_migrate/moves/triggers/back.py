@@ -10,6 +10,7 @@ from typing import ClassVar, NoReturn
 from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, MigrateError, Refused
+from portkey_migrate.core.model.results import worst_of
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
 from portkey_migrate.moves import kinds, registry, stored_items
@@ -18,6 +19,7 @@ from portkey_migrate.moves.engine.questions import ask, refuse_without_operator
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.waiting import check_until
 from portkey_migrate.moves.rollback import written
+from portkey_migrate.moves.rollback.obstacles import obstacles
 from portkey_migrate.moves.rollback.question import data_loss_warning, data_lost_with_vm, lost_writes_warning, rollback_question
 from portkey_migrate.moves.rollback.reopened_phases import reopen
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
@@ -55,9 +57,26 @@ class _Back(Model):
     def undos_are_known(self) -> None:
         refuse_rollback_that_skips(self.subjects, self.subject, [self.to_state])
 
+    @Rule("every-step-has-an-undo", "No step was attempted that cannot be undone")
+    def every_step_has_an_undo(self) -> None:
+        if final := self.subjects.step_without_undo(self.subject, self.dest):
+            raise Refused(f"{self.subject.id} cannot be rolled back to {self.dest}: {final} has no undo", hint=f"migrate advance {self.subject.id}")
+
     @rule_of(Advance.operator_can_answer)
     def operator_can_answer(self) -> None:
         refuse_without_operator(self.subjects, self.subject, self.to_state, [stored_items.from_data(row.item) for row in self.rows()[0]], "rollback")
+
+    def refuse_obstacles(self, context: Context, *, serves: bool) -> str:
+        """Returns what was checked. `serves`: the app has not stopped on Talos. Otherwise a refusal saves no downtime, so less is checked."""
+        results, rows = [registry.check_by_id("rollback-is-possible").run(context.refresh())], self.rows()[0]
+        if serves and results[0].passes and "target" in context.identity and any(row.item.get("effect") == "starts:source" for row in rows):
+            results += obstacles(context, rows)
+        if not (result := worst_of(results, results[0])).passes:
+            what, hint = f"rollback-is-possible: {result.message}", f"migrate rollback {self.subject.id} (after that fix)"
+            raise Blocked(what, why=result.fix, hint=hint, check="rollback-is-possible", result=result)
+        if result.verdict == "warn":
+            self.execution.say({"event": "note", "text": f"Warning: {result.message}"})
+        return results[0].message
 
     def report_left_out(self) -> None:
         if self.left_out:
@@ -123,10 +142,6 @@ class Rollback(_Back):
         if self._needs is not None:
             self._needs.refuse_unmet(self.rows()[0])
 
-    @Rule("every-step-has-an-undo", "No step was attempted that cannot be undone")
-    def every_step_has_an_undo(self) -> None:
-        _refuse_step_without_undo(self.subjects, self.subject, self.dest)
-
     @Rule("nobody-needs-it", "Nothing that names the subject under `needs:` has begun")
     def nobody_needs_it(self) -> None:
         _refuse_while_needed(self.subjects, self.subject)
@@ -135,7 +150,7 @@ class Rollback(_Back):
     def rollback_is_safe(self) -> None:
         ids = self.method.rollback_checks
         if self.subjects.switchover_attempted(self.subject):
-            self._source_is_ready = _refuse_unready_source(self.subject, self._context)
+            self._source_is_ready = self.refuse_obstacles(self._context, serves=not self.method.outage_task)
         elif self.method.outage_states:
             # Each undo step runs these checks again. If all apps move together, the first one says whether K3s runs.
             ids = ids[:1] if self.method.outage_task else ()
@@ -234,10 +249,10 @@ class Waive(_Back):
 
     def _refuse_impossible(self) -> None:
         if not self.needs.is_rolling_back():  # a rollback that was begun has to end
-            _refuse_step_without_undo(self.subjects, self.subject, self.life.rollback_state)
+            self.every_step_has_an_undo()
             _refuse_while_needed(self.subjects, self.subject, talos_is_off=self.waiver.talos_is_off)
         if self.subjects.switchover_attempted(self.subject):
-            _refuse_unready_source(self.subject, self.needs.context)
+            self.refuse_obstacles(self.needs.context, serves=not (self.waiver.talos_is_off or self.needs.is_rolling_back()))
 
     def rows(self) -> tuple[Sequence[NewRow], int | None]:
         rows, first = super().rows()
@@ -275,11 +290,6 @@ class ResumeRollback(_Back):
 # ---- shared by `Rollback` and `Waive` ----
 
 
-def _refuse_step_without_undo(subjects: Subjects, subject: Subject, to_state: str) -> None:
-    if final := subjects.step_without_undo(subject, to_state):
-        raise Refused(f"{subject.id} cannot be rolled back to {to_state}: {final} has no undo", hint=f"migrate advance {subject.id}")
-
-
 def _refuse_while_needed(subjects: Subjects, subject: Subject, *, talos_is_off: bool = False) -> None:
     """Refuses the rollback of a subject that others need.
 
@@ -294,12 +304,3 @@ def _refuse_while_needed(subjects: Subjects, subject: Subject, *, talos_is_off: 
             f"{subject.id} cannot be rolled back while other apps need it: {', '.join(f'{app.id} ({app.state})' for app in dependents)}",
             hint=f"migrate rollback {needing}" if talos_is_off else f"migrate rollback {needing} --to {first}",
         )
-
-
-def _refuse_unready_source(subject: Subject, context: Context) -> str:
-    """Refuses a rollback if K3s cannot take the app back. Returns what was checked."""
-    result = registry.check_by_id("rollback-is-possible").run(context.refresh())
-    if not result.passes:
-        what, hint = f"rollback-is-possible: {result.message}", f"migrate preflight {subject.id}"
-        raise Blocked(what, why=result.fix, hint=hint, check="rollback-is-possible", result=result)
-    return result.message

@@ -1,0 +1,100 @@
+"""Finds, while an app still serves on Talos, what would stop its rollback in the downtime or give its data a second writer."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from http import HTTPStatus
+from itertools import product
+
+from portkey_migrate.apps.assignment.references import settings_of
+from portkey_migrate.apps.fence_policy import TEMPLATES
+from portkey_migrate.apps.nodes.node_liveness import claims_of
+from portkey_migrate.apps.nodes.placement import Place
+from portkey_migrate.apps.workloads.admission import Spec, running_spec, starting_members, try_pod
+from portkey_migrate.core.cluster.conditions import condition_holds
+from portkey_migrate.core.cluster.context import Context, is_finished, is_node_ready
+from portkey_migrate.core.cluster.selectors import selects_node
+from portkey_migrate.core.cluster.workloads import claims_of_pods, is_on, pod_spec
+from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.items import Undo
+from portkey_migrate.core.migration import PlannedCall
+from portkey_migrate.core.model import CLUSTERS, Member, Ref, value_at
+from portkey_migrate.core.model.results import CheckResult, block, warn
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.data.volumes.checks import saves_files
+from portkey_migrate.data.volumes.claims import kubectl_line, statefulsets_keep_their_claims
+from portkey_migrate.data.volumes.folder_users import cron_jobs_in_folders, pods_in_folders
+from portkey_migrate.journal.rows import NewRow
+from portkey_migrate.moves.readiness.permissions import APPLY_ROLES, needed_for, not_granted
+from portkey_migrate.moves.stored_items import from_data
+
+_SCALE = ("scale", "--replicas=0")
+_STOPS = {"Deployment": _SCALE, "StatefulSet": _SCALE, "CronJob": ("patch", "-p", '{"spec":{"suspend":true}}')}
+
+
+def obstacles(context: Context, rows: Sequence[NewRow]) -> Iterator[CheckResult]:
+    """Of the permissions, only those for recorded undos are required: the role of an earlier release has them too."""
+    undone = ((item.step, row.change.call) for row in rows if row.change is not None and isinstance(item := from_data(row.item), Undo))
+    undos = (PlannedCall(verb, ref) for step, sent in undone for verb, ref in step.possible_calls(context) if verb == sent)
+    needed = {permission for permission in needed_for(context, undos) if not permission.without_it}
+    yield from (block(f"missing permission: {permission}", APPLY_ROLES) for permission in not_granted(context, sorted(needed)))
+    yield statefulsets_keep_their_claims(replace(context, rolling_back=True))
+    # A rollback waits for no Pod of a CronJob.
+    stopped = [member for member in starting_members(context) if member.kind != "CronJob" and not context.pods(member.ref("source"))]
+    for results in (_other_users(context), *(_start_on_k3s(context, member) for member in stopped)):
+        try:
+            yield from results
+        except MigrateError as error:
+            if error.data.get("status") != HTTPStatus.FORBIDDEN:
+                raise
+            yield warn(f"not everything was checked, so {APPLY_ROLES}: {error.what}")
+
+
+def _other_users(context: Context) -> Iterator[CheckResult]:
+    """Also workloads without a Pod: a CronJob between its runs, and whatever waits on K3s for the fence to open."""
+    inventory = inventory_of(context)
+    for side, namespace, kind in product(context.sides, inventory.namespaces, (*TEMPLATES, "Job", "Pod")) if inventory.own_claims else ():
+        members = [member for member in inventory.members if member.namespace == namespace]
+        own = {(member.kind, member.name) for member in members}
+        own |= {("Pod", pod["metadata"]["name"]) for member in members for pod in context.pods(member.ref(side))}
+        for found in context.list(side, kind, namespace):
+            metadata, pod = found["metadata"], found if kind == "Pod" else value_at(found, TEMPLATES.get(kind, "spec.template"))
+            claims = ", ".join(sorted(claim for claim in claims_of(pod) if f"{namespace}/{claim}" in inventory.own_claims))
+            ends = "deletionTimestamp" in metadata or is_finished(found) or any(condition_holds(found, end) for end in ("Complete", "Failed"))
+            is_created = kind != "Pod" and metadata.get("ownerReferences")  # by an operator or a CronJob: its Pods show whose it is
+            if claims and is_on(found) and not (ends or is_created or (kind, metadata["name"]) in own or saves_files(found, inventory)):
+                verb, *options = _STOPS.get(kind, ("delete", "--ignore-not-found"))
+                stop = kubectl_line(context, side, namespace, [verb, f"{kind.lower()}/{metadata['name']}", *options])
+                yield block(f"{kind} {metadata['name']} on {CLUSTERS[side]} also mounts claim {claims}", stop)
+    yield from (block(user, "end it on K3s") for user in (*pods_in_folders(context, inventory), *cron_jobs_in_folders(context, inventory)))
+
+
+def _start_on_k3s(context: Context, member: Member) -> Iterator[CheckResult]:
+    name, workload = f"{member.kind} {member.name}", context.get(member.ref("source")).object or {}
+    admitted, result = try_pod(context, member, "source", workload)
+    yield result if result.passes else result.changed(verdict="block")
+    spec = admitted or running_spec(member, workload)
+    for claims in claims_of_pods(member.kind, workload, member.replicas) if member.kind != "DaemonSet" and not spec.get("nodeName") else ():
+        volumes = [volume.volume for volume in inventory_of(context).volumes if volume.namespace == member.namespace and volume.claim in claims]
+        reasons = {node["metadata"]["name"]: _why_not(context, spec, volumes, node) for node in context.list("source", "Node")}
+        if all(reasons.values()):
+            waits_for_device = context.app is not None and bool(context.app.usb or context.app.while_stopped)
+            what = f"no node of K3s can run {name}: {', '.join(f'{node} ({reason})' for node, reason in reasons.items())}"
+            yield (warn if waits_for_device else block)(what, "uncordon a node of K3s, remove its taint, or make room on it")
+    template = pod_spec(member.kind, workload)
+    needed = [(kind, setting) for kind in ("Secret", "ConfigMap") for setting, optional in settings_of(template, kind) if not optional]
+    for kind, missing in (*(("PersistentVolumeClaim", claim) for claim in claims_of_pods(member.kind, workload, 0)[0]), *needed):
+        if not context.exists(Ref("source", kind, member.namespace, missing)):
+            yield block(f"{name} needs {kind} {missing}, which K3s lacks", f"create {kind} {member.namespace}/{missing} on K3s")
+
+
+def _why_not(context: Context, spec: Spec, volumes: Sequence[str], node: Spec) -> str:
+    """Why a Pod cannot run on a node of K3s; "" if it can. Pods of a lower priority make room for it."""
+    bound = (volume for volume in context.list("source", "PersistentVolume") if volume["metadata"]["name"] in volumes) if volumes else ()
+    if not all(selects_node(value_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms"), node) for volume in bound):
+        return "the volume is elsewhere"
+    if not is_node_ready(node) or node["spec"].get("unschedulable"):
+        return "cordoned" if is_node_ready(node) else "not ready"
+    beside = (pod for pod in context.list("source", "Pod") if pod["spec"].get("nodeName") == node["metadata"]["name"] and not is_finished(pod))
+    return Place.of(node, (pod for pod in beside if pod["spec"].get("priority", 0) >= spec.get("priority", 0))).why_not({"spec": spec})

@@ -5,6 +5,7 @@ Reproduces facts/proxmox#parameters and facts/proxmox#errors.
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -23,7 +24,7 @@ _MAX_NAME_LENGTH = 40
 class Param(NamedTuple):
     """One parameter of an endpoint. `format`: "" for any text, `id` (pve-configid), or the allowed words separated by `|`."""
 
-    type: str  # string, boolean, integer or number
+    type: str  # string, boolean, integer, number or array
     required: bool = False
     format: str = ""
 
@@ -80,7 +81,7 @@ ENDPOINTS: tuple[Endpoint, ...] = (
     Endpoint("GET", "/nodes/{node}/status", {}, (), "node_status"),
     Endpoint("GET", _STORAGE + "/{storage}/status", {}, (), "storage_status"),
     Endpoint("GET", _STORAGE + "/{storage}/content", _params("string", "content") | _params("integer", "vmid"), (), "storage_content"),
-    Endpoint("POST", "/nodes/{node}/qemu", {**OPTIONS, "vmid": Param("integer", required=True)}, (), "create_vm"),
+    Endpoint("POST", "/nodes/{node}/qemu", {**OPTIONS, "vmid": Param("integer", required=True), "start": Param("boolean")}, (), "create_vm"),
     Endpoint("DELETE", _VM, _params("boolean", "purge destroy-unreferenced-disks skiplock"), ("VM.Allocate",), "destroy_vm"),
     Endpoint("GET", _VM + "/config", _params("boolean", "current") | _params("string", "snapshot"), ("VM.Audit",), "config"),
     Endpoint("PUT", _VM + "/config", _UPDATE, _CONFIGURE, "update"),
@@ -95,6 +96,11 @@ ENDPOINTS: tuple[Endpoint, ...] = (
         "GET", _VM + "/feature", {"feature": Param("string", required=True, format="snapshot|clone|copy"), "snapname": Param("string")},
         ("VM.Audit",), "feature",
     ),
+    Endpoint(
+        "POST", _VM + "/agent/exec", {"command": Param("array", required=True), "input-data": Param("string")}, ("VM.GuestAgent.Unrestricted",),
+        "agent_exec",
+    ),
+    Endpoint("GET", _VM + "/agent/exec-status", {"pid": Param("integer", required=True)}, ("VM.GuestAgent.Unrestricted",), "agent_exec_status"),
     Endpoint("GET", _VM + "/snapshot", {}, ("VM.Audit",), "snapshots"),
     Endpoint(
         "POST", _VM + "/snapshot", {"snapname": _NAME, "description": Param("string"), "vmstate": Param("boolean")}, ("VM.Snapshot",), "snapshot"
@@ -116,14 +122,14 @@ def find_endpoint(method: str, path: str) -> tuple[Endpoint, dict[str, str]]:
 
 
 def parameters_of(endpoint: Endpoint, request: Request, names: Mapping[str, str]) -> dict[str, Any]:
-    """The parameters of a request as text. Raises one error for all that are wrong, worded as in pve-common."""
-    given = {**request.query, **dict(parse_qsl(request.body.decode(), keep_blank_values=True))}
+    """The parameters of a request as text, or as a list for an array. Raises one error for all that are wrong, worded as in pve-common."""
+    given = _given(request)
     errors: dict[str, str] = {}
-    for name, value in given.items():
+    for name, values in given.items():
         param = param_of(endpoint.params, name)
         if param is None and name not in names:
             errors[name] = "property is not defined in schema and the schema does not allow additional properties"
-        elif param is not None and (error := _error(param, value)):
+        elif param is not None and (error := _error(param, values[-1])):
             errors[name] = error
     errors |= {name: "property is missing and it is not optional" for name, param in endpoint.params.items() if param.required and name not in given}
     for name, param in (("vmid", Param("integer")), ("snapname", _NAME)):
@@ -131,6 +137,20 @@ def parameters_of(endpoint: Endpoint, request: Request, names: Mapping[str, str]
             errors[name] = error
     if errors:
         raise PveError(400, "Parameter verification failed.", errors)
+    return {
+        name: values if (param := endpoint.params.get(name)) is not None and param.type == "array" else values[-1] for name, values in given.items()
+    }
+
+
+def _given(request: Request) -> dict[str, list[str]]:
+    """All values of each parameter, from the query and the body."""
+    given = {name: [value] for name, value in request.query.items()}
+    if request.body and "json" in request.headers.get("content-type", ""):
+        for name, value in json.loads(request.body).items():
+            given[name] = [str(one) for one in value] if isinstance(value, list) else [str(value)]
+    elif request.body:
+        for name, text in parse_qsl(request.body.decode(), keep_blank_values=True):
+            given.setdefault(name, []).append(text)
     return given
 
 

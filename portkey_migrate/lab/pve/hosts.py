@@ -73,6 +73,7 @@ class Reads:
         self.secret = ""
         self.failures: dict[str, str] = {}  # type of a task → the error with which the next one fails (for scenarios)
         self.after_snapshot: list[tuple[Callable[..., None], tuple[Any, ...]]] = []  # called after a snapshot was made (for scenarios)
+        self._commands: dict[int, dict[str, Any]] = {}  # pid in a guest → its result
 
     def _version(self, *_: Any) -> Any:
         return {"version": "9.1.3", "release": "9.1", "repoid": "e5010dce"}

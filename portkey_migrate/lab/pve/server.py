@@ -10,6 +10,7 @@ facts/simplifications#proxmox-ve.
 from __future__ import annotations
 
 import json
+import shlex
 import uuid
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, cast
@@ -124,9 +125,9 @@ class Pve(Reads):
         vm = Vm(vmid, name, node, Machine(name, "", on=False), lock="create")
         self.vms[vmid] = vm
         self._record(request, "create", "VM", str(vmid), changed=True)
-        return self._start_task(vm, "qmcreate", "finish_creation", (config,), "vm-config", locks="create")
+        return self._start_task(vm, "qmcreate", "finish_creation", (config, parameters.get("start") == "1"), "vm-config", locks="create")
 
-    def finish_creation(self, vm: Vm, config: dict[str, str]) -> None:
+    def finish_creation(self, vm: Vm, config: dict[str, str], start: bool) -> None:  # noqa: FBT001 (an event's arguments are a tuple)
         """Creates the disks. Without room the VM does not exist afterwards."""
         storages = self.hosts[vm.node].storages
         order = boot.split(";") if (boot := config.pop("boot", "").removeprefix("order=")) else []
@@ -141,6 +142,8 @@ class Pve(Reads):
         vm.machine.name = vm.name if vm.name not in machines.machines else f"{vm.name}-{vm.vmid}"
         machines.machines[vm.machine.name] = vm.machine
         vms.connect(vm, storages)
+        if start:
+            self.finish_start(vm)
 
     def _destroy_vm(self, vm: Vm, _: Any, __: Any, request: Request) -> str:
         if vm.config.get("protection") == "1":
@@ -208,6 +211,39 @@ class Pve(Reads):
         if not force:
             raise PveError(500, "VM quit/powerdown failed - got timeout")
         self.finish_stop(vm)
+
+    # ---- the guest agent ----
+
+    def _agent(self, vm: Vm) -> None:
+        if not vm.has_agent:
+            raise PveError(500, "No QEMU guest agent configured")
+        if vm.status == "stopped":
+            raise PveError(500, f"VM {vm.vmid} is not running")
+        if not machines_of(self.world).has_agent(vm.machine.name):
+            raise PveError(500, "QEMU guest agent is not running")
+
+    def _agent_exec(self, vm: Vm, _: Any, parameters: Values, request: Request) -> Any:
+        self._agent(vm)
+        self.pids += 1
+        command = parameters["command"]
+        line = command[2] if command[:2] == ["sh", "-c"] else shlex.join(command)
+        result = machines_of(self.world).run(vm.machine.name, line)
+        self._record(request, "exec", "Command", f"{vm.vmid}/{self.pids}", changed=True)
+        self._commands[self.pids] = {**result, "ends": self.world.now + result["takes"]}
+        return {"pid": self.pids}
+
+    def _agent_exec_status(self, vm: Vm, _: Any, parameters: Values, __: Any) -> Any:
+        """The output can be fetched once."""
+        self._agent(vm)
+        pid = int(parameters["pid"])
+        result = self._commands.get(pid)
+        if result is None:
+            raise PveError(500, f"Agent error: PID {pid} does not exist")
+        if self.world.now < result["ends"]:
+            return {"exited": 0}
+        del self._commands[pid]
+        output = {name: result[key] for name, key in (("out-data", "stdout"), ("err-data", "stderr")) if result[key]}
+        return {"exited": 1, "exitcode": result["code"], **output}
 
     # ---- snapshots ----
 

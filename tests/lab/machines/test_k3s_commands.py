@@ -1,4 +1,4 @@
-"""The lines that `migrate` runs on a K3s machine, through `ssh` (facts/k3s#the-systemd-unit)."""
+"""The lines that `migrate` runs on a K3s machine, through `ssh` and through the guest agent (facts/k3s#the-systemd-unit)."""
 
 from __future__ import annotations
 
@@ -91,6 +91,12 @@ def test_snapshot_is_saved_listed_and_read(home: Home) -> None:
     assert base64.b64decode(run(home, f"base64 -w 0 {SERVER}/token")).startswith(b"K10")
     run(home, "systemctl stop k3s.service")
     assert "level=fatal" in run(home, "/usr/local/bin/k3s etcd-snapshot list --output json", code=1)
+
+
+def test_guest_agent_runs_the_same_lines(home: Home) -> None:
+    pid = home.ask("POST", f"{METAL2}/agent/exec", command=["sh", "-c", SHOW])["pid"]
+    home.wait(1)
+    assert home.ask("GET", f"{METAL2}/agent/exec-status", pid=pid)["out-data"] == run(home, SHOW)
 
 
 def test_other_commands_and_machines_fail_as_in_reality(home: Home) -> None:

@@ -116,6 +116,15 @@ def test_host_without_memory_starts_no_vm(home: Home) -> None:
     assert home.run_task("POST", "/nodes/gondor/qemu/120/status/start") == "start failed: QEMU exited with code 1"
 
 
+def test_command_runs_through_the_guest_agent(home: Home) -> None:
+    pid = home.ask("POST", f"{METAL2}/agent/exec", command=["no-such-program", "x"])["pid"]
+    home.wait(1)
+    status = home.ask("GET", f"{METAL2}/agent/exec-status", pid=pid)
+    assert (status["exited"], status["exitcode"]) == (1, 127)
+    home.power("metal2", "stop")
+    assert home.call("POST", f"{METAL2}/agent/exec", command=["true"]).reason == "VM 104 is not running"
+
+
 def test_rollback_restores_the_configuration_and_the_disks(home: Home) -> None:
     assert home.run_task("POST", f"{METAL2}/snapshot", snapname="before") == "OK"
     home.disk("metal2").content["enabled"] = False

@@ -43,6 +43,7 @@ class Server(socketserver.ThreadingTCPServer):
     """`reply` is a status, headers and a body; or a function of the request that returns them. With `session`, it does not speak HTTP."""
 
     daemon_threads = True
+    allow_reuse_address = True  # both servers have one port, and a closed connection of an earlier test can hold it at the second address
     request_queue_size = 64
 
     def __init__(self, address, port):

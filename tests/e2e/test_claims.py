@@ -43,7 +43,7 @@ def test_statefulset_never_loses_its_claim(case):
     wait_for("the claim to bind", lambda: source.get(CLAIM)["status"]["phase"] == "Bound")
 
     set_policy(target, "Delete")
-    assert "StatefulSet ledger on Talos would delete its claims" in case.migrate("rollback app ledger -y", status=7)
+    assert "StatefulSet ledger on Talos would delete its claims" in case.migrate("rollback app ledger -y", status=3)
     assert "deletionTimestamp" not in target.get(CLAIM)["metadata"]
     set_policy(target, "Retain")
     case.migrate("rollback app ledger -y")

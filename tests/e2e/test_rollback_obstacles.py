@@ -8,7 +8,7 @@ from tests.e2e.case import CASES
 from tests.e2e.site.waiting import wait_for
 
 ROLLBACK = "rollback app notes -y"
-SETTINGS = ("secret generic login --from-literal=PASSWORD=first", "configmap theme --from-literal=COLOUR=blue", "serviceaccount notes")
+SETTINGS = ("secret generic login --from-literal=TOKEN=first", "configmap theme --from-literal=COLOUR=blue", "serviceaccount notes")
 POD = {
     "containers": [
         {"name": "work", "image": "registry.example/worker:1", "volumeMounts": [{"name": "data", "mountPath": "/data", "readOnly": True}]}

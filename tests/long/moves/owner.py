@@ -37,7 +37,7 @@ class Owner:
         return self._request("get", side, kind, self.app, name)
 
     def create(self, side, kind, name, **content):
-        metadata = {"name": name, "namespace": self.app}
+        metadata = {"name": name} if kind == "Node" else {"name": name, "namespace": self.app}
         self._request("create", side, kind, {"apiVersion": VERSIONS.get(kind, "v1"), "kind": kind, "metadata": metadata, **content})
 
     def patch(self, side, kind, name, **content):

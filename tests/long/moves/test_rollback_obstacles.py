@@ -144,3 +144,10 @@ def test_broken_app_returns_outside_its_window_and_limit_and_with_an_old_backup(
 
     assert "uses the plan of the last move" not in said
     assert_is_back(vault)
+
+
+def test_cordoned_node_of_the_volume_is_refused_although_another_is_ready(owner):
+    owner.expect(0, MOVE)
+    owner.create(K3S, "Node", "spare", spec={}, status={"conditions": [{"type": "Ready", "status": "True"}], "addresses": []})
+    owner.patch(K3S, "Node", "attic", spec={"unschedulable": True})
+    assert "attic (cordoned), spare (the volume is elsewhere)" in refusal(owner)

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import json
-import traceback
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab import copies
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.faults import FAULTS, PlannedFault
 
 if TYPE_CHECKING:
@@ -21,8 +19,14 @@ def answer(server: Server, request: Header) -> Frame:
     try:
         answer = _REQUESTS[request["do"]](server, request)
     except Exception as error:  # noqa: BLE001 (the rehearsal shows it)
-        return {"error": f"{type(error).__name__}: {error}", "trace": traceback.format_exc()}, b""
+        return {"error": f"{type(error).__name__}: {error}", "trace": _trace(error)}, b""
     return {"now": server.world.now, "ok": True}, json.dumps(answer, default=str).encode()
+
+
+def _trace(error: BaseException) -> str:
+    import traceback
+
+    return "".join(traceback.format_exception(error))
 
 
 def _quit(server: Server, _: Header) -> None:
@@ -57,6 +61,8 @@ def _verdict(server: Server, request: Header) -> Any:
 
 def _outages(server: Server, request: Header) -> Any:
     """Each outage of an app, with the number of API calls and commits of `migrate` in it."""
+    from portkey_migrate.lab.environment import environment_of
+
     world = server.world
     times = {"api_calls": world.calls_sent, "commits": [point.t for point in server.points.recorded if point.what == "commit"]}
     return [
@@ -82,6 +88,11 @@ def _differences(server: Server, request: Header) -> Any:
     from portkey_migrate.lab.verdict.fingerprint import differences
 
     return differences(copies.load(Path(request["copy"])), server.world)
+
+
+def _ledger(server: Server, request: Header) -> Any:
+    ledger = server.world.store.ledger
+    return ledger if not request.get("ours") else [line for line in ledger if line["session"]]
 
 
 def _break(server: Server, request: Header) -> Any:
@@ -125,8 +136,17 @@ def _resume(server: Server, _: Header) -> None:
     server.points.stopped, server.points.stop_at = False, 0
 
 
+def _resolve(server: Server, request: Header) -> str:
+    """The address that DNS gives users for a host."""
+    from portkey_migrate.lab.environment import environment_of
+
+    return environment_of(server.world).dns.resolve(request["host"])
+
+
 def _set_dns(server: Server, request: Header) -> None:
     """Sets a host's address in DNS, as an operator does by hand."""
+    from portkey_migrate.lab.environment import environment_of
+
     environment = environment_of(server.world)
     environment.dns.point(request["host"], request["address"])
     environment.users.update(server.world)
@@ -160,6 +180,7 @@ _REQUESTS: dict[str, Any] = {
     "users": _users,
     "fingerprint": _fingerprint,
     "differences": _differences,
+    "ledger": _ledger,
     "break": _break,
     "scenario": _scenario,
     "faults": _faults,
@@ -168,6 +189,7 @@ _REQUESTS: dict[str, Any] = {
     "points": _points,
     "held": _is_stopped,
     "let-go": _resume,
+    "resolve": _resolve,
     "point": _set_dns,
     "stats": _stats,
 }

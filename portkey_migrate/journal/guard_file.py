@@ -25,6 +25,7 @@ class GuardRecord(NamedTuple):
     told: frozenset[str]  # the keys of the findings that people know
     rollback_ended: dict[str, tuple[str, str]]  # subject → when (ISO 8601) and why a rollback can lose data
     wrong: dict[str, tuple[str, str]] = {}  # noqa: RUF012 - never changed. The key of a finding of the last run → since when, and what
+    changes: dict[str, tuple[str, str]] = {}  # noqa: RUF012 - never changed. Subject → when it was compared last, and what had changed
 
     def still_wrong(self, subject: str, moves: Iterable[Transition]) -> dict[str, tuple[datetime, str]]:
         """The same for one subject, by the end of the key, without what was found before its last transition."""
@@ -35,9 +36,12 @@ class GuardRecord(NamedTuple):
 
     def why_ended(self, subject: str, moves: Iterable[Transition]) -> tuple[str, str]:
         """The same for one subject, ("", "") if there is no reason, or if the subject was rolled back since. `moves`: its transitions."""
-        at, why = self.rollback_ended.get(subject, ("", ""))
-        is_old = at and any(move.direction == "back" and move.ended is not None and move.ended > datetime.fromisoformat(at) for move in moves)
-        return ("", "") if is_old else (at, why)
+        return since_last_rollback(self.rollback_ended.get(subject), moves)
+
+
+def since_last_rollback(found: tuple[str, str] | None, moves: Iterable[Transition]) -> tuple[str, str]:
+    ends = (move.ended for move in moves if move.direction == "back" and move.ended is not None)
+    return ("", "") if found is None or any(end > datetime.fromisoformat(found[0]) for end in ends) else found
 
 
 @contextmanager
@@ -51,13 +55,13 @@ def load(state: Path) -> GuardRecord:
     """An unreadable file is treated as empty: the worst consequence is that people get a message twice."""
     try:
         values: Any = json.loads(state_files.read(state / "guard.json"))
-        ended = {str(subject): (datetime.fromisoformat(at).isoformat(), str(why)) for subject, (at, why) in values["rollbackEnded"].items()}
-        wrong = {str(key): (datetime.fromisoformat(at).isoformat(), str(what)) for key, (at, what) in values.get("wrong", {}).items()}
-        return GuardRecord(frozenset(map(str, values["told"])), ended, wrong)
+        parts = (values["rollbackEnded"], values.get("wrong", {}), values.get("changes", {}))
+        dated = ({str(key): (datetime.fromisoformat(at).isoformat(), str(what)) for key, (at, what) in part.items()} for part in parts)
+        return GuardRecord(frozenset(map(str, values["told"])), *dated)
     except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError):
         return GuardRecord(frozenset(), {})
 
 
 def save(state: Path, record: GuardRecord) -> None:
-    values = {"told": sorted(record.told), "rollbackEnded": record.rollback_ended, "wrong": record.wrong}
+    values = {"told": sorted(record.told), "rollbackEnded": record.rollback_ended, "wrong": record.wrong, "changes": record.changes}
     state_files.replace(state / "guard.json", json.dumps(values, indent=1).encode())

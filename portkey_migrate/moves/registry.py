@@ -14,7 +14,7 @@ from portkey_migrate.apps.gitops.argocd import root as argocd_root
 from portkey_migrate.apps.gitops.flux import checks as flux_checks
 from portkey_migrate.apps.gitops.flux import root as flux_root
 from portkey_migrate.apps.gitops.flux import steps as flux_steps
-from portkey_migrate.apps.objects import changes, copying, namespace, secrets, temporary
+from portkey_migrate.apps.objects import carrying, changes, copying, namespace, secrets, state, temporary
 from portkey_migrate.apps.platform import carried, identity, seed
 from portkey_migrate.apps.platform import installation as platform_installation
 from portkey_migrate.apps.storage import volsync
@@ -62,7 +62,7 @@ from portkey_migrate.traffic.stand_ins import steps as stand_ins_steps
 #: The files that define steps or checks. tests/architecture/test_registries.py names a file that is missing here.
 MODULES = (
     # apps
-    fence, images, changes, copying, namespace, secrets, temporary, argocd, argocd_checks, identity, platform_installation, seed,
+    fence, images, carrying, state, changes, copying, namespace, secrets, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,

@@ -22,9 +22,6 @@ def run(operator, *argv):
 def continue_to_the_end(operator, point):
     if point.name in INSIDE_A_ROLLBACK:
         assert operator.run_command("advance").code == ROLLED_BACK, "`advance` completes the rollback first"
-    if point.story == "commit" and operator.states()["app/photos"] == "prepared":
-        # Flux has removed the digests, so the app is prepared again (docs/copying.md#restarts-when-flux-resumes).
-        run(operator, "rollback", "app", "photos", "--to", "planned")
     for _ in range(MAX_COMMANDS):
         run(operator, "advance")
         if {state for subject, state in operator.states().items() if subject.startswith("phase/")} == {"closed"}:

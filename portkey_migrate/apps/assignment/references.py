@@ -97,7 +97,7 @@ class References:
                 self._any_kind(key, manifest)
         for workload, templates in index.workloads.items():
             for pods in templates:
-                for kind, name in (*_needs_of_pods(pods.spec), *_own_networks(pods.annotations.get(_NETWORKS, ""), workload.namespace)):
+                for kind, name in (*needs_of_pods(pods.spec), *_own_networks(pods.annotations.get(_NETWORKS, ""), workload.namespace)):
                     self._needs(workload, kind, name)
 
     def calls_of(self, workload: ObjectKey) -> set[ObjectKey]:
@@ -250,7 +250,7 @@ class References:
                 self._link(key, target)
 
 
-def _needs_of_pods(pods: Object) -> Iterator[tuple[str, Any]]:
+def needs_of_pods(pods: Object) -> Iterator[tuple[str, Any]]:
     """The kind and the name of each object without which the Pods do not start."""
     yield "ServiceAccount", pods.get("serviceAccountName") or "default"
     yield "PriorityClass", pods.get("priorityClassName")

@@ -40,7 +40,11 @@ def version_of(key: ObjectKey, manifest: Mapping[str, Any], inventory: AppInvent
     kind = key.kind
     if kind == "Secret" or ("." in kind and not any(member.stopped and member.ref("") == key.ref("") for member in inventory.members)):
         return f"{value_at(manifest, 'metadata.uid')}/{value_at(manifest, 'metadata.resourceVersion' if kind == 'Secret' else 'metadata.generation')}"
-    return hashlib.sha256(json.dumps(comparable(kind, cleaned(kind, manifest)), sort_keys=True).encode()).hexdigest()[:16]
+    return digest_of(comparable(kind, cleaned(kind, manifest)))
+
+
+def digest_of(content: object) -> str:
+    return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:16]
 
 
 def _tagged_images(member: Member, objects: Mapping[ObjectKey, Mapping[str, Any]]) -> tuple[str, ...]:

@@ -43,7 +43,7 @@ def changes_since_prepared(context: Context) -> list[str]:
             changes += [f"{key} was deleted"] if not has_copies or _on_target(context, key) is not None else []
         elif has_copies and version_of(key, manifest, inventory) != version and not _is_same_on_target(context, key):
             changes.append(f"{key} was changed")
-    return [*changes, *_scaled(inventory, assignment.objects)]
+    return [*changes, *scaled(inventory, assignment.objects)]
 
 
 def _would_move(key: ObjectKey) -> bool:
@@ -72,7 +72,7 @@ def _is_same_on_target(context: Context, key: ObjectKey) -> bool:
     return comparable(key.kind, cleaned(key.kind, copy)) in (comparable(key.kind, as_it_is), comparable(key.kind, as_copied))
 
 
-def _scaled(inventory: AppInventory, objects: Mapping[ObjectKey, Mapping[str, Any]]) -> Iterator[str]:
+def scaled(inventory: AppInventory, objects: Mapping[ObjectKey, Mapping[str, Any]]) -> Iterator[str]:
     """Talos starts the recorded number of replicas. An autoscaler corrects it there, and `source-is-serving` reports a change from or to 0."""
     autoscaled = {
         (value_at(manifest, "spec.scaleTargetRef.kind"), key.namespace, value_at(manifest, "spec.scaleTargetRef.name"))

@@ -27,6 +27,7 @@ from portkey_migrate.data.volumes.retention import RestorePolicy
 from portkey_migrate.journal import file, outages, state_files
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.journal.to_undo import leftovers
+from portkey_migrate.moves.comparison import Record, compare
 from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.finish.discovery import kept_files, retained_volumes, sent_steps
@@ -123,12 +124,23 @@ class Finisher:
         said = {record.check: str(record.result.values[FOR_THE_QUESTION]) for record in records if FOR_THE_QUESTION in record.result.values}
         if left_behind := said.get("everything-has-moved"):  # its sentence is about the disks
             said["everything-has-moved"] = left_behind.replace("They", "The disks of K3s", 1)
-        statements = [*(text.removesuffix(".") for text in said.values()), *self._about_k3s(context)]
+        statements = [*(text.removesuffix(".") for text in said.values()), *self._about_k3s(context), *self._only_copies(context)]
         if phases := [phase.name for phase in self.plan.phases if not self.subjects.reached(phase.id, CLOSED)]:
             statements.append(f"The rest of these phases will not run: {listed(phases, _SHOWN)}")
         if "source" not in context.sides and any(ref.system == "talos" for ref in refs_of(context.copies)):
             statements.append(f"K3s must not start again, because it would also claim {taken_over_address(self.plan)}")
         return ending._replace(warnings=(*ending.warnings, *statements))
+
+    def _only_copies(self, context: Context) -> Iterator[str]:
+        """A move keeps files on Talos only if K3s has never had them."""
+        for ref in (ref for ref in refs_of(context.copies) if ref.kind == KEPT_FILES):
+            yield f"This deletes {_name(ref)}, the only copy of what was written on Talos and never copied to K3s"
+        for app in (app for app in self._apps() if app.state != FORGOTTEN):
+            try:
+                found = compare(Record(self.journal, app.id), self.subjects.context(app))
+                yield from (f"{one.text}. What K3s has of it ends with K3s" for one in found if "source" in one.sides)
+            except MigrateError as error:
+                yield f"{app.name} could not be compared with K3s: {error.what}"
 
     def _about_k3s(self, context: Context) -> Iterator[str]:
         """What no check can know: who else uses the relays, and what a K3s does that may only be out of reach."""

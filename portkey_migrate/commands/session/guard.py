@@ -22,8 +22,8 @@ from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import guard_file, lock, outages
 from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord
+from portkey_migrate.moves.comparison import Record, answer, compare
 from portkey_migrate.moves.engine.waiting import repeat_until_final
-from portkey_migrate.moves.rollback.question import new_images
 from portkey_migrate.traffic.answers import checks as answers_checks
 from portkey_migrate.traffic.answers.record import Severity
 
@@ -60,6 +60,7 @@ class Guard:
     checked: int = 0  # moved apps
     errors: list[MigrateError] = field(default_factory=list)  # apps that could not be checked
     problems: list[str] = field(default_factory=list)  # messages that were not sent
+    _changes: dict[str, tuple[str, str]] = field(default_factory=dict)  # as in `GuardRecord`
 
     def run(self, due: Sequence[Finding]) -> None:
         """`due`: findings that need no cluster. Tells people about each finding once."""
@@ -77,7 +78,7 @@ class Guard:
         unsent = self._tell()
         told = {finding.key for finding in findings if finding.message not in unsent}
         told |= {key for key in known.told if key.startswith(tuple(unchecked))}
-        record = GuardRecord(frozenset(told), self._ended(known, findings), self._wrong(known, findings, unchecked))
+        record = GuardRecord(frozenset(told), self._ended(known, findings), self._wrong(known, findings, unchecked), known.changes | self._changes)
         if record != known:
             guard_file.save(self.state, record)
 
@@ -156,10 +157,14 @@ class Guard:
         if was_stopped and pods_of(context, "source"):
             text = "Its users are on Talos, so two copies of the app are running."
             yield Finding(f"{subject.id}:runs", messages.problem(subject.id, f"{name} runs on K3s again", text), is_wrong=True)
-        if changed := new_images(subject, context, subjects):
-            text = "A rollback to K3s can lose data from now on, because the old version may not be able to read what the new one writes."
-            message = messages.problem(subject.id, f"{name} has a new image on Talos", text)
-            yield Finding(f"{subject.id}:image:{' '.join(changed)}", message, ends_rollback=subject.id)
+        found = compare(Record(subjects.journal, subject.id), context) if inventory.adoption is None else []
+        self._changes[subject.id] = answer(found, context)
+        if left := "; ".join(one.text for one in found if one.remedy):
+            title, text, ends_rollback = f"{name} has changes that a rollback cannot carry", f"{left}.", ""
+            if any(one.is_image for one in found) and subjects.method(subject).guarantee.data != "none":
+                title, ends_rollback = f"{name} has a new image on Talos", subject.id
+                text += " A rollback to K3s can lose data from now on, because the old version may not be able to read what the new one writes."
+            yield Finding(f"{subject.id}:changes:{left}", messages.problem(subject.id, title, text), ends_rollback=ends_rollback)
 
 
 def _answers(subject: Subject, context: Context) -> Iterator[Finding]:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import ExternalChange, NotVerified, OutcomeUnknown, Refused, Unreachable, Usage  # fmt: skip
@@ -14,7 +14,7 @@ from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.downtime import seconds_until_rollback
 from portkey_migrate.journal import outages
-from portkey_migrate.journal.rows import Subject, Transition
+from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine.hooks import EventHandler, Hooks, OutageEvents
 from portkey_migrate.moves.engine.questions import fill_in
@@ -27,12 +27,6 @@ from portkey_migrate.moves.rollback.waivers import RollbackNeeds
 from portkey_migrate.moves.rollback.without_talos import COMPLETES, target_has_ended
 from portkey_migrate.systems.local import log
 from portkey_migrate.traffic.stand_ins.steps import is_stand_in
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.recipes import Method
-    from portkey_migrate.journal.rows import Row, Subject, Transition
-    from portkey_migrate.moves.engine.subjects import Subjects
-
 
 _CONTINUE = " Continue?"
 

@@ -11,6 +11,7 @@ from portkey_migrate.apps.network.route_addresses import GATEWAY, GATEWAY_CLASS
 from portkey_migrate.apps.network.routes import GATEWAY_ROUTES
 from portkey_migrate.apps.nodes.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.apps.objects.namespace import RUNS
+from portkey_migrate.apps.objects.state import SETTINGS
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -131,6 +132,13 @@ def _behind_a_login(namespace: str) -> Iterator[Permission]:
     yield from (Permission("list", side, "NetworkPolicy", namespace) for side in SIDES)
 
 
+def _for_changes(namespace: str) -> Iterator[Permission]:
+    """The role of an earlier release lacks them."""
+    lack = "a rollback does not notice or carry back all that has changed"
+    yield from (Permission("list", "target", kind, namespace, without_it=lack) for kind in (*SETTINGS, "HorizontalPodAutoscaler"))
+    yield from (Permission(verb, "source", kind, namespace, without_it=lack) for verb in ("create", "patch") for kind in SETTINGS)
+
+
 def _read_for_app(context: Context) -> Iterator[Permission]:
     inventory = inventory_of(context)
     is_counted = bool(inventory.databases or (context.app is not None and context.app.count))
@@ -149,6 +157,7 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
     for namespace in inventory.namespaces:
         yield from (Permission("list", "source", kind, namespace) for kind in _OF_THE_SOURCE)
         yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it
+        yield from _for_changes(namespace) if inventory.strategy == ROLLING else ()
         yield from _behind_a_login(namespace) if inventory.has_relays or inventory.strategy != ROLLING else ()
         yield from (Permission("list", "target", kind, namespace) for kind in RUNS)
         if not inventory.has_namespace_fence:

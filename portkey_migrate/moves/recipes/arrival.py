@@ -11,7 +11,7 @@ from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.workloads.cron_jobs import CarryLastRun
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.cluster.names import ARGOCD
-from portkey_migrate.core.cluster.workloads import is_off
+from portkey_migrate.core.cluster.workloads import BUILT_IN, is_off
 from portkey_migrate.core.items import Check, Confirm, Item
 from portkey_migrate.core.model import AppInventory, Member, Side
 from portkey_migrate.core.model.tasks import ROLLING
@@ -24,9 +24,9 @@ def pin_images(inventory: AppInventory) -> list[Item]:
 
 def pin_images_again(inventory: AppInventory) -> list[Item]:
     """Before the downtime. A rollback can follow a commit, and the digest of a CronJob is known only after its first run."""
-    members = inventory.members if pins_images(inventory) else ()
-    cron_jobs = [member for member in members if member.kind == "CronJob" and f"CronJob/{member.namespace}/{member.name}" in inventory.objects]
-    return [*pin_images(inventory), *(PinImages(member.kind, member.namespace, member.name) for member in cron_jobs)]
+    kinds = () if not pins_images(inventory) else BUILT_IN if inventory.deployed_by else ("CronJob",)
+    places = [(member.kind, member.namespace, member.name) for member in inventory.members if member.kind in kinds]
+    return [*pin_images(inventory), *(PinImages(*place) for place in places if "/".join(place) in inventory.objects)]
 
 
 def compare_images(inventory: AppInventory) -> list[Item]:

@@ -38,6 +38,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *([Check("target-ingress-answers")] if inventory.is_public else []),
         ],
         "started": [
+            Check("both-sides-are-recorded"),
             *open_fence("target", always_fenced(inventory)),
             *traffic.make_room_on_target(),
             *scale("target", serving, up=True),

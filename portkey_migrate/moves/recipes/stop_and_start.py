@@ -121,6 +121,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *arrival.pin_images_again(inventory),
             *volumes.record_writer(inventory),
             *volumes.check_downtime(inventory),
+            Check("both-sides-are-recorded"),
             _confirm_downtime(app, inventory, traffic.note),
             # Again, because the operator may answer much later.
             *platforms.check_paused(source, target),

@@ -1,20 +1,16 @@
 """Builds the questions before a rollback: of an app that already runs on Talos, of a new node, and of everything.
 
-For an app, the question says what was written since the switchover (`written.py`) and how long users will be down. After an update of the app
-on Talos it warns that the rollback can lose data.
+For an app, the question says what was written since the switchover (`written.py`) and how long users will be down.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import datetime
 from typing import TYPE_CHECKING
 
-from portkey_migrate.apps.images import containers, digest
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.recipes import Method
-from portkey_migrate.journal import guard_file, outages
+from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.machines.talos.disks import talos_disk_has_no_data
 from portkey_migrate.moves.engine.questions import about, rounded
@@ -23,7 +19,6 @@ from portkey_migrate.moves.rollback.rows import is_switchover
 if TYPE_CHECKING:
     from portkey_migrate.moves.engine.subjects import Subjects
 
-_IMAGES_CHECK = "images-are-equal"
 #: What the rollback does with them, by the guarantee of the method.
 _WRITES = {
     "kept": "The rollback keeps these writes{}.",
@@ -55,37 +50,6 @@ def rollback_question(
         f"Expected downtime: {downtime}. {data} "
         f"{f'Checked now: {possible}. ' if possible else ''}{'' if method.outage_task else 'No other app goes back with it. '}Roll back to K3s?"
     )
-
-
-def data_loss_warning(subject: Subject, context: Context, subjects: Subjects) -> str:
-    """Why the rollback can lose data. "": no reason is known. `migrate guard` may have seen an image that was replaced again since."""
-    at, why = guard_file.load(subjects.journal.state).why_ended(subject.id, subjects.journal.transitions(subject.id))
-    if at:
-        why = f"{why} (found {datetime.fromisoformat(at):%a %Y-%m-%d %H:%M} UTC)"
-    elif _runs_new_image(subject, context, subjects):
-        why = f"{subject.name} has a new image on Talos"
-    return f"Warning: {why}. The old version may not be able to read what the new one has written, so the rollback can lose data." if why else ""
-
-
-def _runs_new_image(subject: Subject, context: Context, subjects: Subjects) -> bool:
-    """False also if Talos does not answer: a rollback must be possible then."""
-    try:
-        return bool(new_images(subject, context, subjects))
-    except MigrateError:
-        return False
-
-
-def new_images(subject: Subject, context: Context, subjects: Subjects) -> list[str]:
-    """The digests of images on the target that K3s did not run when the app was prepared, and would not run now. For an app with data only."""
-    if subjects.method(subject).guarantee.data == "none":
-        return []
-    rows = (row for transition in subjects.journal.transitions(subject.id) for row in subjects.journal.rows(transition.id))
-    results = [row.result for row in rows if row.name == _IMAGES_CHECK and row.result is not None]
-    if not results:
-        return []
-    before = str(results[-1].values.get("value", "")).split(", ")
-    images, on_source = ({str(container.get("image", "")) for _, container in containers(context, side)} for side in ("target", "source"))
-    return sorted(digest(image) or image for image in images - on_source if digest(image) not in before)
 
 
 def lost_writes_warning(subjects: Subjects) -> str:

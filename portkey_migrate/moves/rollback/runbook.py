@@ -36,6 +36,8 @@ def text(
     if clusters := sorted({replicating.cluster for replicating in map(replication_back, rows) if replicating is not None}):
         warning = f"Warning: no command here replicates cluster {markdown(', '.join(clusters))} back, so K3s would lack what was written on Talos."
         lines += [f"{warning} Dump its databases there before you begin, and restore them on K3s before the app starts.", ""]
+    if any(row.item.get("effect") == "stops:target" for row in rows):
+        lines += ["No command here carries a changed Secret, ConfigMap, workload or claim back. Make such changes on K3s before the app starts.", ""]
     if not rows:
         lines.append("There is nothing to undo.")
     for n, row in enumerate(rows, 1):

@@ -1,7 +1,7 @@
 """The rollback recipe that a move stores in the journal, so that its rollback depends neither on a later version nor on a later plan.
 
 For each state to which the subject can return, it has the items of the rollback, and the steps of the move that this rollback leaves as they are.
-A recorded undo that is in neither list would be lost, and `skipped_undos.py` refuses that rollback.
+A recorded undo that is in neither list would be lost, and `undos.py` refuses that rollback.
 """
 
 from __future__ import annotations

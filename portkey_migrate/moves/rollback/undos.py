@@ -12,19 +12,19 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from portkey_migrate.core.cluster.names import identifying_fields
-from portkey_migrate.core.errors import NotServed, Unreachable
+from portkey_migrate.core.errors import MigrateError, NotServed, Refused, Unreachable
 from portkey_migrate.core.items import Undo
 from portkey_migrate.core.model import Change, Observation, Ref, matches
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, ok, warn
 from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.rows import rollback_rows
-from portkey_migrate.moves.rollback.skipped_undos import refuse_skipped_undos
+from portkey_migrate.moves.rollback.stored_recipes import RollbackRecipe
 
 if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.journal.rows import NewRow, Row
     from portkey_migrate.journal.writer import Journal
 
 # ---- what the journal has recorded ----
@@ -38,12 +38,38 @@ def rows_of_rollback(subjects: Subjects, subject: Subject, to_state: str) -> tup
 
 
 def refuse_rollback_that_skips(subjects: Subjects, subject: Subject, to_states: Sequence[str]) -> None:
-    """Checks all parts of a rollback before the first one begins. Each part undoes what the parts before it have left."""
+    """Refuses to leave a change in place silently, as after a step was renamed. Each part undoes what the parts before it have left."""
     earlier: set[int] = set()
     for to_state in to_states:
         rows = [(transition, row) for transition, row in _rows_to_undo(subjects, subject, to_state) if transition.id not in earlier]
-        refuse_skipped_undos(subjects, subject, to_state, rows)
+        _refuse_skipped_undos(subjects, subject, to_state, rows)
         earlier.update(transition.id for transition, _ in rows)
+
+
+def _refuse_skipped_undos(subjects: Subjects, subject: Subject, to_state: str, started_rows: Sequence[tuple[Transition, Row]]) -> None:
+    """A change that the operator has undone by hand is no reason to refuse, so the rollback can always be completed."""
+    recipe = subjects.rollback_recipe(subject) or RollbackRecipe.of(subjects.method(subject), subjects.entry(subject), subjects.inventory(subject))
+    unknown = recipe.unknown_undos(to_state, (row for _, row in started_rows))
+    if not unknown:
+        return
+    context = subjects.context(subject)
+    skipped = [row for row in unknown if not _is_undone(row, context)]
+    if skipped:
+        version = next(transition.tool_version for transition, row in started_rows if row is skipped[0])
+        steps = [f"{row.name} ({row.undo[0].ref})" for row in skipped]
+        raise Refused(
+            f"the rollback of {subject.id} to {to_state} would not undo {listed(steps)}",
+            why=f"portkey-migrate {version} made that change, and the rollback has no such step: the version or the plan has changed since. "
+            "Return to that version and plan, or restore the recorded values by hand (`undo` in the history). Then repeat the rollback",
+            hint=f"migrate history {subject.id} -o yaml",
+        )
+
+
+def _is_undone(row: Row, context: Context) -> bool:
+    try:
+        return all(change.compare(context.get(change.ref)) == "after" for change in row.undo)
+    except MigrateError:
+        return False
 
 
 def _rows_to_undo(subjects: Subjects, subject: Subject, to_state: str) -> list[tuple[Transition, Row]]:

@@ -24,6 +24,7 @@ from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.engine.hooks import EventHandler
 from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.rollback.changed_app import ChangedApp
 from portkey_migrate.moves.rollback.copies_back import (
     copy_back,
     half_overwritten,
@@ -34,7 +35,6 @@ from portkey_migrate.moves.rollback.copies_back import (
     without_copies,
     without_returned_clusters,
 )
-from portkey_migrate.moves.rollback.question import data_loss_warning
 from portkey_migrate.moves.rollback.without_talos import is_postponed, needs_machine, needs_talos, postponed, target_has_ended, waits_for_talos
 from portkey_migrate.systems.kube import kube_of
 
@@ -122,7 +122,7 @@ class RollbackNeeds:
             question = f"Warning: the volumes of {self.subject.id} on Talos have writes that were not copied back to K3s. This deletes them."
             ask(self.subjects, question, f"{self._command} --to {to_state}", typed=True)
 
-    def waive(self, waiver: Waiver, rows: Sequence[NewRow], refuse_impossible: Callable[[], None]) -> list[NewRow]:
+    def waive(self, waiver: Waiver, rows: Sequence[NewRow], changes: ChangedApp, refuse_impossible: Callable[[], None]) -> list[NewRow]:
         """Tells the operator what is given up, asks, and returns the rows that go without it.
 
         `refuse_impossible` raises an error for what no waiver can make up for.
@@ -131,12 +131,13 @@ class RollbackNeeds:
         off = self._machines_that_are_off() if waiver.talos_is_off else ""
         refuse_impossible()
         if waiver.option == OVERWRITE:
-            return self._overwrite(without_returned_clusters(rows, earlier))
+            return self._overwrite(without_returned_clusters(rows, earlier), changes)
         if claims := half_overwritten(earlier):
             self._refuse_half_overwritten(claims, can_be_completed=not (waiver.talos_is_off or self._deleted_claims(rows)))
         if not waiver.talos_is_off:
             self._refuse_emptied_clusters(rows)
-        for text in filter(None, (self._loss(rows, earlier), self._second_writer() if off else "")):
+        loss = self._loss(rows, earlier)  # the earlier data needs the earlier settings
+        for text in filter(None, (changes.warning(() if loss else None), loss, self._second_writer() if off else "")):
             self.say({"event": "note", "text": text})
         question = f"You state that {off} switched off." if off else f"Roll {self.subject.id} back without the writes on Talos?"
         ask(self.subjects, question, f"{self._command} {waiver.option}", typed=True)
@@ -151,14 +152,14 @@ class RollbackNeeds:
             out.insert(last_check, NewRow(proof.name, stored_items.to_data(proof)))
         return out
 
-    def _overwrite(self, rows: Sequence[NewRow]) -> list[NewRow]:
+    def _overwrite(self, rows: Sequence[NewRow], changes: ChangedApp) -> list[NewRow]:
         claims = ", ".join(sorted({step.label for row in rows if (step := copy_back(row)) is not None}))
         self.refuse_unmet(rows)
         warning = (
             f"Warning: the copy back overwrites claim {claims} on K3s, and saves nothing of what it replaces. If Talos fails before the copy "
             "has ended, K3s has neither the old files nor the new ones."
         )
-        question = f"{data_loss_warning(self.subject, self.context, self.subjects)} {warning} Roll {self.subject.id} back?".lstrip()
+        question = f"{changes.warning()} {warning} Roll {self.subject.id} back?".lstrip()
         ask(self.subjects, question, f"{self._command} {OVERWRITE}", typed=True)
         return overwriting(rows)
 

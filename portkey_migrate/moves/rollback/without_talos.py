@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
+from portkey_migrate.apps.objects.carrying import CarrySetting, KeepSetting
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Refused, Unreachable, Usage
@@ -22,7 +23,6 @@ from portkey_migrate.moves.engine.waiting import repeat_until_final
 from portkey_migrate.systems.kube import kube_of
 
 if TYPE_CHECKING:
-    from portkey_migrate.core.cluster.context import Context
     from portkey_migrate.core.ports import OperatorPrompt
     from portkey_migrate.journal.writer import Journal
 
@@ -49,7 +49,7 @@ def needs_talos(row: Row | NewRow, context: Context) -> bool:
     item, ref = stored_items.from_data(row.item), _object(row, context)
     if isinstance(item, Check):
         return "target" in registry.check_by_id(item.check).reads
-    return (ref is not None and ref.system == "target") or needs_machine(row, context)
+    return (ref is not None and ref.system == "target") or isinstance(item, (KeepSetting, CarrySetting)) or needs_machine(row, context)
 
 
 def waits_for_talos(row: Row | NewRow, context: Context) -> bool:

@@ -12,6 +12,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, MigrateError, Refused
 from portkey_migrate.core.model.results import worst_of
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
+from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
 from portkey_migrate.moves import kinds, registry, stored_items
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
@@ -19,12 +20,14 @@ from portkey_migrate.moves.engine.questions import ask, refuse_without_operator
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.waiting import check_until
 from portkey_migrate.moves.rollback import written
+from portkey_migrate.moves.rollback.changed_app import ChangedApp
+from portkey_migrate.moves.rollback.copies_back import has_attempt
 from portkey_migrate.moves.rollback.obstacles import obstacles
-from portkey_migrate.moves.rollback.question import data_loss_warning, data_lost_with_vm, lost_writes_warning, rollback_question
+from portkey_migrate.moves.rollback.question import data_lost_with_vm, lost_writes_warning, rollback_question
 from portkey_migrate.moves.rollback.reopened_phases import reopen
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
 from portkey_migrate.moves.rollback.waivers import RollbackNeeds, Waiver
-from portkey_migrate.moves.rollback.without_talos import target_has_ended
+from portkey_migrate.moves.rollback.without_talos import is_postponed, target_has_ended
 from portkey_migrate.moves.state_machines.lifecycle import RESUME_ROLLBACK
 from portkey_migrate.moves.state_machines.triggers import ABORT, COMPLETE, CONTINUE, ROLLBACK, WAIVE
 from portkey_migrate.moves.triggers.forward import Advance, refuse_outside_window
@@ -48,6 +51,11 @@ class _Back(Model):
         self.subjects = self.execution.subjects
         self.method = self.subjects.method(self.subject)
         self.to_state = self.dest or self.subject.state
+        self.changes = ChangedApp(self.subjects, self.execution.say, self.subject, self.life, self.to_state)
+
+    def confirm_changes(self, warning: str) -> None:
+        command = f"migrate rollback {self.subject.id}" + (f" --to {self.to_state}" if self.to_state != self.life.prepared else "")
+        ask(self.subjects, f"{warning} Roll back?", command, typed=True)
 
     def rows(self) -> tuple[Sequence[NewRow], int | None]:
         """The rows of the rollback, and the first transition that it undoes."""
@@ -90,7 +98,7 @@ class _Back(Model):
             reaches=self.to_state,
             direction="back",
             method=self.method.name,
-            rows=rows,
+            rows=self.changes.rows(rows),
             of=first,
             by_itself=self.by_itself,
             plan_hash=self.subjects.plan.hash,
@@ -173,13 +181,18 @@ class Rollback(_Back):
 
     @OPERATOR_AGREES
     def operator_agrees(self) -> None:
+        warning = self.changes.warning()
         if self._needs is not None:
             self._needs.confirm_deletion(self.dest)
         if self.subjects.switchover_attempted(self.subject):
             if self.method.outage_states:
-                self._ask_about_app()
+                self._ask_about_app(warning)
+                warning = self.changes.warning()  # again, because the operator may answer much later
         elif kinds.by_name(self.subject.kind).changes_machines:
             self._ask_about_machine()
+        while warning:
+            self.confirm_changes(warning)
+            warning = self.changes.warning()
 
     def _ask_about_machine(self) -> None:
         lost = data_lost_with_vm(self.subjects.context(self.subject))
@@ -187,14 +200,13 @@ class Rollback(_Back):
         question = f"{warning} {self.subject.id}: {self.method.words['back']}. Continue?".lstrip()
         ask(self.subjects, question, f"migrate rollback {self.subject.id}", typed=bool(warning))
 
-    def _ask_about_app(self) -> None:
+    def _ask_about_app(self, warning: str) -> None:
         transitions, started_rows = self.subjects.journal.transitions(self.subject.id), self.subjects.started_rows(self.subject, self.dest)
-        warning, command = data_loss_warning(self.subject, self._context, self.subjects), f"migrate rollback {self.subject.id}"
-        amount = self._measure_written()
+        amount, command = self._measure_written(), f"migrate rollback {self.subject.id}"
         question = rollback_question(self.subject, amount, transitions, started_rows, self.method, self._source_is_ready)
         if self.later_parts and GIT_TAKES_OVER in self.subjects.plan.tasks and self.subjects.reached(f"task/{GIT_TAKES_OVER}", "done"):
             question = f"If Talos' folder in Git has the app, this stops at {self.dest} until you run `migrate git` and commit. {question}"
-        ask(self.subjects, " ".join(filter(None, (warning, question))), command, typed=bool(warning), otherwise=command)
+        ask(self.subjects, f"{warning} Apart from that: {question}" if warning else question, command, typed=bool(warning), otherwise=command)
 
     def _measure_written(self) -> str:
         """How much was written since the switchover. It is also recorded for `migrate status`. "": the app has no data."""
@@ -245,7 +257,7 @@ class Waive(_Back):
 
     @OPERATOR_AGREES
     def operator_agrees(self) -> None:
-        self._waived_rows = self.needs.waive(self.waiver, super().rows()[0], self._refuse_impossible)
+        self._waived_rows = self.needs.waive(self.waiver, super().rows()[0], self.changes, self._refuse_impossible)
 
     def _refuse_impossible(self) -> None:
         if not self.needs.is_rolling_back():  # a rollback that was begun has to end
@@ -284,7 +296,12 @@ class ResumeRollback(_Back):
     transition: Transition
 
     def record(self) -> None:
-        """The journal has it already."""
+        """The journal has it already. The app can have changed since, but nobody is asked while its users are down."""
+        rows = self.subjects.journal.rows(self.transition.id)
+        if not (self.transition.by_itself or has_attempt(rows, "starts:source") or any(map(is_postponed, rows))):
+            warning = self.changes.warning([row.name for row in rows if row.done_at is None])
+            if warning and not outages.is_down(self.subjects.journal.transitions(self.subject.id)):
+                self.confirm_changes(warning)
 
 
 # ---- shared by `Rollback` and `Waive` ----

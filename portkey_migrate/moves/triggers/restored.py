@@ -48,6 +48,8 @@ class RecordRollback(Continue):
     k3s_has_the_data: bool
 
     def rows(self) -> tuple[Sequence[NewRow], int | None]:
+        if not self.k3s_has_the_data:
+            self.changes.warning()  # finds the settings that go back. The command that completes the rollback names the rest
         rows, first = super().rows()
         return without_copy_back_steps(rows) if self.k3s_has_the_data else rows, first
 

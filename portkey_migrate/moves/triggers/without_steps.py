@@ -15,6 +15,7 @@ from portkey_migrate.core.model.tasks import ADOPTED, NOWHERE
 from portkey_migrate.journal.rows import CheckRecord, Statement, Subject
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.by_hand import refuse_unless_gone
+from portkey_migrate.moves.comparison import Record, compare
 from portkey_migrate.moves.engine import entry_checks
 from portkey_migrate.moves.engine.execution import Execution
 from portkey_migrate.moves.engine.questions import ask
@@ -137,6 +138,8 @@ class Adopt(_ByHand):
             warnings.append("No fence is possible on K3s, so make sure that neither GitOps nor a person starts it there again.")
         if self.subjects.started_rows(self.subject, self.life.first):
             warnings.append("The rest of its move is yours: on Talos, resume its GitOps, remove pinned digests from its images, and set up backups.")
+        for one in compare(Record(self.subjects.journal, self.subject.id), self._context):
+            self.execution.say({"event": "note", "text": f"Warning: {one.text}."})
         question = " ".join((facts, *warnings, "Record the move?"))
         ask(self.subjects, question, f"migrate adopt {self.subject.id}")
 

@@ -5,27 +5,23 @@ from __future__ import annotations
 from contextlib import nullcontext
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
-from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Refused, Unreachable, Usage
+from portkey_migrate.core.errors import Refused, Usage
 from portkey_migrate.core.items import Confirm
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import Change, Direction, Member, Observation, Ref
-from portkey_migrate.core.model.results import ok
+from portkey_migrate.core.model import Change, Direction, Ref
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.volumes.ceph import RestorePoint
-from portkey_migrate.journal import guard_file
-from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.moves.engine.hooks import OutageEvents, resumed_event
 from portkey_migrate.moves.engine.questions import about, fill_in, refuse_without_operator, rounded
 from portkey_migrate.moves.methods import METHODS
-from portkey_migrate.moves.rollback.question import data_loss_warning, question_about_all, rollback_question
+from portkey_migrate.moves.rollback.question import question_about_all, rollback_question
 from portkey_migrate.moves.state_machines.node import CONVERTED
 from portkey_migrate.moves.stored_items import to_data
 from portkey_migrate.moves.triggers.back import Rollback
@@ -138,7 +134,8 @@ def test_machine_is_rolled_back_only_after_a_confirmation(
     for warning in ("lost_writes_warning", "data_lost_with_vm"):
         monkeypatch.setattr(f"portkey_migrate.moves.triggers.back.{warning}", lambda _: "")
     machine = Subject("node", "metal2", "drained", 7, "convert")
-    rollback = Rollback(CONVERTED, machine, "k3s", SimpleNamespace(subjects=_subjects_with_operator(**answers)), None, "", ())
+    subjects = _subjects_with_operator(**answers)
+    rollback = Rollback(CONVERTED, machine, "k3s", SimpleNamespace(subjects=subjects, say=None), None, "", ())
     with pytest.raises(error) if error else nullcontext():
         rollback.operator_agrees()
 
@@ -179,39 +176,6 @@ def test_rollback_question_of_an_app_without_data_names_no_writes() -> None:
         "usb stops on Talos and starts on K3s. Expected downtime: about 30s (estimate). It has no data to keep. No other app goes back with it. "
         "Roll back to K3s?"
     )
-
-
-@pytest.mark.parametrize(
-    ("image", "found", "rolled_back", "warning"),
-    [
-        ("app@sha256:old", False, None, ""),
-        ("app@sha256:new", False, None, "vaultwarden has a new image on Talos. The old version may not be able to read"),
-        ("app@sha256:on-both", False, None, ""),  # K3s was updated too, before the move
-        ("app@sha256:old", True, None, "vaultwarden has a new image on Talos (found Tue 2026-11-24 14:06 UTC). The old version"),
-        ("app@sha256:old", True, 60.0, ""),
-        (None, False, None, ""),
-    ],
-)
-def test_rollback_question_warns_of_an_update(tmp_path: Path, image: str | None, found: bool, rolled_back: float | None, warning: str) -> None:  # noqa: FBT001 - a case
-    """`found`: `migrate guard` has recorded it. `image`: on the target; None: the cluster does not answer."""
-    if found:
-        guard_file.save(tmp_path, GuardRecord(frozenset(), {"app/vaultwarden": (NOW.isoformat(), "vaultwarden has a new image on Talos")}))
-
-    def read(ref: Ref) -> Observation:
-        if image is None:
-            raise Unreachable("the target does not answer")
-        container = {"name": "app", "image": image if ref.system == "target" else "app@sha256:on-both"}
-        return Observation({"spec": {"template": {"spec": {"containers": [container]}}}}, "1")
-
-    moves = [_move(3, "forward", -60), *([] if rolled_back is None else [replace(_move(4, "back", 0), ended=NOW + timedelta(seconds=rolled_back))])]
-    check = Row(3, 1, "images-are-equal", {}, result=ok("", value="sha256:old"))
-    journal = SimpleNamespace(state=tmp_path, transitions=lambda _: moves, rows=lambda _: [check])
-    subjects: Any = SimpleNamespace(journal=journal, method=lambda _: METHODS["handover"])
-    context = _context()
-    context.systems = dict.fromkeys(("source", "target"), SimpleNamespace(read=read))
-    context.inventory = replace(FOUND, members=(Member("Deployment", "vaultwarden", 1, "vaultwarden"),))
-    text = data_loss_warning(Subject("app", "vaultwarden", "protected", 7, "handover"), context, subjects)
-    assert text.startswith(f"Warning: {warning}") if warning else text == ""
 
 
 def test_events_contain_the_downtime_during_an_outage() -> None:

@@ -58,7 +58,7 @@ def waive(waiver, steps, context, done=(), begun=()):
     subjects.journal.rows.return_value = [
         Row(1, n, step.name, stored_items.to_data(step), attempt=1, done_at=at) for n, (step, at) in enumerate(earlier)
     ]
-    return [row.name for row in RollbackNeeds(subjects, Mock(), Mock(id="app/shop"), context).waive(waiver, rows(*steps), lambda: None)]
+    return [row.name for row in RollbackNeeds(subjects, Mock(), Mock(id="app/shop"), context).waive(waiver, rows(*steps), Mock(), lambda: None)]
 
 
 @pytest.mark.parametrize(("source", "has_arrived"), [(SHUT_DOWN, False), (PLAIN, True)], ids=["as the move has left it", "filled and promoted"])
@@ -92,8 +92,7 @@ def test_database_of_k3s_that_has_data_starts_without_a_copy(source):
 
 
 @pytest.mark.parametrize(("done", "left"), [([FOLLOW], [FOLLOW, STOP_WRITES]), ([FOLLOW, STOP_WRITES], [])])
-def test_overwriting_does_not_wait_for_a_database_that_has_returned(done, left, monkeypatch):
-    monkeypatch.setattr("portkey_migrate.moves.rollback.waivers.data_loss_warning", lambda *_: "")
+def test_overwriting_does_not_wait_for_a_database_that_has_returned(done, left):
     names = waive(Waiver(overwrite=True), [FOLLOW, STOP_WRITES, COPY, PROMOTE], rolling_back(FULL_REPLICA, PLAIN), done=done)
     assert names == [step.name for step in (*left, COPY, PROMOTE)]
 

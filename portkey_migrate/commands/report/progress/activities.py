@@ -40,6 +40,7 @@ _STEPS = (
     ("Switch users to Talos", "Switch users to K3s", "route traefik-route release-service-address release-address take-address"),
     ("", "Switch users to K3s", "close-to"),
     ("Give the images their tags", "", "unpin-images"),
+    ("Carry the settings back", "", "carry-setting"),
     ("Map the USB device", "Remove the USB device", "map-usb-device"),
     # ---- machines ----
     ("Drain the node on {side}", "Let {side} use the node", "cordon restart-pod drain"),
@@ -88,7 +89,7 @@ _STEPS = (
     ("", "", "add-stand-ins remove-stand-ins return-to-stand-in stand-by-relay relay-priority bridge-to-relay end-bridge copy-policy"),
     ("", "", "standby-policy export-policy admit-clients"),
     ("", "", "exclude-relays restore-budget select-only-relays restore-selector release-services give-to-helm flux-keep-claim mount-claims"),
-    ("", "", "retain-copy release-copy keep-from-flux bring-along"),
+    ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting"),
     ("", "", "address-pool service-address-pool advertise-address node-ports take-service-address pin-images restore-strategy"),
     ("", "", "end-copy end-receiver end-pull end-export disable-k3s keep-k3s-stopped eject-iso restore-labels-and-taints talos-secrets pin-target"),
     # ---- only in the moves of earlier releases ----

@@ -14,7 +14,7 @@ from portkey_migrate.core.model.effects import LOST_COMPUTER
 from portkey_migrate.core.model.tasks import FINISH_TASK, NOWHERE, method_text, waits_for_talos
 from portkey_migrate.core.text import age, listed
 from portkey_migrate.journal import outages
-from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord
+from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord, since_last_rollback
 
 _GATES = {"operator": "ready for the next step", "soak": "soaking"}
 #: Effects that a check of an app's data confirms. They are the evidence of the first line.
@@ -53,6 +53,8 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     locked = bool(snapshot.held and snapshot.operator is not None)
     if not only:  # nobody reads the same lines for each app of a whole cluster
         statuses = [one._replace(facts=()) if one.waits_for_talos else one for one in statuses]
+    if guard is not None and not snapshot.untrusted and not snapshot.finish:
+        statuses = [_with_changes(one, *since_last_rollback(guard.changes.get(one.subject), known[one.subject].moves()), tz) for one in statuses]
     apps = [one for one in statuses if one.subject.startswith("app/")]
     chosen = [one for one in statuses if one.subject == only] if only else statuses
     moves = {id_: move for id_, move in moving.items() if id_ == only} if only else moving
@@ -80,6 +82,11 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         tz=tz,
         untrusted=snapshot.untrusted,
     )
+
+
+def _with_changes(status: SubjectStatus, at: str, what: str, tz: tzinfo | None) -> SubjectStatus:
+    fact = at and f"since the move: {what or 'nothing'}; compared {words.moment(datetime.fromisoformat(at), tz)}"
+    return status._replace(facts=(*status.facts, ("changed", fact))) if fact else status
 
 
 def _found_by_guard(found: Mapping[str, Mapping[str, tuple[datetime, str]]], tz: tzinfo | None) -> list[str]:

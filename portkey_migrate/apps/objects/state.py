@@ -1,0 +1,127 @@
+"""Reads what an app consists of on one cluster, in a form that the journal may store. `moves/comparison.py` compares two such states."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field
+from http import HTTPStatus
+
+from portkey_migrate.apps.assignment.deployers import INSTANCE
+from portkey_migrate.apps.assignment.objects import CLAIM, Object, labels_of
+from portkey_migrate.apps.assignment.references import needs_of_pods
+from portkey_migrate.apps.network.network_policies import applies_to, digest_of_rules, is_other_policy
+from portkey_migrate.apps.objects.arrival import digest_of
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import (
+    BUILT_IN,
+    REPLICAS,
+    STOPPED_LABEL,
+    claims_of_pods,
+    containers_of,
+    is_on,
+    pod_spec,
+    pod_template_labels,
+)
+from portkey_migrate.core.errors import NotServed, Unreachable
+from portkey_migrate.core.model import CLUSTERS, value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import CheckResult, block, ok
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import listed
+
+SETTINGS, VALUES = ("Secret", "ConfigMap"), ("data", "binaryData")
+IMAGE = "image"  # in place of a kind: `image/NAMESPACE/MEMBER/CONTAINER`
+STATES = "states"  # a value of a result: by side, what `AppOnCluster.state` has returned
+
+
+def digest_of_values(setting: Object | None) -> str:
+    """Of a Secret, whose values are HMACs here, or of a ConfigMap."""
+    return digest_of([setting.get(part) or {} for part in VALUES]) if setting is not None else ""
+
+
+@dataclass
+class AppOnCluster:
+    context: Context
+    side: str
+    unread: set[str] = field(default_factory=set)  # the kinds that our role may not list
+
+    def __post_init__(self) -> None:
+        self.inventory = inventory_of(self.context)
+        self._members = {ObjectKey(member.kind, member.namespace, member.name): member for member in self.inventory.members}
+        workloads = self.objects(*sorted({*BUILT_IN, *(key.kind for key in self._members)}))
+        self.own = {key: found for key, found in workloads.items() if key in self._members}
+        self.others = {key: found for key, found in workloads.items() if key not in self.own and not found["metadata"].get("ownerReferences")}
+
+    def objects(self, *kinds: str) -> dict[ObjectKey, Object]:
+        """Those in the namespaces of the app."""
+        out: dict[ObjectKey, Object] = {}
+        for kind, namespace in ((kind, namespace) for kind in kinds for namespace in self.inventory.namespaces if kind not in self.unread):
+            try:
+                out |= {ObjectKey(kind, namespace, found["metadata"]["name"]): found for found in self.context.list(self.side, kind, namespace)}
+            except NotServed:
+                continue
+            except Unreachable as error:
+                if error.data.get("status") != HTTPStatus.FORBIDDEN:
+                    raise
+                self.unread.add(kind)
+        return out
+
+    def used_by(self, workloads: Mapping[ObjectKey, Object], *kinds: str) -> set[ObjectKey]:
+        """The objects of these kinds that the workloads name. A stopped member counts with the replicas that it had on K3s."""
+        used: set[ObjectKey] = set()
+        for key, found in workloads.items():
+            replicas = max(value_at(found, REPLICAS) or 0, self._members[key].replicas if key in self._members else 0)
+            claims = ((CLAIM, claim) for of_pod in claims_of_pods(key.kind, found, replicas) for claim in of_pod)
+            used |= {ObjectKey(kind, key.namespace, name) for kind, name in (*needs_of_pods(pod_spec(key.kind, found)), *claims) if name}
+        return {key for key in used if key.kind in kinds}
+
+    def state(self, named: Collection[ObjectKey]) -> dict[str, str]:
+        """By `KIND/namespace/name`, a text that changes with the object. `named`: objects that count although no workload here names them."""
+        wanted = {*named, *self.used_by(self.own, CLAIM, *SETTINGS)}
+        reused = {ObjectKey(CLAIM, volume.namespace, volume.claim) for volume in self.inventory.reused}
+        state = dict(self._workloads())
+        for key, found in self.objects("NetworkPolicy", *sorted({key.kind for key in wanted} - {IMAGE, *BUILT_IN})).items():
+            if key.kind == "NetworkPolicy" and not key.name.startswith("pm-"):
+                labels = (pod_template_labels(own.kind, workload) for own, workload in self.own.items() if own.namespace == key.namespace)
+                wanted |= {key for of_pods in labels if applies_to(found, of_pods)}
+            if key in wanted and key.kind == CLAIM:
+                state[key] = digest_of([value_at(found, "spec.resources.requests"), key in reused and value_at(found, "spec.volumeName")])
+            elif key in wanted:
+                state[key] = digest_of_values(found) if key.kind in SETTINGS else digest_of_rules(found)
+        return {str(key): text for key, text in state.items()}
+
+    def _workloads(self) -> Iterator[tuple[ObjectKey, str]]:
+        """Without what a move, a restart or an autoscaler changes. Other workloads count if they have a claim or the release of the app."""
+        for key, found in self.own.items():
+            pods = pod_spec(key.kind, found)
+            containers = containers_of(pods) or [{"name": key.kind, "image": value_at(found, "spec.imageName") or value_at(found, "spec.image")}]
+            for container in containers:
+                yield ObjectKey(IMAGE, key.namespace, f"{self._members[key].label}/{container['name']}"), str(container.get("image") or "")
+            if key.kind in BUILT_IN:
+                nodes = {**(pods.get("nodeSelector") or {}), STOPPED_LABEL: ""}
+                rest = {**pods, "nodeSelector": nodes, "initContainers": [], "containers": [{**container, "image": ""} for container in containers]}
+                yield key, digest_of([rest, value_at(found, "spec.schedule")])
+        releases = {labels_of(found).get(INSTANCE) for found in self.own.values()} - {None}
+        for key, found in self.others.items():
+            claims = sorted(claim.name for claim in self.used_by({key: found}, CLAIM) if "/".join(claim[1:]) in self.inventory.own_claims)
+            if (claims and is_on(found)) or labels_of(found).get(INSTANCE) in releases:
+                yield key, f"mounts claim {listed(claims)}" if claims else "belongs to the release of the app"
+
+
+@check(real_case="test_days_later.py::test_apps_return_as_they_are_now", when="moving", sources="facts/kubernetes#copied-objects")
+def both_sides_are_recorded(context: Context) -> CheckResult:
+    """Talos mounts the claims that the move fills. The journal records the app on both clusters, so that a rollback knows what has changed."""
+    inventory, (source, target) = inventory_of(context), (AppOnCluster(context, side) for side in CLUSTERS)
+    filled = {ObjectKey(CLAIM, volume.namespace, volume.claim) for volume in inventory.volumes}
+    mounted = source.used_by({key: found for key, found in source.own.items() if key in target.own}, CLAIM)
+    if unused := sorted(key.name for key in (mounted & filled) - target.used_by(target.own, CLAIM)):
+        fix = f"mount it there, or prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
+        return block(f"the app on Talos does not mount claim {listed(unused)}, so it would start without the data of K3s", fix, cluster="target")
+    keys = {*map(ObjectKey.parse, (*inventory.owned, *inventory.shared, *(f"Secret/{name}" for name in inventory.secrets)))}
+    # What Talos gets later, such as the Secret for its own backups, differs on purpose. So do the records of Helm.
+    on_talos = target.objects(*sorted({key.kind for key in keys if key.kind in SETTINGS or is_other_policy(key.kind)}))
+    named = [key for key, found in on_talos.items() if key in keys and labels_of(found).get("owner") != "helm"]
+    named += [ObjectKey(route.kind, route.namespace, route.name) for route in inventory.routes if inventory.has_relays]
+    states = {app.side: app.state(named) for app in (source, target)}
+    return ok("a rollback will know what has changed", cluster="both", unread=sorted(source.unread | target.unread), **{STATES: states})

@@ -1,0 +1,173 @@
+"""What has changed in an app since its move. `rollback`, `guard`, `adopt` and `finish` ask here.
+
+Each cluster is compared with its own recorded state, because some objects differ on purpose. What is equal on both now is no difference.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, NamedTuple
+
+from portkey_migrate.apps.assignment.objects import CLAIM, annotations_of
+from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.images import digest
+from portkey_migrate.apps.objects.carrying import CarrySetting
+from portkey_migrate.apps.objects.changes import scaled
+from portkey_migrate.apps.objects.state import IMAGE, SETTINGS, STATES, AppOnCluster
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
+from portkey_migrate.core.model import CLUSTERS
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.text import listed
+from portkey_migrate.journal.to_undo import in_effect
+from portkey_migrate.systems.kube import kube_of
+
+if TYPE_CHECKING:
+    from portkey_migrate.journal.queries import Queries
+
+SAME_ON_K3S = "Make the same change on K3s first"
+#: Annotations of controllers that write an object without owning it.
+_WRITERS = ("cert-manager.io/", "reconcile.external-secrets.io/", "objectset.rio.cattle.io/", "reflector.v1.k8s.emberstack.com/reflects")
+_RENEWED_TYPES, _RENEWED_KEYS = (ACCOUNT_TOKEN, "kubernetes.io/tls", "kubernetes.io/dockerconfigjson"), {"ca.crt", "ca.key", "tls.crt", "tls.key"}
+
+
+class Difference(NamedTuple):
+    text: str  # names the object, and never a value of it
+    sides: tuple[str, ...] = ()  # the clusters that have, or may have, the only copy of the change
+    remedy: str = ""  # "": a rollback need not ask
+    carry: CarrySetting | None = None
+    is_image: bool = False
+
+
+class Record:
+    """What the moves have recorded that started an app on Talos, since it was prepared."""
+
+    def __init__(self, journal: Queries, subject: str) -> None:
+        self.states: dict[str, dict[str, str]] = {}
+        self.digests, self.unread, self.has_run = set[str](), set[str](), False
+        moves, ahead = in_effect(journal.transitions(subject)), None
+        prepared = max((move.id for move in moves if "planned" in (move.leaves, move.reaches) and move.ended), default=0)
+        for row in (row for move in moves if move.id >= prepared for row in journal.rows(move.id)):
+            values = row.result.values if row.result is not None else {}
+            self.digests.update(str(values.get("value")).split(", ") if row.name == "images-are-equal" else ())
+            self.unread.update(values.get("unread", ()) if STATES in values else ())
+            ahead = values.get(STATES, ahead)
+            if row.attempt and (row.item.get("effect") == "starts:target" or STATES in values):
+                self.has_run = True
+                self._add({side: self.unpinned(state) for side, state in (ahead or {}).items()})
+
+    def _add(self, states: dict[str, dict[str, str]]) -> None:
+        """A later move settles only what is equal by then, so a change that a rollback has left on Talos stays known."""
+        for side, state in states.items():
+            self.states.setdefault(side, state).update(states["source"].items() & states["target"].items())
+
+    def unpinned(self, state: dict[str, str]) -> dict[str, str]:
+        """Without the digests that K3s ran, which a move adds and GitOps removes."""
+        return {name: text.partition("@")[0] if digest(text) in self.digests else text for name, text in state.items()}
+
+
+def compare(record: Record, context: Context) -> list[Difference]:
+    """Raises `Unreachable` if a cluster does not answer. Clusters that never run together have no differences."""
+    can_compare = context.inventory is not None and context.inventory.strategy == ROLLING and context.sides == tuple(CLUSTERS)
+    return [*_Comparison(record, context).differences()] if can_compare else []
+
+
+def answer(found: list[Difference], context: Context) -> tuple[str, str]:
+    """As `GuardRecord.changes` keeps it for `migrate status`."""
+    return context.now().isoformat(), "; ".join(one.text for one in found)
+
+
+class _Comparison:
+    def __init__(self, record: Record, context: Context) -> None:
+        self.record, self.context, self.unread = record, context, set[str]()
+        self.source, self.target = self.apps = [AppOnCluster(context, side, self.unread) for side in CLUSTERS]
+        self.inventory = self.source.inventory
+        named = {*map(ObjectKey.parse, record.states.get("target", ())), *self.target.used_by(self.target.own, *SETTINGS)}
+        self.now = {app.side: record.unpinned(app.state(named)) for app in self.apps}
+
+    def differences(self) -> Iterator[Difference]:
+        inventory, then = self.inventory, self.record.states
+        known = {*inventory.owned, *inventory.shared, *(f"{CLAIM}/{volume.namespace}/{volume.claim}" for volume in inventory.volumes)}
+        new_claims = {*map(str, self.target.used_by(self.target.own, CLAIM))} - known
+        for name in sorted(new_claims):
+            remedy = "Move its files into a claim that the app had before and mount only that, or copy them to K3s yourself"
+            yield Difference(f"{name} is new on Talos, and its data does not go back", ("target",), remedy)
+        for name in sorted({*self.now["source"], *self.now["target"]} - new_claims):
+            key = ObjectKey.parse(name)
+            if key.kind not in self.unread and self.now["source"].get(name) != self.now["target"].get(name):
+                yield from self._changed(key) if then and key.kind not in self.record.unread else self._unrecorded(key)
+        if any(scaled(inventory, self.target.own)):
+            texts = scaled(inventory, self.target.own | self.target.objects("HorizontalPodAutoscaler"))
+            remedy = "" if "HorizontalPodAutoscaler" in self.unread or not then else "Scale it on K3s after the rollback"
+            yield from (Difference(f"{text} on Talos", (), remedy) for text in texts)
+        if self.unread:
+            yield Difference(f"{listed(sorted(self.unread))} cannot be compared without the roles that `migrate roles` prints")
+
+    def _unrecorded(self, key: ObjectKey) -> Iterator[Difference]:
+        """An earlier release or the operator has moved the app, so it is unknown which side has changed."""
+        if key.kind == IMAGE and self.record.digests and str(key) in self.now["target"]:
+            yield self._image(key, ("target",))
+        elif key.kind in SETTINGS and str(key) in self.now["target"] and not self._is_renewed(key):
+            yield Difference(f"{key} differs between K3s and Talos, and no record says which has changed", tuple(CLUSTERS))
+
+    def _changed(self, key: ObjectKey) -> Iterator[Difference]:
+        name, then = str(key), self.record.states
+        changed = [side for side in CLUSTERS if self.now[side].get(name) != then[side].get(name)]
+        sides = tuple(side for side in changed if name in self.now[side])
+        if not changed or (key.kind in SETTINGS and self._is_renewed(key) and self._has_controller(key)):
+            return
+        if not sides:
+            returns = key.kind == "NetworkPolicy" and changed == ["target"] and self.target.own
+            yield from [Difference(f"{key} was removed on {_named(changed)}", (), SAME_ON_K3S if returns else "")] if key.kind != IMAGE else []
+        elif key.kind == IMAGE:
+            yield self._image(key, sides)
+        elif "target" not in sides:
+            yield Difference(f"{key} was changed on K3s only", sides)
+        elif key in self.target.others:
+            yield Difference(f"{key} on Talos {self.now['target'][name]}, and does not go back", sides, "Stop it, and create it on K3s afterwards")
+        elif key.kind in SETTINGS and changed == ["target"] and name in self.now["source"]:
+            yield self._setting(key)
+        else:
+            remedy = "Give K3s the right content first" if "source" in sides else SAME_ON_K3S
+            text = f"{key} was {'changed' if name in then['target'] else 'added'} on {_named(sides)}"
+            yield Difference(text, sides, "" if key.kind in SETTINGS and self._is_renewed(key) else remedy)
+
+    def _image(self, key: ObjectKey, sides: tuple[str, ...]) -> Difference:
+        text = f"{key.name} has the new image {self.now[sides[-1]][str(key)]} on {CLUSTERS[sides[-1]]}"
+        return Difference(text, sides, SAME_ON_K3S, is_image=True) if "target" in sides else Difference(text, sides)
+
+    def _setting(self, key: ObjectKey) -> Difference:
+        """A Secret or a ConfigMap that has changed on Talos alone."""
+        name, then, remedy = str(key), self.record.states, SAME_ON_K3S
+        old, new = (app.objects(key.kind)[key] for app in self.apps)
+        can_i, assignment = kube_of(self.context, "source").can_i, read_assignment(self.context, self.context.app)
+        if self._has_controller(key):
+            obstacle, remedy = "a controller writes it", "Change it first where the controller on K3s reads it"
+        elif deployers := key in assignment.objects and assignment.deployers.of(key):
+            obstacle, remedy = f"{deployers[0].kind} {deployers[0].name} would set it back", f"{SAME_ON_K3S}, and in what deploys it there"
+        elif name in self.inventory.shared or any(key in app.used_by(app.others, key.kind) for app in self.apps):
+            obstacle = "others read it too"
+        elif then["source"].get(name) != then["target"].get(name):
+            obstacle = "it has differed from that of K3s before"
+        elif old.get("immutable") or old.get("type") != new.get("type"):
+            obstacle, remedy = "K3s cannot update it", "Create it anew on K3s first"
+        elif not all(can_i(verb=verb, kind=key.kind, namespace=key.namespace)["allowed"] for verb in ("get", "create", "patch")):
+            obstacle, remedy = "`migrate` may not change it on K3s", "Apply the roles that `migrate roles` prints"
+        else:
+            return Difference(f"{key} was changed on Talos", ("target",), carry=CarrySetting(*key, self.now["source"][name]))
+        return Difference(f"{key} was changed on Talos, but {obstacle}", ("target",), "" if self._is_renewed(key) else remedy)
+
+    def _has_controller(self, key: ObjectKey) -> bool:
+        both = [found for app in self.apps if (found := app.objects(key.kind).get(key))]
+        is_marked = any(annotation.startswith(_WRITERS) for found in both for annotation in annotations_of(found))
+        return is_marked or any(found["metadata"].get("ownerReferences") or found.get("type") == ACCOUNT_TOKEN for found in both)
+
+    def _is_renewed(self, key: ObjectKey) -> bool:
+        """Whether it is a certificate or a token, on which no data depends."""
+        found = self.target.objects(key.kind).get(key) or self.source.objects(key.kind)[key]
+        return found.get("type") in _RENEWED_TYPES or {*(found.get("data") or [""])} <= _RENEWED_KEYS
+
+
+def _named(sides: tuple[str, ...] | list[str]) -> str:
+    return " and on ".join(CLUSTERS[side] for side in sides)

@@ -1,0 +1,106 @@
+"""What a rollback does about the changes since the move (`comparison.py`): it carries settings back, and names the rest before it asks."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import astuple, dataclass, replace
+from datetime import datetime
+
+from portkey_migrate.apps.objects.carrying import KeepSetting
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import identifying_fields
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.journal import guard_file
+from portkey_migrate.journal.rows import NewRow, Subject
+from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.comparison import Difference, Record, answer, compare
+from portkey_migrate.moves.engine.hooks import EventHandler
+from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.rollback.copies_back import has_attempt
+from portkey_migrate.moves.rollback.without_talos import target_has_ended
+from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
+
+_STAYS = "It does not go back: change it on K3s if its data needs that"
+
+
+@dataclass
+class ChangedApp:
+    subjects: Subjects
+    say: EventHandler
+    subject: Subject
+    life: Lifecycle
+    to_state: str
+
+    def __post_init__(self) -> None:
+        self._deletes = self.to_state == self.life.first
+        self._found: list[Difference] | None = None
+
+    def warning(self, carried: Sequence[str] | None = None) -> str:
+        """Compares, and prints what it has not printed before. Returns what needs the name of the plan; "" if nothing does.
+
+        `carried`: the names of the only steps that this rollback can still have.
+        """
+        subjects, name = self.subjects, self.subject.name
+        if not self.life.prepared or subjects.method(self.subject).outage_task:
+            return ""
+        record, undone = Record(subjects.journal, self.subject.id), (row for _, row in subjects.started_rows(self.subject, self.to_state))
+        has_run = record.has_run if self._deletes else has_attempt(undone, "starts:target")
+        if not has_run or target_has_ended(context := subjects.context(self.subject)):
+            return ""
+        earlier, found = self._found, self._compare(record, context)
+        if self._deletes:
+            found = [Difference(one.text, remedy="Save it first if you need it") for one in found if "target" in one.sides]
+        elif not record.states:
+            found.insert(0, Difference(f"the move of {name} has not recorded its settings, so none go back to K3s"))
+        elif carried is not None:
+            found = [Difference(one.text, remedy=_STAYS) if one.carry and one.carry.name not in carried else one for one in found]
+        self._found, new = found, [one for one in found if one not in (earlier or ())]
+        for one in new:
+            text = f"{one.text}, and goes back to K3s" if one.carry else f"Warning: {one.text}. {one.remedy}".removesuffix(". ")
+            self.say({"event": "note", "text": f"{text}."})
+        loss = f"this deletes {name} on Talos, with" if self._deletes else f"{name} starts on K3s without"
+        warning = f"Warning: {loss} the changes in the warnings above." if any(one.remedy for one in new) else ""
+        return f"{self._update(new) if earlier is None and not self._deletes else ''} {warning}".strip()
+
+    def _compare(self, record: Record, context: Context) -> list[Difference]:
+        """A rollback must be possible while Talos does not answer."""
+        journal, why = self.subjects.journal, "Talos does not answer"
+        try:
+            if "target" in context.identity:
+                found = compare(record, context)
+                with suppress(OSError), guard_file.locked(journal.state) as is_free:
+                    known = guard_file.load(journal.state)
+                    if is_free and (found or self.subject.id in known.changes):
+                        guard_file.save(journal.state, known._replace(changes={**known.changes, self.subject.id: answer(found, context)}))
+                return found
+        except Unreachable as error:
+            why = error.what
+        _, last = guard_file.since_last_rollback(guard_file.load(journal.state).changes.get(self.subject.id), journal.transitions(self.subject.id))
+        remedy = f"Found earlier: {last}" if last else "Give K3s the settings that you have changed on Talos"
+        return [Difference(f"it is unknown what has changed since the move: {why}", ("target",), remedy)]
+
+    def _update(self, found: Sequence[Difference]) -> str:
+        """`migrate guard` may have seen an image that was replaced again since."""
+        at, why = guard_file.load(self.subjects.journal.state).why_ended(self.subject.id, self.subjects.journal.transitions(self.subject.id))
+        if at:
+            why = f"{why} (found {datetime.fromisoformat(at):%a %Y-%m-%d %H:%M} UTC)"
+        elif any(one.is_image for one in found) and self.subjects.method(self.subject).guarantee.data != "none":
+            why = f"{self.subject.name} has a new image on Talos"
+        return f"Warning: {why}. The old version may not be able to read what the new one has written, so the rollback can lose data." if why else ""
+
+    def rows(self, rows: Sequence[NewRow]) -> list[NewRow]:
+        """The rows of the rollback after the latest `warning`. Old values are kept before the downtime, and new ones follow the data."""
+        if self._deletes and self._found is not None:
+            return [*map(_with_any_values, rows)]
+        steps = [one.carry for one in self._found or () if one.carry is not None]
+        added = [NewRow(step.name, stored_items.to_data(step)) for step in (*(KeepSetting(*astuple(step)) for step in steps), *steps)]
+        start = next((n for n, row in enumerate(rows) if row.item.get("effect") in ("allows-starts:source", "starts:source")), 0)
+        return [*added[: len(steps)], *rows[:start], *added[len(steps) :], *rows[start:]]
+
+
+def _with_any_values(row: NewRow) -> NewRow:
+    """The deletion of a Secret would stop at other values than those of the move, although K3s has them or the operator has given them up."""
+    if row.change is None or (row.change.ref.kind, row.change.call) != ("Secret", "delete"):
+        return row
+    return replace(row, change=replace(row.change, before=identifying_fields(row.change)))

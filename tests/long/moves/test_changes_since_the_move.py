@@ -1,0 +1,144 @@
+"""What `rollback`, `guard` and `status` do about an app that has changed since its move."""
+
+import base64
+import json
+from contextlib import contextmanager
+
+import pytest
+
+from portkey_migrate.journal.queries import ReadOnlyJournal
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.scenarios import catalog as scenarios
+from tests.long.moves.plans import attic_with_a_copy
+from tests.long.moves.test_rollbacks_end import Move, switch_off
+from tests.support.lab_operator import lab_operator
+
+pytestmark = pytest.mark.world("fork")
+DECLINED = 3
+
+
+def encoded(value):
+    return base64.b64encode(f"{value}-password".encode()).decode()
+
+
+def change_pods(world, side, app, **fields):
+    world.store.patch(side, "Deployment", app, app, {"spec": {"template": {"spec": fields}}}, INITIAL_WRITER)
+
+
+def add_settings(world, app):
+    for kind, data in (("Secret", {"key": encoded("first"), "old.key": encoded("old")}), ("ConfigMap", {"says": "first"})):
+        world.store.create(
+            "source", kind, {"apiVersion": "v1", "kind": kind, "metadata": {"name": "own", "namespace": app}, "data": data}, INITIAL_WRITER
+        )
+    world.store.patch("source", "Secret", app, "own", {"type": "Opaque"}, INITIAL_WRITER)
+    (container,) = world.store.get("source", "Deployment", app, app)["spec"]["template"]["spec"]["containers"]
+    change_pods(world, "source", app, containers=[{**container, "envFrom": [{"secretRef": {"name": "own"}}, {"configMapRef": {"name": "own"}}]}])
+
+
+def change_settings(world, app, value):
+    world.store.patch("target", "Secret", app, "own", {"data": {"key": encoded(value), "old.key": None}}, INITIAL_WRITER)
+    world.store.patch("target", "ConfigMap", app, "own", {"data": {"says": value}}, INITIAL_WRITER)
+
+
+def other_claim(world, app):
+    spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": "local-path", "resources": {"requests": {"storage": "50Gi"}}}
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "notes-big", "namespace": app}, "spec": spec}
+    world.store.create("target", "PersistentVolumeClaim", claim, INITIAL_WRITER)
+    (volume,) = world.store.get("target", "Deployment", app, app)["spec"]["template"]["spec"]["volumes"]
+    change_pods(world, "target", app, volumes=[{**volume, "persistentVolumeClaim": {"claimName": "notes-big"}}])
+
+
+def dump(world, app, path):
+    found = (one for kind in ("Secret", "ConfigMap") for one in world.store.list("source", kind, app) if one["metadata"]["name"].startswith("own"))
+    with open(path, "w") as file:  # noqa: PTH123 (a word of the event)
+        json.dump(sorted(([one["metadata"]["name"].partition("-pm-")[0], one["data"]] for one in found), key=lambda pair: pair[0]), file)
+
+
+EVENTS = {event.__name__: event for event in (add_settings, change_settings, other_claim, dump, switch_off)}
+FIRST = [{"key": encoded("first"), "old.key": encoded("old")}, {"says": "first"}]
+CARRIED = [["own", {"key": encoded("second")}], ["own", {"says": "second"}], *(["own-before", data] for data in FIRST)]
+
+
+class ChangingMove(Move):
+    def on_k3s(self):
+        path = self.operator.folder / "settings.json"
+        self.happen(f"dump {path}")
+        return json.loads(path.read_text())
+
+    def without_the_name(self, *options, code=0):
+        """A rollback in which a question for the name of the plan gets a wrong answer."""
+        return self.run("rollback", *options, "--confirm", "no", code=code, typed=False)
+
+    def kill_rollback_at(self, step):
+        journal = ReadOnlyJournal(self.operator.state)
+
+        def is_attempted():
+            return any(row.attempt and row.name.startswith(step) for move in journal.open_transitions() for row in journal.rows(move.id))
+
+        self.operator.kill("rollback", "app", self.app, "-y", when=is_attempted)
+
+
+@contextmanager
+def moved(folder, app="notes", *events):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(scenarios, "apply", lambda world, name, app: EVENTS[name.split()[0]](world, app, *name.split()[1:]))
+        with lab_operator(folder, "attic", attic_with_a_copy(folder, app)) as operator:
+            move = ChangingMove(operator, app, "attic")
+            for event in events:
+                move.happen(event)
+            move.run("advance", "--to", "protected")
+            yield move
+
+
+def test_settings_go_back_through_kills_and_again_after_a_second_move(tmp_path):
+    with moved(tmp_path, "notes", "add_settings") as move:
+        move.happen("change_settings second")
+        for step in ("keep-setting", "carry-setting:source/ConfigMap", "carry-setting:source/Secret"):
+            move.kill_rollback_at(step)
+        assert "K3s keeps the earlier values of Secret/notes/own" in move.without_the_name()
+        assert move.on_k3s() == CARRIED
+        move.run("advance", "--to", "protected")
+        move.happen("change_settings third")
+        move.without_the_name("--to", "planned")
+        assert move.on_k3s()[:2] == [["own", {"key": encoded("third")}], ["own", {"says": "third"}]]
+        assert move.operator.leaks("first-password") + move.operator.leaks("second-password") == []
+
+
+def test_earlier_data_keeps_its_settings_and_their_deletion_on_talos_is_named(tmp_path):
+    with moved(tmp_path, "notes", "add_settings") as move:
+        move.happen("change_settings second")
+        assert "Secret/notes/own was changed on Talos. It does not go back" in move.run("rollback", "--without-copy")
+        assert move.on_k3s() == [["own", data] for data in FIRST]
+        assert "Secret/notes/own was changed on Talos. Save it first" in move.without_the_name("--to", "planned", code=DECLINED)
+        move.run("rollback", "--to", "planned")
+
+
+def test_rollback_ends_if_talos_dies_while_settings_go_back(tmp_path):
+    with moved(tmp_path, "notes", "add_settings") as move:
+        move.happen("change_settings second")
+        move.kill_rollback_at("carry-setting")
+        move.happen("switch_off talos")
+        assert "Secret/notes/own was changed on Talos" in move.run("rollback", "--talos-is-off")
+        assert move.operator.apps_down() == []
+
+
+def test_other_claim_is_named_by_each_command(tmp_path):
+    with moved(tmp_path) as move:
+        move.happen("other_claim", 120)
+        guard = move.operator.run_command("guard")
+        assert "notes-big" in guard.out + guard.err
+        assert "notes-big is new on Talos" in move.read("status")
+        assert "notes-big is new on Talos" in move.without_the_name(code=DECLINED)
+        move.run("rollback")
+        assert "does not mount claim" in move.run("advance", code=DECLINED)
+        assert "notes-big" in move.without_the_name("--to", "planned", code=DECLINED)
+
+
+def test_commit_of_flux_is_no_change_and_allows_a_second_move(tmp_path):
+    with moved(tmp_path, "photos") as move:
+        move.operator.wait(3 * 86400)
+        move.run("advance", "--to", "committed")
+        move.operator.wait(120)
+        assert "Warning" not in move.without_the_name()
+        move.run("advance", "--to", "protected")
+        assert "Warning" not in move.without_the_name("--to", "planned")

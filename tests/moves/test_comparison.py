@@ -1,0 +1,222 @@
+"""The comparison of an app with its record, and what a rollback says about it."""
+
+from copy import deepcopy
+from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate.apps.objects.state import both_sides_are_recorded
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.migration import NothingBegun
+from portkey_migrate.core.model import App, AppInventory, Member, Volume
+from portkey_migrate.core.model.results import ok
+from portkey_migrate.journal import guard_file
+from portkey_migrate.journal.guard_file import GuardRecord
+from portkey_migrate.journal.rows import NewRow, Row, Subject
+from portkey_migrate.moves.comparison import Record, compare
+from portkey_migrate.moves.methods import METHODS
+from portkey_migrate.moves.rollback.changed_app import ChangedApp
+from portkey_migrate.moves.state_machines.app import ONE_BY_ONE
+from tests.support.fake_clock import FakeClock
+from tests.support.fake_cluster import all_objects
+
+NOW = datetime(2026, 11, 24, 14, 6, tzinfo=UTC)
+START = Row(1, 3, "scale-up", {"effect": "starts:target"}, attempt=1)
+
+
+class Cluster:
+    def __init__(self, image):
+        self.objects, self.errors, self.allows = {}, {}, True
+        self.container = {"name": "web", "image": image, "envFrom": [{"secretRef": {"name": "key"}}]}
+        self.pods = {"containers": [self.container], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
+        self.spec = self.add("Deployment", "shop", spec={"replicas": 1, "template": {"metadata": {"labels": {"app": "shop"}}, "spec": self.pods}})[
+            "spec"
+        ]
+        self.secret = self.add("Secret", "key", data={"key": "hmac:1"})
+
+    def add(self, kind, name, **content):
+        return self.objects.setdefault(name, {"kind": kind, "metadata": {"name": name, "namespace": "shop"}, **content})
+
+    def list(self, kind, _namespace):
+        if kind in self.errors:
+            raise Unreachable("no answer", status=self.errors[kind])
+        return [found for found in self.objects.values() if found["kind"] == kind], ""
+
+    def all_objects(self):
+        return all_objects(deepcopy([*self.objects.values()]))
+
+    def can_i(self, **_):
+        return {"allowed": self.allows}
+
+
+class Home:
+    """Two clusters, and the journal of one app."""
+
+    def __init__(self, state):
+        self.k3s, self.talos, self.state, self.said = Cluster("web:1"), Cluster("web:1@sha256:old"), state, []
+        self.recorded = [Row(1, 1, "images-are-equal", {}, result=ok("", value="sha256:old"))]
+        self.moves = [SimpleNamespace(id=1, why="", leaves="prepared", reaches="started", direction="forward", ended=NOW)]
+
+    def transitions(self, _subject):
+        return self.moves
+
+    def rows(self, transition):
+        return self.recorded if transition == 1 else []
+
+    def context(self, *_):
+        systems, app = {"source": self.k3s, "target": self.talos}, App("shop", "copy", (), 60.0, 0.0)
+        inventory = AppInventory((), (Member("Deployment", "shop", 1, "shop"),), (), (), "", "", volumes=(Volume("shop", "data", "pv", "1Gi", ""),))
+        return Context("app/shop", "pm", FakeClock(NOW), systems, None, None, app, None, inventory, migration=NothingBegun(), identity=systems)
+
+    def move(self):
+        self.recorded += [Row(1, 2, "both-sides-are-recorded", {}, result=both_sides_are_recorded(self.context())), START]
+        return self
+
+    def found(self):
+        return {one.text: "carried" if one.carry else "asked" if one.remedy else "said" for one in compare(Record(self, "app/shop"), self.context())}
+
+    def rollback(self):
+        subjects = SimpleNamespace(journal=self, context=self.context, method=lambda _: METHODS["copy"])
+        subjects.started_rows = lambda *_: [(None, START)]
+        return ChangedApp(subjects, self.said.append, Subject("app", "shop", "protected", 7, "copy"), ONE_BY_ONE, "prepared")
+
+
+@pytest.fixture
+def home(tmp_path):
+    return Home(tmp_path)
+
+
+def new_password(*clusters):
+    for n, cluster in enumerate(clusters):
+        cluster.secret["data"] = {"key": f"{cluster.secret['data']['key']}{n}"}
+
+
+def worker(cluster):
+    cluster.add("Deployment", "worker", spec={"template": {"spec": cluster.pods}})
+
+
+def autoscale(_k3s, talos):
+    talos.add("HorizontalPodAutoscaler", "auto", spec={"scaleTargetRef": {"kind": "Deployment", "name": "shop"}})
+    talos.spec["replicas"] = 4
+
+
+def renew_certificate(k3s, talos):
+    talos.secret["type"], talos.secret["metadata"]["annotations"] = "kubernetes.io/tls", {"cert-manager.io/certificate-name": "key"}
+    new_password(k3s, talos)
+
+
+def deploy_with_flux(k3s):
+    k3s.add("Kustomization", "apps", status={"inventory": {"entries": [{"id": "shop_key__Secret"}]}})
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        autoscale,
+        renew_certificate,
+        lambda _, talos: talos.container.update(image="web:1"),
+        lambda _, talos: talos.spec.update(replicas=0),
+        lambda _, talos: talos.spec["template"]["metadata"].update(annotations={"restartedAt": "today"}),
+        lambda *both: [cluster.container.update(image="web:2") for cluster in both],
+        lambda *both: [*map(new_password, both)],
+    ],
+)
+def test_ordinary_life_is_no_change(home, change):
+    home.talos.pods["nodeSelector"] = {"differs": "on purpose"}
+    change(home.move().k3s, home.talos)
+    assert home.found() == {}
+
+
+@pytest.mark.parametrize(
+    ("change", "text", "outcome"),
+    [
+        (lambda _, talos: new_password(talos), "Secret/shop/key was changed on Talos", "carried"),
+        (lambda k3s, _: new_password(k3s), "Secret/shop/key was changed on K3s only", "said"),
+        (new_password, "Secret/shop/key was changed on K3s and on Talos", "asked"),
+        (lambda _, talos: talos.objects.pop("shop"), "Deployment/shop/shop was removed on Talos", "said"),
+        (lambda _, talos: talos.container.update(args=["-v"]), "Deployment/shop/shop was changed on Talos", "asked"),
+        (lambda _, talos: talos.container.update(image="web:1@sha256:new"), "shop/web has the new image web:1@sha256:new on Talos", "asked"),
+        (lambda _, talos: talos.spec.update(replicas=2), "Deployment/shop/shop was scaled from 1 to 2 on Talos", "asked"),
+        (lambda _, talos: talos.add("NetworkPolicy", "deny", spec={}), "NetworkPolicy/shop/deny was added on Talos", "asked"),
+        (lambda _, talos: worker(talos), "Deployment/shop/worker on Talos mounts claim data, and does not go back", "asked"),
+        (lambda _, talos: talos.errors.update(Secret=403), "Secret cannot be compared without the roles that `migrate roles` prints", "said"),
+    ],
+)
+def test_change_is_found(home, change, text, outcome):
+    change(home.move().k3s, home.talos)
+    assert home.found() == {text: outcome}
+
+
+@pytest.mark.parametrize(
+    ("before", "obstacle"),
+    [
+        (worker, "others read it too"),
+        (deploy_with_flux, "Kustomization apps would set it back"),
+        (new_password, "it has differed from that of K3s before"),
+        (lambda k3s: k3s.secret["metadata"].update(ownerReferences=[{"kind": "SealedSecret", "name": "key"}]), "a controller writes it"),
+        (lambda k3s: k3s.secret.update(immutable=True), "K3s cannot update it"),
+        (lambda k3s: setattr(k3s, "allows", False), "`migrate` may not change it on K3s"),
+    ],
+)
+def test_setting_that_cannot_go_back_is_asked_about(home, before, obstacle):
+    before(home.k3s)
+    home.move().talos.secret["data"] = {"key": "hmac:new"}
+    assert home.found() == {f"Secret/shop/key was changed on Talos, but {obstacle}": "asked"}
+
+
+def test_new_claim_is_named_also_if_k3s_has_one_of_that_name(home):
+    for cluster in (home.move().k3s, home.talos):
+        cluster.pods["volumes"].append({"name": "more", "persistentVolumeClaim": {"claimName": "more"}})
+    assert home.found() == {"PersistentVolumeClaim/shop/more is new on Talos, and its data does not go back": "asked"}
+
+
+def test_policy_that_would_return_is_asked_about(home):
+    for cluster in (home.k3s, home.talos):
+        cluster.add("NetworkPolicy", "deny", spec={})
+    del home.move().talos.objects["deny"]
+    assert home.found() == {"NetworkPolicy/shop/deny was removed on Talos": "asked"}
+
+
+def test_move_is_blocked_if_talos_mounts_another_claim(home):
+    home.talos.pods["volumes"][0]["persistentVolumeClaim"]["claimName"] = "other"
+    assert both_sides_are_recorded(home.context()).verdict == "block"
+
+
+def test_change_that_stayed_on_talos_is_known_after_a_second_move(home):
+    home.move().talos.container["args"] = ["-v"]
+    assert home.move().found() == {"Deployment/shop/shop was changed on Talos": "asked"}
+
+
+def test_journal_without_a_record_gives_only_warnings(home):
+    new_password(home.talos)
+    assert home.rollback().warning() == ""
+    assert "Secret/shop/key differs between K3s and Talos" in home.said[-1]["text"]
+
+
+def test_only_the_new_values_are_sent_in_the_downtime(home):
+    rows, rollback = [NewRow("stop", {}), NewRow("open", {"effect": "allows-starts:source"})], home.move().rollback()
+    assert (rollback.warning(), rollback.rows(rows), home.said) == ("", rows, [])
+    new_password(home.talos)
+    assert rollback.warning() == ""
+    assert [row.name.partition(":")[0] for row in rollback.rows(rows)] == ["keep-setting", "stop", "carry-setting", "open"]
+
+
+def test_failed_comparison_is_asked_about_once(home):
+    home.move().talos.errors["Secret"] = 500
+    rollback = home.rollback()
+    assert [bool(rollback.warning()) for _ in range(2)] == [True, False]
+
+
+@pytest.mark.parametrize("has_record", [True, False])
+def test_rollback_warns_of_an_update(home, has_record):
+    (home.move() if has_record else home).talos.container["image"] = "web@sha256:new"
+    assert home.rollback().warning().startswith("Warning: shop has a new image on Talos. The old version may not be able to read")
+
+
+def test_update_that_guard_has_seen_counts_until_a_rollback(home):
+    guard_file.save(home.state, GuardRecord(frozenset(), {"app/shop": (NOW.isoformat(), "shop has a new image on Talos")}))
+    assert home.move().rollback().warning().startswith("Warning: shop has a new image on Talos (found Tue 2026-11-24 14:06 UTC)")
+    home.moves.append(SimpleNamespace(id=2, why="", leaves="protected", reaches="prepared", direction="back", ended=NOW + timedelta(seconds=60)))
+    assert home.rollback().warning() == ""

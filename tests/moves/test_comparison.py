@@ -7,15 +7,17 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.apps.objects.state import both_sides_are_recorded
+from portkey_migrate.commands.session import finish
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import App, AppInventory, Member, Volume
+from portkey_migrate.core.model import App, AppInventory, Member, Ref, Volume
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.rows import NewRow, Row, Subject
 from portkey_migrate.moves.comparison import Record, compare
+from portkey_migrate.moves.finish.leftovers import KEPT_FILES
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.rollback.changed_app import ChangedApp
 from portkey_migrate.moves.state_machines.app import ONE_BY_ONE
@@ -201,6 +203,12 @@ def test_only_the_new_values_are_sent_in_the_downtime(home):
     new_password(home.talos)
     assert rollback.warning() == ""
     assert [row.name.partition(":")[0] for row in rollback.rows(rows)] == ["keep-setting", "stop", "carry-setting", "open"]
+
+
+def test_finish_says_that_files_kept_on_talos_are_the_only_copy(home, monkeypatch):
+    monkeypatch.setattr(finish, "refs_of", lambda _: [Ref("target", KEPT_FILES, "shop", "data/kept"), Ref("target", "Pod", "shop", "relay")])
+    (warning,) = finish.Finisher._only_copies(SimpleNamespace(_apps=list), home.context())
+    assert warning.startswith("This deletes shop/data/kept, the only copy")
 
 
 def test_failed_comparison_is_asked_about_once(home):

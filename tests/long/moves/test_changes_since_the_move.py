@@ -6,10 +6,13 @@ from contextlib import contextmanager
 
 import pytest
 
+from portkey_migrate.core.cluster.names import fence_label
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.scenarios import catalog as scenarios
+from tests.long import lost_computer
 from tests.long.moves.plans import attic_with_a_copy
+from tests.long.moves.test_lost_computer import Team
 from tests.long.moves.test_rollbacks_end import Move, switch_off
 from tests.support.lab_operator import lab_operator
 
@@ -40,6 +43,22 @@ def change_settings(world, app, value):
     world.store.patch("target", "ConfigMap", app, "own", {"data": {"says": value}}, INITIAL_WRITER)
 
 
+def change_on_k3s(world, app):
+    world.store.patch("source", "ConfigMap", app, "own", {"data": {"says": "only here"}}, INITIAL_WRITER)
+
+
+def drop_volume(world, app):
+    (container,) = world.store.get("source", "Deployment", app, app)["spec"]["template"]["spec"]["containers"]
+    change_pods(world, "source", app, containers=[{**container, "volumeMounts": []}], volumes=[])
+    world.store.delete("source", "PersistentVolumeClaim", app, app, INITIAL_WRITER)
+
+
+def move_by_hand(world, app):
+    world.store.patch("target", "Namespace", "", app, {"metadata": {"labels": {fence_label(app): "open"}}}, INITIAL_WRITER)
+    for side, replicas in (("source", 0), ("target", 1)):
+        world.store.patch(side, "Deployment", app, app, {"spec": {"replicas": replicas}}, INITIAL_WRITER)
+
+
 def other_claim(world, app):
     spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": "local-path", "resources": {"requests": {"storage": "50Gi"}}}
     claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "notes-big", "namespace": app}, "spec": spec}
@@ -54,7 +73,7 @@ def dump(world, app, path):
         json.dump(sorted(([one["metadata"]["name"].partition("-pm-")[0], one["data"]] for one in found), key=lambda pair: pair[0]), file)
 
 
-EVENTS = {event.__name__: event for event in (add_settings, change_settings, other_claim, dump, switch_off)}
+EVENTS = {event.__name__: event for event in (add_settings, change_settings, change_on_k3s, drop_volume, move_by_hand, other_claim, dump, switch_off)}
 FIRST = [{"key": encoded("first"), "old.key": encoded("old")}, {"says": "first"}]
 CARRIED = [["own", {"key": encoded("second")}], ["own", {"says": "second"}], *(["own-before", data] for data in FIRST)]
 
@@ -79,14 +98,17 @@ class ChangingMove(Move):
 
 
 @contextmanager
-def moved(folder, app="notes", *events):
+def moved(folder, app="notes", *events, to="protected"):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(scenarios, "apply", lambda world, name, app: EVENTS[name.split()[0]](world, app, *name.split()[1:]))
         with lab_operator(folder, "attic", attic_with_a_copy(folder, app)) as operator:
+            lost_computer.give_key(operator.lab, "attic")
             move = ChangingMove(operator, app, "attic")
             for event in events:
                 move.happen(event)
-            move.run("advance", "--to", "protected")
+            if "drop_volume" in events:
+                operator.change_plan("method: copy", "method: stateless")
+            move.run("advance", "--to", to)
             yield move
 
 
@@ -120,6 +142,45 @@ def test_rollback_ends_if_talos_dies_while_settings_go_back(tmp_path):
         move.happen("switch_off talos")
         assert "Secret/notes/own was changed on Talos" in move.run("rollback", "--talos-is-off")
         assert move.operator.apps_down() == []
+
+
+def test_app_without_data_gets_its_settings_back_in_a_rollback_of_all(tmp_path):
+    with moved(tmp_path, "notes", "add_settings", "drop_volume") as move:
+        move.happen("change_settings second")
+        Team(move.operator).run("rollback", "all", "-y", "--confirm", "no")
+        assert move.on_k3s() == CARRIED
+
+
+def test_another_computer_completes_the_rollback_with_the_settings(tmp_path):
+    with moved(tmp_path, "notes", "add_settings") as move:
+        move.happen("change_settings second")
+        move.kill_rollback_at("carry-setting:source/Secret")
+        team = Team(move.operator)
+        team.lose_computer()
+        team.restore("--confirm", "attic")
+        move.without_the_name()
+        assert {*map(str, move.on_k3s())} == {*map(str, CARRIED)}  # each of the two rollbacks has kept the Secret
+
+
+def test_adoption_names_a_setting_that_talos_lacks(tmp_path):
+    with moved(tmp_path, "notes", "add_settings", to="prepared") as move:
+        move.happen("change_on_k3s")
+        move.happen("move_by_hand", 120)
+        assert "ConfigMap/notes/own differs between K3s and Talos" in move.run("adopt")
+
+
+def test_finish_names_what_only_k3s_has(tmp_path):
+    with moved(tmp_path, "notes", "add_settings") as move:
+        team, apps = Team(move.operator), ("notes", "blog", "feeds", "photos")
+        move.operator.wait(3600)
+        move.operator.change_plan("photos: { method: stateless", "photos: { method: copy")
+        move.operator.change_plan("soak: 1h", "soak: 1s")
+        for app in apps:
+            team.run("advance", "app", app, "--to", "committed", "-y")
+            move.operator.lab.ask("point", host=f"{app}.home.arpa", address="192.168.1.60")
+        move.happen("change_on_k3s")
+        said = team.run("finish", "--confirm", "no", status=DECLINED)
+        assert "ConfigMap/notes/own was changed on K3s only" in said
 
 
 def test_other_claim_is_named_by_each_command(tmp_path):

@@ -10,6 +10,7 @@ from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.apps.assignment.objects import CLAIM, Object
 from portkey_migrate.apps.assignment.reading import refuse
 from portkey_migrate.apps.nodes.machine_data import HOST_PATHS, data_folders, folders_left_behind, only_node
+from portkey_migrate.apps.storage.helper_pods import is_for_one_pod
 from portkey_migrate.apps.storage.nfs import is_smb, overlap, share_of, shares_of_pod
 from portkey_migrate.apps.storage.volsync import replication_sources, secret_of
 from portkey_migrate.apps.storage.ways import HOST_PATH, NFS, SMB, Ways, rbd_image_of, storage_of, way_without_copy
@@ -152,6 +153,9 @@ def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, c
     if way == COPY:
         _refuse_wrong_copy(app, name, found, ways, copies=copies, is_stated=bool(settings.way))
         _refuse_copy_for_several_apps(app, claim, assignment)
+        if is_for_one_pod(there):
+            fix = "bind its volume to a ReadWriteOnce claim of the same name: docs/volumes.md#access-modes"
+            refuse(app, f"claim {name} is ReadWriteOncePod, so no Pod can copy it while the app runs", fix)
     elif way != way_without_copy(found):
         fix = f"phases/apps.yaml: volumes: {{{name}: {way_without_copy(found) or COPY}}}"
         refuse(app, f"claim {name} is on {storage_of(found)}, so its way cannot be {way}", fix)

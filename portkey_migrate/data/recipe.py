@@ -10,7 +10,7 @@ from portkey_migrate.core.cluster.workloads import workload_kind
 from portkey_migrate.core.items import Check, Item, Question, undo
 from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.data.copy.copies import AGAIN, FIRST, LAST, TIMED
-from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, EndPull, MakeEmptyClaim, MakeMissingClaim
+from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, EndPull, KeepSender, MakeEmptyClaim, MakeMissingClaim
 from portkey_migrate.data.exports.repository import RESTORE
 from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, RestoreVolume, TryRestore
 from portkey_migrate.data.volumes.ceph import Blocklist, RestorePoint
@@ -125,6 +125,11 @@ def copy(inventory: AppInventory, sender: Side, name: str) -> list[Item]:
 def check_downtime(inventory: AppInventory) -> list[Item]:
     """Estimates the downtime from the pass before it, and from a checkpoint of each replicated database."""
     return [Check("downtime-fits-the-limit")] if inventory.copied or inventory.replicated else []
+
+
+def keep_senders(inventory: AppInventory) -> list[Item]:
+    """Directly before the app is stopped on K3s."""
+    return [KeepSender(volume.namespace, volume.claim, "source", LAST, volume.qualified) for volume in inventory.copied]
 
 
 def hand_over(inventory: AppInventory, sender: Side) -> list[Item]:

@@ -53,4 +53,4 @@ def leftovers(rows: Iterable[Any]) -> list[str]:
     """
     results = [row.result for row in rows if row.result is not None and LEFTOVER in row.result.values]
     texts = ((result.values.get(LEFTOVER_TEXT, result.message), result.fix) for result in results)
-    return [f"{text}. To delete it with all its contents: {fix}" if fix else text for text, fix in texts]
+    return [f"{text}. To delete it with all its contents: `{fix}`" if fix else text for text, fix in texts]

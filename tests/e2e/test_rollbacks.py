@@ -2,6 +2,7 @@
 
 import shutil
 
+from tests.data.volume_copy.volumes import unpacked
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.site.waiting import wait_for
 
@@ -53,9 +54,9 @@ def test_automatic_rollback_copies_back_what_a_worker_wrote_on_talos(case):
     said = case.migrate("advance app fetcher -y", status=6)
 
     assert (on_k3s / "fetched").read_text().startswith((on_talos / "fetched").read_text())
-    (kept,) = (on_k3s / ".portkey-migrate-kept").iterdir()
+    (kept,) = unpacked(on_k3s).iterdir()
     assert "cellar" not in (kept / "fetched").read_text()
-    assert f".portkey-migrate-kept/{kept.name}" in said.replace(" ", "")
+    assert f".portkey-migrate-kept-{kept.name}.tar" in said.replace(" ", "")
     assert "has to be prepared again" in case.migrate("advance app fetcher -y", status=3)
     assert case.faults() == []
 
@@ -114,13 +115,13 @@ def test_app_returns_while_talos_is_off_and_its_writes_there_are_kept(case):
     assert "This deletes them" in case.migrate("rollback app fetcher --to planned -y", status=2)
     on_k3s_only = ids(on_k3s)
     case.migrate("advance app fetcher --to protected -y")
-    (kept,) = (on_talos / ".portkey-migrate-kept").iterdir()
+    (kept,) = unpacked(on_talos).iterdir()
     assert ids(kept) >= only_on_talos
     assert ids(on_talos) >= on_k3s_only
 
     case.migrate("advance app fetcher --to committed -y")
     case.site.set_address("fetcher.home.arpa", case.target.machine.address)
     case.migrate(f"finish {TYPED}")
-    assert not kept.parent.exists()
+    assert not [*on_talos.glob(".portkey-migrate-kept*")]
     assert ids(on_talos) >= on_k3s_only
     assert case.served_by(FETCHER) == "cellar"

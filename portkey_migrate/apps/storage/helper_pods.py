@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.nodes.node_liveness import claims_of, nodes_of
+from portkey_migrate.apps.workloads.pod_problems import why_it_waits
 from portkey_migrate.core.cluster.context import Context, is_finished
-from portkey_migrate.core.cluster.names import FENCE, is_copy_pod
+from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, is_copy_pod
 from portkey_migrate.core.cluster.own_pods import OF_A_HELPER, QUOTA_IS_NEW, with_demanded_resources, with_requests, without_refused_resources
 from portkey_migrate.core.cluster.workloads import STOPPED_LABEL, claims_of_pods, pod_spec
 from portkey_migrate.core.errors import Conflict, SendRefused, Unreachable
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, value_at
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, flatten, value_at
 from portkey_migrate.core.ports import Clock, System
 
 if TYPE_CHECKING:
@@ -31,7 +32,9 @@ DEADLINE = 365 * 24 * 3600  # seconds; it only has to exist, and must not end a 
 #: How the reasons of `why_it_failed` begin that a new Pod would meet again.
 OUT_OF_MEMORY, CANNOT_START, HAS_CRASHED = "ran out of memory", "cannot start its program", "has crashed"
 _SIGNALS = 128  # an exit status above it names a signal
+OWNERS = "metadata.ownerReferences"
 _CONTAINERS = "spec.containers"
+_NOBODY = 65534  # `initdb` needs a user with a name, and this one has a name in every image
 _LAST_LINES = 20  # a result can be followed by warnings
 
 
@@ -57,12 +60,13 @@ class HelperPods:
         answer = self.kube(pod.system).for_display(namespace=pod.namespace, lines=text.splitlines())
         return " ".join(answer["lines"]) or f"its message is not shown: {answer['problem']}"
 
-    def wait_for(self, look: Callable[[], T], problem: str) -> T:
-        """Repeats `look` until it returns something."""
+    def wait_for(self, look: Callable[[], T], problem: str, pod: Ref | None = None) -> T:
+        """Repeats `look` until it returns something. `pod`: the one that has to start for that."""
         until = self.clock.monotonic() + PATIENCE
         while not (found := look()):
             if self.clock.monotonic() > until:
-                raise Unreachable(f"{problem} after {PATIENCE:.0f} s")
+                what = f"{problem} after {PATIENCE:.0f} s"
+                raise SendRefused(0, "Pending", f"{what}: {why_it_waits(self.systems[pod.system], pod)}") if pod else Unreachable(what)
             self.clock.sleep(PAUSE)
         return found
 
@@ -78,6 +82,9 @@ class HelperPods:
 
         It has requests. It gets limits if the namespace refuses it without them, and the defaults of a LimitRange that refuses ours.
         """
+        for claim in claims_of({"spec": {"volumes": content.get("spec.volumes")}}):
+            if is_for_one_pod(self.systems[ref.system].read(Ref(ref.system, "PersistentVolumeClaim", ref.namespace, claim)).object):
+                self.refuse_other_users(ref, claim)  # it would wait, and get the claim at the next restart of the app
         content = {**content, "spec.activeDeadlineSeconds": DEADLINE, _CONTAINERS: with_requests(content[_CONTAINERS])}
         has_own_resources = True
         scope_earlier_fence(self.systems, ref, part(token, "scope"))
@@ -108,6 +115,10 @@ class HelperPods:
                 self.systems[ref.system].send(Change(ref, {}, None), seen, token)
             except Conflict:
                 return  # it has ended by itself
+
+
+def is_for_one_pod(claim: Mapping[str, Any] | None) -> bool:
+    return "ReadWriteOncePod" in (value_at(claim, "spec.accessModes") or ())
 
 
 def _written_claims(pod: Mapping[str, Any]) -> set[str]:
@@ -141,20 +152,47 @@ def part(token: str, name: object) -> str:
 
 
 # ---- on which nodes a helper can reach a volume ----
-# Each function returns fields of the Pod's `spec`; {} means any node.
+# Each function returns fields of the Pod's `spec`, and perhaps its `owners`; {} means any node.
 
 Place = dict[str, Any]
 
 
+def placed(spec: Mapping[str, Any], place: Mapping[str, Any]) -> Fields:
+    """The fields of a helper. It is never restarted: its end is seen at once, and no program of it can return after the app has started."""
+    # With links, a Service named mysql would set MYSQL_PORT.
+    usual = {"restartPolicy": "Never", "terminationGracePeriodSeconds": 1, "automountServiceAccountToken": False, "enableServiceLinks": False}
+    whole = {**usual, **spec, **place, **({"volumes": [*spec["volumes"], *place["volumes"]]} if "volumes" in place else {})}
+    owners = whole.pop("owners", None)
+    return {**flatten(whole, "spec"), **({OWNERS: owners} if owners else {})}
+
+
+def trial(container: Mapping[str, Any], volume: Mapping[str, Any], folder: str) -> Fields:
+    """The fields of a helper that tries something in a volume of its own. It passes the Pod Security profile `restricted`."""
+    user = {"runAsNonRoot": True, "runAsUser": _NOBODY, "runAsGroup": _NOBODY, "seccompProfile": {"type": "RuntimeDefault"}}
+    rights = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
+    container = {**container, "securityContext": rights, "volumeMounts": [{"name": volume["name"], "mountPath": folder}]}
+    return placed({"terminationGracePeriodSeconds": 0, "securityContext": user, "containers": [container], "volumes": [volume]}, {})
+
+
 def node_of_app(context: Context, side: Side, namespace: str, claim: str) -> Place:
-    """While the app runs, or else a Pod of a copy: its volume can be attached to one node only."""
+    """While the app runs, or else a Pod of a copy: its volume can be attached to one node only.
+
+    If the app could restart on another node, its Pods own the helper. Kubernetes then deletes it with them, also while `migrate` does not run.
+    """
     pods = [pod for pod in context.list(side, "Pod", namespace) if claim in claims_of(pod) and not is_finished(pod)]
-    nodes = nodes_of([pod for pod in pods if not is_copy_pod(pod)]) or nodes_of(pods)
+    nodes, owners = nodes_of([pod for pod in pods if not is_copy_pod(pod)]) or nodes_of(pods), []
+    users = [pod for pod in pods if nodes_of([pod]) and not value_at(pod, MADE_BY_FIELD)]
+    if users and may_be_anywhere(context, namespace, claim, side):
+        nodes = nodes_of([min(users, key=lambda pod: ("deletionTimestamp" in pod["metadata"], value_at(pod, "status.phase") != "Running"))])
+        beside = (pod["metadata"] for pod in users if nodes_of([pod]) == nodes)
+        owners = [{"apiVersion": "v1", "kind": "Pod", "name": metadata["name"], "uid": metadata["uid"]} for metadata in beside]
     if side == "source" and context.inventory is not None:
         nodes = nodes or [volume.node for volume in context.inventory.folders if (volume.namespace, volume.claim) == (namespace, claim)]
     terms = [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]} for node in nodes]  # a field takes only one value
     required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}
-    return {"affinity": {"nodeAffinity": required}, "tolerations": [{"operator": "Exists"}]} if nodes else {}
+    return (
+        {"affinity": {"nodeAffinity": required}, "tolerations": [{"operator": "Exists"}], **({"owners": owners} if owners else {})} if nodes else {}
+    )
 
 
 def may_be_anywhere(context: Context, namespace: str, claim: str, side: Side = "source") -> bool:

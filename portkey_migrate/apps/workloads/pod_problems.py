@@ -6,13 +6,15 @@ failed, and only shown on the operator's terminal.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.ports import System
 from portkey_migrate.core.steps import LogExcerpt
 from portkey_migrate.core.text import shell_word, visible
 from portkey_migrate.systems.kube import kube_of
@@ -30,7 +32,7 @@ def explain(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) 
     clock, key = context.clock.monotonic(), f"not-ready:{workload}"
     since, listed, event = context.observations.get(key, (clock, None, ""))
     if clock - since >= EVENTS_AFTER and (listed is None or clock - listed >= EVENTS_EVERY):
-        listed, event = clock, _newest_warning(context, workload, not_ready)
+        listed, event = clock, _newest_events(lambda: context.list(workload.system, "Event", workload.namespace), workload, not_ready)
     context.observations[key] = since, listed, event
     problems = [*dict.fromkeys(text for pod in not_ready for text in _states(pod)), *([event] if event else [])]
     if not problems and listed is None:
@@ -38,6 +40,13 @@ def explain(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) 
     subject = f"pod/{not_ready[0]['metadata']['name']}" if not_ready else f"{_KINDS.get(workload.kind, workload.kind)}/{workload.name}"
     kubectl = _kubectl(context, workload)
     return "; ".join(problems), f"{kubectl} describe {shell_word(subject)}\n{kubectl} logs {shell_word(subject)} --all-containers --tail=20"
+
+
+def why_it_waits(system: System, ref: Ref) -> str:
+    """What Kubernetes says about a Pod that has not started, and about its claims."""
+    pod = system.read(ref).object
+    texts = [_newest_events(lambda: system.list("Event", ref.namespace)[0], ref, [pod]), *_states(pod)] if pod else ["it was deleted"]
+    return next(filter(None, texts), "Kubernetes gives no reason")
 
 
 def log_excerpts(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) -> list[LogExcerpt]:
@@ -95,11 +104,11 @@ def _states(pod: Mapping[str, Any]) -> Iterator[str]:
             yield _text(f"container {one.get('name')} ended with status {ended['exitCode']}", last)
 
 
-def _newest_warning(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) -> str:
-    """The newest warning event of the Pods, or without Pods, of the objects that should create them. "" if events cannot be read."""
-    names = {pod["metadata"]["name"] for pod in pods}
+def _newest_events(read: Callable[[], Sequence[Mapping[str, Any]]], workload: Ref, pods: Sequence[Mapping[str, Any]]) -> str:
+    """Why their claims have no volume, and the newest warning of the Pods, or without Pods, of the objects that should create them."""
+    names = {pod["metadata"].get("name") for pod in pods}
     try:
-        events = context.list(workload.system, "Event", workload.namespace)
+        events = sorted(read(), key=lambda event: (event.get("type") == "Warning", _when(event)))
     except (Unreachable, NotServed):
         return ""  # only the explanation is missing; the role may not allow to list events
 
@@ -107,9 +116,12 @@ def _newest_warning(context: Context, workload: Ref, pods: Sequence[Mapping[str,
         name = str(value_at(event, "involvedObject.name") or "")
         return name in names if names else name == workload.name or name.startswith(f"{workload.name}-")
 
-    warnings = [one for one in events if one.get("type") == "Warning" and about(one)]
-    newest = max(warnings, key=_when, default=None)
-    return _text(newest.get("reason"), newest.get("message")) if newest is not None else ""
+    # Without a provisioner, a claim has only normal events.
+    of_claims = {one["involvedObject"]["name"]: one for one in events if value_at(one, "involvedObject.kind") == "PersistentVolumeClaim"}
+    claims = {claim for pod in pods if not value_at(pod, "spec.nodeName") for claim in claims_of(pod)} if of_claims else set()
+    warnings = [("", one) for one in events if one.get("type") == "Warning" and about(one)]
+    newest = [*((f"claim {name}: ", one) for name, one in of_claims.items() if name in claims), *warnings[-1:]]
+    return "; ".join(subject + _text(one.get("reason"), one.get("message")) for subject, one in newest)
 
 
 def _when(event: Mapping[str, Any]) -> str:

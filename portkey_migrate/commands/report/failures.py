@@ -218,7 +218,7 @@ def _find_log_excerpts(error: MigrateError) -> Sequence[tuple[str, Sequence[str]
 
 
 def _labelled(label: str, text: str) -> list[Block]:
-    return [Line(text, indent=12, prefix=f"    {label:<8}")] if text else []
+    return fixes.with_deletions(Line(text, indent=12, prefix=f"    {label:<8}")) if text else []
 
 
 def _commands(first: str, others: str, lines: Sequence[str]) -> list[Block]:

@@ -87,6 +87,7 @@ class App:
     strategy: str = ROLLING
     databases: Mapping[str, DatabaseSettings] = field(default_factory=dict)  # by WORKLOAD or WORKLOAD/CONTAINER
     keep_replaced_in: str = ""  # a claim on K3s for what a copy back replaces; "": each volume itself
+    accept_lost_acls: bool = False
     stop: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # the kind of an operator → the fields with which its Pods end
 
     def database(self, member: str, container: str) -> DatabaseSettings:

@@ -252,6 +252,7 @@ class _Loader:
                 for name, volume in entry.volumes.items()
             },
             concurrent_shares=tuple(entry.concurrent_shares),
+            accept_lost_acls=entry.accept_lost_acls,
             keep_replaced_in=entry.keep_replaced_in or "",
             installed=entry.installed,
             called=entry.called,

@@ -4,19 +4,18 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from portkey_migrate.apps.storage.helper_pods import PAUSE, HelperPods, part, why_it_failed
+from portkey_migrate.apps.storage.helper_pods import PAUSE, HelperPods, part, trial, why_it_failed
 from portkey_migrate.apps.storage.postgres import Object
-from portkey_migrate.core.cluster.conditions import condition_of
+from portkey_migrate.apps.workloads.pod_problems import why_it_waits
 from portkey_migrate.core.cluster.context import is_finished
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class, own_name
 from portkey_migrate.core.errors import Conflict, SendRefused
 from portkey_migrate.core.model import Change, Fields, Ref, value_at
 from portkey_migrate.core.sizes import MIB
-from portkey_migrate.core.text import shell_line
 
 _PATIENCE = 240.0  # seconds; the node may have to pull the image of PostgreSQL, which the replica needs anyway
 _LOG = 64 * MIB  # bytes of the write-ahead log that a new replica has at least
-_VOLUME, _NOBODY = "trial", 65534
+_VOLUME = "trial"
 _POLICY = "spec.persistentVolumeReclaimPolicy"
 
 
@@ -63,12 +62,8 @@ class RoomTrial:
         with suppress(ValueError):
             blocks, block_size = map(int, (value_at(state, "terminated.message") or "").split())
             return blocks * block_size
-        unscheduled = condition_of(pod, "PodScheduled").get("message")
-        why = why_it_failed(pod) or f"has not run: {value_at(state, 'waiting.reason') or unscheduled or 'it has got no volume'}"
-        events = shell_line(["kubectl", "events", "-n", self._pod.namespace])
-        raise SendRefused(
-            0, "NoRoom", f"the Pod that tries a new volume on the {self._pod.system} {why.rstrip('.')}. No data was deleted. See: {events}"
-        )
+        why = why_it_failed(pod) or f"has not run: {why_it_waits(self._system, self._pod)}"
+        raise SendRefused(0, "NoRoom", f"the Pod that tries a new volume on the {self._pod.system} {why.rstrip('.')}. No data was deleted")
 
     def remove(self, name: str) -> None:
         """The claim ends with its Pod. A class with the policy Retain would keep the volume."""
@@ -100,14 +95,8 @@ def _claim_of(cluster: Object) -> Object:
 
 
 def _pod_for(cluster: Object, claim: Object, image: str) -> Fields:
-    """It can run on the nodes of the instances, and passes the Pod Security profile `restricted`."""
-    container = {
-        "name": "room",
-        "image": image,
-        "command": ["sh", "-c", "stat -f -c '%a %S' /trial > /dev/termination-log"],
-        "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
-        "volumeMounts": [{"name": _VOLUME, "mountPath": "/trial"}],
-    }
+    """It can run on the nodes of the instances."""
+    container = {"name": "room", "image": image, "command": ["sh", "-c", "stat -f -c '%a %S' /trial > /dev/termination-log"]}
     placement = {
         "spec.nodeSelector": "spec.affinity.nodeSelector",
         "spec.tolerations": "spec.affinity.tolerations",
@@ -116,10 +105,5 @@ def _pod_for(cluster: Object, claim: Object, image: str) -> Fields:
     }
     return {
         **{path: value for path, in_cluster in placement.items() if (value := value_at(cluster, in_cluster))},
-        "spec.automountServiceAccountToken": False,
-        "spec.restartPolicy": "Never",
-        "spec.terminationGracePeriodSeconds": 0,
-        "spec.securityContext": {"runAsNonRoot": True, "runAsUser": _NOBODY, "seccompProfile": {"type": "RuntimeDefault"}},
-        "spec.containers": [container],
-        "spec.volumes": [{"name": _VOLUME, "ephemeral": {"volumeClaimTemplate": {"spec": claim}}}],
+        **trial(container, {"name": _VOLUME, "ephemeral": {"volumeClaimTemplate": {"spec": claim}}}, "/trial"),
     }

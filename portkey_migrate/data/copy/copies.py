@@ -20,7 +20,7 @@ from typing import Any, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.storage.helper_pods import COPY_PORT, HelperPods, part, why_it_failed
+from portkey_migrate.apps.storage.helper_pods import COPY_PORT, OWNERS, HelperPods, part, why_it_failed
 from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY, MADE_BY_FIELD, MARK_FIELD, lineage_of
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, DEFAULT_IMAGES
@@ -165,7 +165,8 @@ class Copies(HelperPods):
         # The Pod that writes ends well only after a complete last pass or a restore. That is all that a role without `get pods/log` sees.
         has_ended_well = copy.name in (LAST, RESTORE) and value_at(pods[copy.sides()[0]].object, "status.phase") == "Succeeded"
         if line.get("phase") in ("done", "restored") or (has_ended_well and (output["forbidden"] or copy.name == RESTORE)):
-            return {**status, "done": True}
+            texts = [*line.get("warnings", ()), *([f"The receiving volume cannot store the ACL of {line['lost_acl']}"] if "lost_acl" in line else [])]
+            return {**status, "done": True, "warning": self.for_display(copy.pod(copy.sender), ".\n".join(texts)) if texts else ""}
         for side, pod in reversed(pods.items()) if not line.get("error") else ():
             if (lost := _loss(side, pod)) and not (has_ended_well and side == copy.receiver):
                 line = self._error_of(copy.pod(side)) if pod.object is not None else {}
@@ -196,7 +197,9 @@ class Copies(HelperPods):
         self.refuse_other_users(copy.pod(copy.receiver), copy.claim)
         # Any change of the Pod makes the kubelet write the file again. Another request would cancel a pass that has just begun.
         reminds = bool(sent.get("reminds"))
-        wanted = {MARK_FIELD: token} if reminds else {REQUEST_FIELD: self._request(copy, move, sent, earlier["to"], token)}
+        wanted: dict[str, Any] = {MARK_FIELD: token} if reminds else {REQUEST_FIELD: self._request(copy, move, sent, earlier["to"], token)}
+        if value_at(sender.object, OWNERS) and not sent[copy.sender].get("owners"):
+            wanted[OWNERS] = None
         call = part(token, f"reminder-{token.partition('#')[2]}" if reminds else "request")
         try:
             self.systems[copy.sender].send(Change(copy.pod(copy.sender), sender.fields([*wanted]), wanted), sender, call)
@@ -259,7 +262,8 @@ class Copies(HelperPods):
         service = replace(copy.pod(copy.receiver), kind="Service")
         spec = {"type": "NodePort", "selector": {COPY_LABEL: copy.helper}, "ports": [{"port": COPY_PORT}]}
         self._create_if_missing(service, move, flatten(spec, "spec"), part(token, "service"))
-        node, address = self.wait_for(partial(self._place_of_receiver, copy), f"the Pod {copy.helper} that receives {copy.claim} has no node")
+        problem = f"the Pod {copy.helper} that receives {copy.claim} has no node"
+        node, address = self.wait_for(partial(self._place_of_receiver, copy), problem, copy.pod(copy.receiver))
         if sent.get("app"):
             with suppress(SendRefused):  # the app pulls its images itself
                 self._create_if_missing(copy.pull, move, copy_pods.pull(copy.pull.name, node, sent["app"]), part(token, "pull"))

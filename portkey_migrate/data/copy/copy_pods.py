@@ -7,10 +7,10 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.storage.helper_pods import DEADLINE
+from portkey_migrate.apps.storage.helper_pods import DEADLINE, placed
 from portkey_migrate.core.cluster.names import COPY_LABEL, FENCE, MADE_BY, WITHOUT_HELPER_PODS
 from portkey_migrate.core.cluster.own_pods import OF_A_PULL
-from portkey_migrate.core.model import Fields, escape_key, flatten, unflatten, value_at
+from portkey_migrate.core.model import Fields, escape_key, unflatten, value_at
 from portkey_migrate.data.copy.volume_copy import ENVIRONMENT
 from portkey_migrate.data.copy.volume_copy.tree import KEPT
 
@@ -20,8 +20,6 @@ KEPT_IN = "/kept"  # where a receiver has the claim for what it replaces
 REQUEST = "portkey-migrate.io/pass"
 REQUEST_FIELD = f"metadata.annotations.{escape_key(REQUEST)}"
 _LABEL_FIELD = f"metadata.labels.{escape_key(COPY_LABEL)}"
-#: A Pod is never restarted: its end is seen at once, with its reason, and no program of it can return after the app has started.
-_SPEC = {"restartPolicy": "Never", "terminationGracePeriodSeconds": 1, "automountServiceAccountToken": False, "enableServiceLinks": False}
 _CANNOT_PULL = ("ErrImagePull", "ImagePullBackOff", "InvalidImageName")
 
 
@@ -58,9 +56,8 @@ def _pod(helper: str, claim: str, sent: Fields, side: str, arguments: Sequence[s
         "env": [{"name": name, "value": value} for name, value in ENVIRONMENT.items()],
         "volumeMounts": [{"name": name, "mountPath": path, "readOnly": name not in written} for name, path in paths.items()],
     }
-    place = dict(sent.get(side) or {})
-    all_volumes = [*({"name": name, **source} for name, source in volumes.items()), *place.pop("volumes", ())]
-    return {_LABEL_FIELD: helper, **flatten({**_SPEC, "containers": [container], "volumes": all_volumes, **place}, "spec")}
+    spec = {"containers": [container], "volumes": [{"name": name, **source} for name, source in volumes.items()]}
+    return {_LABEL_FIELD: helper, **placed(spec, sent.get(side) or {})}
 
 
 def fits(receiver: Mapping[str, Any], sent: Fields) -> bool:
@@ -74,8 +71,8 @@ def pull(name: str, node: str, app: Mapping[str, Any]) -> Fields:
     containers = [
         {"name": f"image-{n}", "image": image, "command": ["/pull_only"], "resources": OF_A_PULL} for n, image in enumerate(app["images"], 1)
     ]
-    spec = {**_SPEC, "nodeName": node, "tolerations": [{"operator": "Exists"}], "containers": containers, **app["login"]}
-    return {_LABEL_FIELD: name, **flatten(spec, "spec")}
+    spec = {"nodeName": node, "tolerations": [{"operator": "Exists"}], "containers": containers, **app["login"]}
+    return {_LABEL_FIELD: name, **placed(spec, {})}
 
 
 def is_pulling(pod: Mapping[str, Any] | None) -> bool:
@@ -95,6 +92,27 @@ def missing_images(pod: Mapping[str, Any] | None) -> list[str]:
 # ---- the same as commands, for the rollback runbook ----
 
 
+def running(name: str, claim: str, image: str, command: Sequence[str]) -> dict[str, Any]:
+    """The spec of a Pod that has the claim at /volume."""
+    container = {"name": name, "image": image, "command": command, "volumeMounts": [{"name": "volume", "mountPath": "/volume"}]}
+    return {"containers": [container], "volumes": [{"name": "volume", "persistentVolumeClaim": {"claimName": claim}}]}
+
+
+def run_by_hand(pod: str, claim: str, image: str, command: Sequence[str], place: Fields) -> list[str]:
+    spec = {"activeDeadlineSeconds": DEADLINE, **running(pod, claim, image, command), **place}
+    overrides = json.dumps({"metadata": {"annotations": {MADE_BY: "by-hand"}}, "spec": spec}, separators=(",", ":"))
+    return ["run", pod, f"--image={image}", "--restart=Never", f"--overrides={overrides}"]
+
+
+def deletion_of_kept(kept: str) -> list[str]:
+    """The command that deletes an archive with its large files, or a folder with its blocks. It follows no link of the app."""
+    top, _, name = f"/volume/{kept}".rpartition("/")
+    if name.endswith(".tar"):
+        return ["find", top, "-maxdepth", "1", "-name", f"{name.removesuffix('tar')}*", "-delete"]
+    names = shlex.join([name, f"{name}-blocks"])
+    return ["sh", "-c", f'[ -e "$0" ] || exit 0; [ ! -L "$0" ] && cd "$0" && rm -rf -- {names} && {{ rmdir "$0" 2>/dev/null || true; }}', top]
+
+
 def commands_by_hand(
     helper: str, claim: str, image: str, sender: Sequence[str], receiver: Sequence[str], *, has_earlier_fence: bool
 ) -> Iterator[Sequence[str]]:
@@ -103,16 +121,13 @@ def commands_by_hand(
     `sender` and `receiver`: how a kubectl command for that side begins.
     """
     pod, archive = f"{helper}-by-hand", f"{claim}.tar"
-    keep = f"cd /volume && old={KEPT}/by-hand-$(date +%s) && mkdir -p $old && find . -mindepth 1 -maxdepth 1 ! -name {KEPT} -exec mv -t $old {{}} +"
-    mounted = {"name": "volume", "persistentVolumeClaim": {"claimName": claim}}
-    container = {"name": pod, "image": image, "command": ["sleep", "86400"], "volumeMounts": [{"name": "volume", "mountPath": "/volume"}]}
-    spec = {"activeDeadlineSeconds": DEADLINE, "containers": [container], "volumes": [mounted]}
-    overrides = json.dumps({"metadata": {"annotations": {MADE_BY: "by-hand"}}, "spec": spec}, separators=(",", ":"))
+    aside = f"mkdir $old && find . -mindepth 1 -maxdepth 1 ! -name '{KEPT}*' -exec mv -t $old {{}} +"
+    keep = f"cd /volume && umask 077 && old={KEPT}-by-hand-$(date +%s) && {aside} && tar -cSf $old.tar $old && sync && rm -r $old"
     for kubectl in (sender, receiver):
         yield [*kubectl, "delete", "pod", helper, "--ignore-not-found"]  # of a copy that `migrate` has begun
         if has_earlier_fence:
             yield [*kubectl, "patch", "resourcequota", FENCE, "--type=merge", "-p", json.dumps(unflatten(WITHOUT_HELPER_PODS), separators=(",", ":"))]
-        yield [*kubectl, "run", pod, f"--image={image}", "--restart=Never", f"--overrides={overrides}"]
+        yield [*kubectl, *run_by_hand(pod, claim, image, ["sleep", "86400"], {})]
         yield [*kubectl, "wait", "--for=condition=Ready", f"pod/{pod}", "--timeout=5m"]
     read, write = shlex.join([*sender, "exec", pod, "--"]), shlex.join([*receiver, "exec", "-i", pod, "--"])
     yield ["sh", "-c", f"{read} tar -C /volume -cf - . > {shlex.quote(archive)}"]

@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.images import images_of_app
-from portkey_migrate.apps.storage.helper_pods import CANNOT_START, HAS_CRASHED, OUT_OF_MEMORY, PATIENCE, may_be_anywhere, node_of_app, place_of_app
+from portkey_migrate.apps.storage import helper_pods
+from portkey_migrate.apps.storage.helper_pods import OWNERS, PATIENCE, is_for_one_pod, may_be_anywhere, node_of_app, place_of_app
 from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
+from portkey_migrate.core.cluster.workloads import claims_of_pods
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, flatten, value_at
 from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.sizes import mebibytes
-from portkey_migrate.core.steps import Step
-from portkey_migrate.core.text import duration, listed
+from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.text import count, duration, listed
 from portkey_migrate.data.copy import copy_pods
 from portkey_migrate.data.copy.copies import (
     AGAIN,
@@ -49,25 +53,32 @@ _USUAL_START = 10.0  # seconds until a receiver listens, and its node port leads
 _IDLE = 3600  # seconds for which a sender waits for the next pass, if it keeps its volume from being attached to another node
 
 
-class CopyVolume(Step):
-    """One pass of the copy of a volume. The pass `last` is made while the app is stopped, and ends when both volumes have the same files."""
-
-    kind = "copy"
-    name_format = "copy-{copy}:{sender}/{label}"
-    verbs = ()
-    timeout = 86_400.0
-    send_timeout = PATIENCE
-    renews_sent_only = True
+class _OfPass(Step):
+    verbs: ClassVar[tuple[str, ...]] = ()  # `CopyVolume` names the calls of all
     namespace: str
     claim: str
     sender: Side
     copy: str  # first, again, timed, last or restore
     qualified: bool = False  # as in `Volume`
-    overwrites: bool = False  # of a copy back: the operator does without the files and blocks that it replaces
 
     @property
     def label(self) -> str:
         return f"{self.namespace}/{self.claim}" if self.qualified else self.claim
+
+    @property
+    def _pass(self) -> Pass:
+        return Pass(self.namespace, self.claim, self.sender, self.copy)
+
+
+class CopyVolume(_OfPass):
+    """One pass of the copy of a volume. The pass `last` is made while the app is stopped, and ends when both volumes have the same files."""
+
+    kind = "copy"
+    name_format = "copy-{copy}:{sender}/{label}"
+    timeout = 86_400.0
+    send_timeout = PATIENCE
+    renews_sent_only = True
+    overwrites: bool = False  # of a copy back: the operator does without the files and blocks that it replaces
 
     @property
     def effect(self) -> str:
@@ -81,10 +92,6 @@ class CopyVolume(Step):
     def copies_back(self) -> bool:
         return self.sender == "target"
 
-    @property
-    def _pass(self) -> Pass:
-        return Pass(self.namespace, self.claim, self.sender, self.copy)
-
     def ref(self, context: Context) -> Ref:
         return self._pass.ref
 
@@ -96,8 +103,13 @@ class CopyVolume(Step):
         asks = [] if first is not None and "request" not in first.sent_only else [("patch", sender), ("get-log", sender)]  # not in earlier releases
         return [*helpers, *asks, *((verb, Ref(side, "ResourceQuota", self.namespace, FENCE)) for side in ("source", "target"))]
 
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        return {MADE_BY_FIELD: context.key}
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        """A claim of Talos that only one Pod can use is copied back when the app has stopped."""
+        is_taken = self.copies_back and self.copy != LAST and is_for_one_pod(self._claim(context).object)
+        return None if is_taken else {MADE_BY_FIELD: context.key}
+
+    def _claim(self, context: Context) -> Observation:
+        return context.get(Ref(self.sender, "PersistentVolumeClaim", self.namespace, self.claim))
 
     def sent_only(self, context: Context) -> Fields:
         """The request to the sender, what the Pods need, and by side what decides on which node they run."""
@@ -112,6 +124,10 @@ class CopyVolume(Step):
         sent["target"] = node_of_app(context, "target", self.namespace, self.claim) or place_of_app(context, "target", self.namespace, self.claim)
         sent["request"] = {**_REQUESTS.get(self.copy, {"pass": "early"}), **self._options(context)}
         sent["reminds"] = self._is_unheard(context)
+        first = context.changes.get(f"copy-{FIRST}:source/{self.label}")
+        # The sender has to outlive the stop of the app. A rollback has no `KeepSender`, and the role of an earlier release may not allow it.
+        if self.copy == LAST or (self.copies_back and self.copy == TIMED) or (first is not None and "request" not in first.sent_only):
+            sent[self.sender].pop("owners", None)
         if self.copy != LAST:
             sent["app"] = images_of_app(context, self._pass.receiver, self.namespace)
             sent["idle"] = _IDLE if may_be_anywhere(context, self.namespace, self.claim, self.sender) else 0
@@ -199,7 +215,7 @@ class CopyVolume(Step):
             return block(f"its Pod on the {self.sender} was deleted", "", **{SEND_AGAIN: True})
         status = seen.object["status"]
         if status.get("done"):
-            return self._with_images(self._result(status), context)
+            return self._with_images(self._result(status, context), context)
         if error := status.get("error"):
             reason = status["line"].get("reason", "")
             return block(f"{error.rstrip('.')}{self._remedy(reason, change, context)}", reason=reason)
@@ -208,9 +224,9 @@ class CopyVolume(Step):
         return self._while_running(status, context)
 
     def _after_loss(self, lost: str) -> CheckResult:
-        if OUT_OF_MEMORY in lost:
+        if helper_pods.OUT_OF_MEMORY in lost:
             return block(f"{lost}. It needs up to 256Mi: see the LimitRange of namespace {self.namespace}, and the free memory of the node")
-        if CANNOT_START in lost or HAS_CRASHED in lost:
+        if helper_pods.CANNOT_START in lost or helper_pods.HAS_CRASHED in lost:
             return block(f"{lost}. Its image needs Python 3.11 or newer and `openssl`: see `helper-images` in phases/migration.yaml")
         return block(lost, "", **{SEND_AGAIN: True})
 
@@ -232,25 +248,27 @@ class CopyVolume(Step):
         passed: float = now - context.observations.setdefault(f"began:{self.name}", now)
         return min(max(passed / 10, 0.03) if self.copy == LAST else max(passed / 4, 0.25), _LONGEST_PAUSE)
 
-    def _result(self, status: Mapping[str, Any]) -> CheckResult:
-        line = status["line"]
+    def _result(self, status: Mapping[str, Any], context: Context) -> CheckResult:
+        line, warnings = status["line"], [status["warning"]] if status["warning"] else []
         if self.copy == LAST and line.get("phase") == "done" and not line.get("sha256"):
             return block("the pass has ended without a comparison of all files")
+        if "lost_acl" in line and not self.copies_back and not (context.app is not None and context.app.accept_lost_acls):
+            remedy = "In phases/apps.yaml, give the volume another `storage-class`, or the app `accept-lost-acls: true`"
+            return block(f"{status['warning']}. Users can lose access to such files, and their group can gain it. {remedy}")
         values = {"sha256": line.get("sha256") or "", **({"seconds": line["seconds"]} if "seconds" in line else {})}
-        kept = line.get("kept") if self.copy in (LAST, RESTORE) else None
-        if kept and self.copies_back:  # the rollback names it at its end
-            values |= {LEFTOVER: kept["folder"], LEFTOVER_TEXT: f"{self._where_kept(kept)}. Delete it when the app works"}
-        elif kept:
-            return ok(self._where_kept(kept), **values, **{LEFTOVER: kept["folder"]})
-        if self.copy == RESTORE:
-            return ok("the volume has its own files again")
-        if "entries" not in line:
-            return ok("the receiver has ended after the comparison of all files")
-        return ok(f"{line['entries']} files and folders, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent", **values)
+        text = "the volume has its own files again" if self.copy == RESTORE else "the receiver has ended after the comparison of all files"
+        if "entries" in line:
+            text = f"{line['entries']} files and folders, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
+        fix = ""
+        if kept := line.get("kept"):  # a rollback names it at its end
+            where, fix = self._where_kept(kept, context)
+            values |= {LEFTOVER: kept["folder"], LEFTOVER_TEXT: ". ".join([*warnings, where])}
+            text = text if self.copies_back else where
+        return CheckResult("warn" if warnings else "ok", values, ". ".join([text, *warnings]), fix)
 
     def _with_images(self, result: CheckResult, context: Context) -> CheckResult:
         """A pass before the downtime also waits until the node has the images of the app."""
-        pod = context.get(self._pass.pull).object if self.copy in (FIRST, AGAIN) else None
+        pod = context.get(self._pass.pull).object if result.passes and self.copy in (FIRST, AGAIN) else None
         if copy_pods.is_pulling(pod):
             return not_yet("the files have arrived, and the node pulls the images of the app", None, "images", **{RETRY_AFTER: self._pause(context)})
         if missing := copy_pods.missing_images(pod):
@@ -259,17 +277,29 @@ class CopyVolume(Step):
 
     def is_missing(self, context: Context) -> bool:
         """Whether the claim of the sender is gone, or is being deleted: then no new Pod can mount it."""
-        claim = context.get(Ref(self.sender, "PersistentVolumeClaim", self.namespace, self.claim))
+        claim = self._claim(context)
         return claim.object is None or claim.deleting
 
-    def _where_kept(self, kept: Mapping[str, Any]) -> str:
-        files = f"{kept['files']} file{'s' if kept['files'] != 1 else ''}, {mebibytes(kept['bytes'])}"
+    def _where_kept(self, kept: Mapping[str, Any], context: Context) -> tuple[str, str]:
+        """A sentence, and the command that deletes the files on K3s. On Talos, `migrate finish` does that."""
+        name = kept["folder"].removeprefix(f"{copy_pods.KEPT_IN}/")
+        claim = context.app.keep_replaced_in if name != kept["folder"] and context.app is not None else self.claim
         what = "had arrived from Talos" if self.copy == RESTORE else "the copy has replaced or deleted"
-        cluster = "K3s" if self.copies_back or self.copy == RESTORE else "Talos"
-        folder = kept["folder"].removeprefix(f"{copy_pods.KEPT_IN}/")
-        if folder != kept["folder"]:
-            return f"What {what} ({files}) is kept in the folder {folder} of the claim that `keep-replaced-in` names"
-        return f"What {what} ({files}) is kept in the folder {folder} of claim {self.namespace}/{self.claim} on {cluster}"
+        text = f"What {what} ({count(kept['files'], 'file')}, {mebibytes(kept['bytes'])}) is kept in {name} of claim {self.namespace}/{claim}"
+        if self._pass.sides()[0] == "target":
+            return f"{text} on Talos", ""
+        place = self._earlier_node(context) or self._beside_app(context)
+        run = copy_pods.run_by_hand("pm-discard", claim, helper_image(context, COPY_IMAGE), copy_pods.deletion_of_kept(name), place)
+        return f"{text} on K3s", f"{kube_of(context, 'source').kubectl()} {shlex.join(['-n', self.namespace, *run, '--rm', '--attach'])}"
+
+    def _beside_app(self, context: Context) -> Fields:
+        """The place of a Pod that starts when the app runs on K3s again, on a node that is not known yet."""
+        for member in inventory_of(context).members:
+            workload = context.get(member.ref("source")).object if member.namespace == self.namespace else None
+            if (selector := value_at(workload, "spec.selector")) and self.claim in chain(*claims_of_pods(member.kind, workload, member.replicas)):
+                term = {"labelSelector": selector, "topologyKey": "kubernetes.io/hostname"}
+                return {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
+        return {}
 
     def _start_of(self, warning: str, context: Context) -> str:
         """Why no files arrive yet."""
@@ -298,29 +328,30 @@ class CopyVolume(Step):
         return f". If the volume on Talos is as it should be, confirm it: {command}"
 
 
-class EndCopy(Step):
+class KeepSender(_OfPass):
+    """Lets the sender of a copy outlive the Pods of the app, which are stopped next. Until then it ends with them (`node_of_app`)."""
+
+    kind = "keep-sender"
+    name_format = "{kind}:{sender}/{label}"
+    undoes_nothing = True
+
+    def ref(self, context: Context) -> Ref:
+        return self._pass.pod(self.sender)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None if observed.object is None else {OWNERS: None}
+
+
+class EndCopy(_OfPass):
     """Deletes what the passes in one direction have created in both clusters, apart from the files."""
 
     kind = "end-copy"
     name_format = "end-copy-{copy}:{sender}/{label}"
     undoes_nothing = True
-    verbs: ClassVar[tuple[str, ...]] = ()
-    namespace: str
-    claim: str
-    sender: Side
-    copy: str
-    qualified: bool = False  # as in `Volume`
-
-    @property
-    def label(self) -> str:
-        return f"{self.namespace}/{self.claim}" if self.qualified else self.claim
-
-    @property
-    def _removal(self) -> Change:
-        return Pass(self.namespace, self.claim, self.sender, self.copy).removal(HELPERS)
+    helpers: ClassVar[str] = HELPERS
 
     def ref(self, context: Context) -> Ref:
-        return self._removal.ref
+        return self._pass.removal(self.helpers).ref
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None
@@ -331,7 +362,7 @@ class EndCopy(Step):
         return copy.name in recorded_changes or copy.rolls_back(recorded_changes)
 
     def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change | None:
-        return self._removal if self.rolls_back(recorded_changes) else None
+        return self._pass.removal(self.helpers) if self.rolls_back(recorded_changes) else None
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """A Pod that receives files can still write until it is gone."""
@@ -345,10 +376,7 @@ class EndReceiver(EndCopy):
 
     kind = "end-receiver"
     name_format = "end-receiver-{copy}:{sender}/{label}"
-
-    @property
-    def _removal(self) -> Change:
-        return Pass(self.namespace, self.claim, self.sender, self.copy).removal(RECEIVER)
+    helpers = RECEIVER
 
 
 class EndPull(EndCopy):
@@ -356,10 +384,7 @@ class EndPull(EndCopy):
 
     kind = "end-pull"
     name_format = "end-pull-{copy}:{sender}/{label}"
-
-    @property
-    def _removal(self) -> Change:
-        return Pass(self.namespace, self.claim, self.sender, self.copy).removal(PULL)
+    helpers = PULL
 
 
 class MakeEmptyClaim(MakeClaim):

@@ -6,6 +6,7 @@ import hashlib
 from collections.abc import Sequence
 from typing import ClassVar
 
+from portkey_migrate.apps.storage.helper_pods import trial
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
@@ -14,7 +15,6 @@ from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.databases.servers import DUMP, SYSTEM, TRIAL, TRIAL_TIMEOUT, place_of
 
-_NOBODY = 65534  # `initdb` needs a user with a name, and this one has a name in every image
 _FOLDER = "/portkey-migrate-trial"
 
 
@@ -81,21 +81,12 @@ class TryDump(DumpDatabase):
             "command": ["sleep", str(int(TRIAL_TIMEOUT))],
             "env": [{"name": "TRIAL_FOLDER", "value": _FOLDER}],
             "resources": {"requests": {"cpu": "10m", "memory": "128Mi"}},
-            "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
-            "volumeMounts": [{"name": "trial", "mountPath": _FOLDER}],
         }
-        user = {"runAsNonRoot": True, "runAsUser": _NOBODY, "runAsGroup": _NOBODY, "seccompProfile": {"type": "RuntimeDefault"}}
         content = {
             MADE_BY_FIELD: context.key,
             # The node of the server has its image, whatever a tag names today.
             **{path: value for path in ("spec.nodeName", "spec.tolerations", "spec.imagePullSecrets") if (value := value_at(server, path))},
-            "spec.automountServiceAccountToken": False,
-            "spec.enableServiceLinks": False,  # a Service named mysql would set MYSQL_PORT
-            "spec.restartPolicy": "Never",
-            "spec.terminationGracePeriodSeconds": 0,
-            "spec.securityContext": user,
-            "spec.containers": [container],
-            "spec.volumes": [{"name": "trial", "emptyDir": {}}],
+            **trial(container, {"name": "trial", "emptyDir": {}}, _FOLDER),
         }
         return {**place, "dump": super().ref(context).name, "trial_pod": self._pod().name, "trial_content": content}
 

@@ -111,7 +111,7 @@ class Databases:
             found = system.read(pod).object
             return found is None or is_finished(found) or value_at(found, "status.phase") == "Running"
 
-        self._pods.wait_for(has_started, f"Pod {pod.namespace}/{pod.name} has not started")
+        self._pods.wait_for(has_started, f"Pod {pod.namespace}/{pod.name} has not started", pod)
         script = command(where["engine"], "restore", str(dump.stat().st_size), server.get("owner", ""), server.get("libraries", ""))
         with dump.open("rb") as file:
             result = self._run([*self._kubectl(pod.system), "exec", "--stdin", "-n", pod.namespace, pod.name, "--", *script], TRIAL_TIMEOUT, file)

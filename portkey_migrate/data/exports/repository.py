@@ -21,7 +21,7 @@ from datetime import datetime
 from typing import Any, Final, TypedDict, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
-from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, PATIENCE, PAUSE, HelperPods, part, why_it_failed
+from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, PAUSE, HelperPods, part, placed, why_it_failed
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import DEFAULT_IMAGES, EXPORT_IMAGE
@@ -42,8 +42,6 @@ _RESTORED = "/restored"  # a restore has the volume below this folder, so that r
 _ERROR_LINES = 2000  # of the log of a Pod that has failed. restic goes on after an error, and its last line only counts them
 _NO_REPOSITORY = 10  # exit status of restic
 LEAST = (0, 17)  # the first restic with this status, and with the size of each backup in `snapshots`
-
-__all__ = ["ALL", "BACKUP", "EXPORTS", "EXPORT_LABEL", "FIRST", "HELPERS", "LAST", "OBJECTS", "PATIENCE", "RESTORE", "TRIAL", "Exports", "Job"]
 
 
 @dataclass(frozen=True)
@@ -250,7 +248,7 @@ class Exports(HelperPods):
                 original = self.systems["source"].read(replace(ref, name=job.claim)).object
                 spec = {key: value_at(original, f"spec.{key}") for key in ("accessModes", "resources", "storageClassName")}
                 return flatten({key: value for key, value in spec.items() if value is not None}, "spec")
-        claim, place = job.trial_claim.name if job.what == TRIAL else job.claim, dict(sent.get("place") or {})
+        claim = job.trial_claim.name if job.what == TRIAL else job.claim
         container = {
             "name": "restic",
             "image": sent.get("image") or DEFAULT_IMAGES[EXPORT_IMAGE],
@@ -259,16 +257,8 @@ class Exports(HelperPods):
             "envFrom": [{"secretRef": {"name": job.helper}}],
             "volumeMounts": [{"name": "volume", "mountPath": _VOLUME if job.what == BACKUP else _RESTORED + _VOLUME, "readOnly": job.what == BACKUP}],
         }
-        spec = {
-            "restartPolicy": "Never",
-            "terminationGracePeriodSeconds": 1,
-            "automountServiceAccountToken": False,
-            "enableServiceLinks": False,
-            "containers": [container],
-            **place,
-            "volumes": [{"name": "volume", "persistentVolumeClaim": {"claimName": claim}}, *place.get("volumes", ())],
-        }
-        return {_COPY: job.copy, **flatten(spec, "spec")}
+        spec = {"containers": [container], "volumes": [{"name": "volume", "persistentVolumeClaim": {"claimName": claim}}]}
+        return {_COPY: job.copy, **placed(spec, sent.get("place") or {})}
 
     # ---- restic ----
 

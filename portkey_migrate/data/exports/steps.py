@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.storage.helper_pods import may_be_anywhere, node_of_app, place_of_app
+from portkey_migrate.apps.storage.helper_pods import PATIENCE, may_be_anywhere, node_of_app, place_of_app
 from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
@@ -16,7 +16,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_a
 from portkey_migrate.core.model.results import PROGRESS, CheckResult, block, not_yet, ok
 from portkey_migrate.core.sizes import MIB, mebibytes
 from portkey_migrate.core.steps import Step
-from portkey_migrate.data.exports.repository import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, PATIENCE, RESTORE, TRIAL, Job, exports_of
+from portkey_migrate.data.exports.repository import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, RESTORE, TRIAL, Job, exports_of
 
 _PAUSE, _LONGEST_PAUSE = 2.0, 10.0  # seconds between two looks at the progress
 
@@ -81,10 +81,8 @@ class BackUpVolume(_Job):
     """Saves the files of a volume. restic sends only what the repository does not have yet."""
 
     kind = "back-up-volume"
+    renews_sent_only = True  # the app can have restarted on another node
     what: ClassVar[str] = BACKUP
-    namespace: str
-    claim: str
-    copy: str
 
     def sent_only(self, context: Context) -> Fields:
         """On which node its Pod runs. While the app runs, its volume can be attached to that node only."""
@@ -114,9 +112,6 @@ class TryRestore(_Job):
 
     kind = "try-restore"
     what: ClassVar[str] = TRIAL
-    namespace: str
-    claim: str
-    copy: str
 
     def sent_only(self, context: Context) -> Fields:
         return {"snapshot": snapshot_of(context, self._job), "image": helper_image(context, EXPORT_IMAGE)}

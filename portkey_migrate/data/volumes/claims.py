@@ -12,10 +12,11 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.nodes.node_liveness import claims_of, nodes_of
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.core.checks import WITH_DATA, check
-from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
 from portkey_migrate.core.cluster.workloads import is_stateful_set
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Volume, escape_key, flatten, value_at
@@ -156,7 +157,19 @@ def spec_of_copy(original: Mapping[str, Any], volume: Volume, context: Context) 
         spec[CLASS] = wanted
     if volume.target_size:
         spec["resources"] = {"requests": {"storage": volume.target_size}}
+    modes = set(spec.get("accessModes") or ())
+    if modes - {"ReadWriteOnce"} and (modes == {"ReadOnlyMany"} or _is_local_path(spec.get(CLASS), context)):
+        pods = [pod for pod in context.list("source", "Pod", volume.namespace) if volume.claim in claims_of(pod) and is_ready(pod)]
+        if len(nodes_of(pods)) > 1 and not volume.target_class:
+            what = f"Pods on several nodes use claim {volume.namespace}/{volume.claim}, and its copy on Talos would be for one node"
+            raise Blocked(what, why="name its `storage-class` in phases/apps.yaml. With local-path, all these Pods have to fit on one node")
+        spec["accessModes"] = ["ReadWriteOnce"]  # the copy has to write, and local-path provides no volume for several nodes
     return spec
+
+
+def _is_local_path(name: str | None, context: Context) -> bool:
+    classes = context.list("target", "StorageClass") if context.has_target else ()
+    return any("local-path" in found["provisioner"] for found in classes if (found["metadata"]["name"] == name if name else is_default_class(found)))
 
 
 def _has_volumes(storage_class: str, context: Context) -> bool:

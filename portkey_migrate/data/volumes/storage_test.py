@@ -109,7 +109,7 @@ class MakeTestObject(Step):
                 return block(f"{self.object}: the Pod has failed: it {why_it_failed(seen.object)}", logs)
             if status.get("phase") == "Succeeded":
                 return ok("the Pod has succeeded")
-            why = self._missing_volume(context) or explain(context, change.ref, [seen.object])[0]
+            why = ": ".join(filter(None, (self._missing_volume(context), explain(context, change.ref, [seen.object])[0])))
             return not_yet(why or f"the Pod is {status.get('phase')}", watch=watch)
         if change.ref.kind == "VolumeSnapshot":
             why = value_at(status, "error.message") or "the snapshot is not ready"

@@ -86,7 +86,7 @@ class TransitionRunner:
     def __post_init__(self) -> None:
         self._confirmed = False
         self._silent_target = SilentTarget(self.context, self.operator)
-        self._failure = ""  # why the latest command of the plan has to run again
+        self._failure = ""  # why the latest change has to be sent again
         self._sent_ahead: dict[int, AppliedChange] = {}  # by the number of their row: changes that are in place, and not verified yet
         self._repeats = Counter[int]()  # by the number of a row
 
@@ -337,7 +337,7 @@ class TransitionRunner:
 
     def _apply(self, row: Row, item: Step | Undo) -> AppliedChange:
         """Reads the object and sends the change until it is in place. Each attempt is one commit and one call."""
-        step = step_of(item)
+        step, self._failure = step_of(item), ""
         unanswered = self._request_without_reply(row)  # an earlier request without a reply, which may still succeed
         deadline = self.context.clock.monotonic() + (step.send_timeout or step.timeout) + (SERVER_TIMEOUT if unanswered else 0.0)
         while True:
@@ -449,8 +449,8 @@ class TransitionRunner:
                 self.context.clock.sleep(RETRY_INTERVAL)
             return self.journal.reply(row, "conflict")
         except (NoReply, Unreachable) as error:  # also if the system could not be read before or after the call
+            self._failure = f": {error}"
             if step_of(item).commands(change):
-                self._failure = f": {error}"
                 self.context.clock.sleep(RETRY_INTERVAL)
             doubt_until = self.context.now() + timedelta(seconds=SERVER_TIMEOUT) if sending.call == "create" else None
             return self.journal.reply(row, "no-reply", doubt_until)

@@ -6,33 +6,22 @@ import hashlib
 from collections.abc import Iterable, Sequence
 
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
-from portkey_migrate.apps.storage.helper_pods import node_of_app, why_it_failed
+from portkey_migrate.apps.storage.helper_pods import node_of_app, placed, why_it_failed
+from portkey_migrate.apps.workloads.pod_problems import why_it_waits
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, OF_A_HELPER, helper_image
 from portkey_migrate.core.errors import Unreachable
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten, value_at
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import Step
+from portkey_migrate.data.copy.copy_pods import deletion_of_kept, running
 from portkey_migrate.systems.kube import kube_of
 
 #: In place of a kind: a namespace that is deleted only if it is empty, and a folder in a volume.
 EMPTY_NAMESPACE, KEPT_FILES = "empty-namespace", "kept-files"
 _ALWAYS_THERE = (("ConfigMap", "kube-root-ca.crt"), ("ServiceAccount", "default"))
 _DISCARD_SECONDS = 600
-#: It follows no link, so the app cannot lead it to other files of its volume.
-_DISCARD = """
-import os, shutil, sys
-folder = os.path.join("/volume", sys.argv[1])
-if os.path.realpath(folder) != folder:
-    sys.exit(1)
-for path in (folder, folder + "-blocks"):
-    if os.path.lexists(path):
-        shutil.rmtree(path)
-top = os.path.dirname(folder)
-if os.path.isdir(top) and not os.listdir(top):
-    os.rmdir(top)
-"""
 
 
 class RemoveFromK3s(RemoveTemporary):
@@ -84,7 +73,7 @@ def _ends_with_its_owner(metadata: Fields) -> bool:
 
 
 class DiscardKeptFiles(Step):
-    """Starts a Pod that deletes one folder in which a copy has kept replaced files. If that fails, the folder stays."""
+    """Starts a Pod that deletes the archive or folder in which a copy has kept replaced files. If that fails, they stay."""
 
     kind = "discard-kept-files"
     name_format = "{kind}:{namespace}/{claim}"
@@ -106,21 +95,9 @@ class DiscardKeptFiles(Step):
         return {MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        container = {
-            "name": "discard",
-            "image": helper_image(context, COPY_IMAGE),
-            "command": ["python3", "-c", _DISCARD, self.folder],
-            "resources": OF_A_HELPER,
-            "volumeMounts": [{"name": "volume", "mountPath": "/volume"}],
-        }
-        spec = {
-            "restartPolicy": "Never",
-            "automountServiceAccountToken": False,
-            "activeDeadlineSeconds": _DISCARD_SECONDS,
-            "containers": [container],
-            "volumes": [{"name": "volume", "persistentVolumeClaim": {"claimName": self.claim}}],
-        }
-        return flatten({**spec, **node_of_app(context, "target", self.namespace, self.claim)}, "spec")
+        spec = running("discard", self.claim, helper_image(context, COPY_IMAGE), deletion_of_kept(self.folder))
+        spec["containers"][0]["resources"] = OF_A_HELPER
+        return placed({**spec, "activeDeadlineSeconds": _DISCARD_SECONDS}, node_of_app(context, "target", self.namespace, self.claim))
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """A Pod that cannot be scheduled never reaches its deadline, so the time is also counted here."""
@@ -128,8 +105,9 @@ class DiscardKeptFiles(Step):
         if value_at(pod, "status.phase") == "Succeeded":
             return ok(f"{self.folder} is deleted")
         is_late = now - context.observations.setdefault(f"began:{self.pod}", now) > _DISCARD_SECONDS
-        if failure := "was deleted" if pod is None else why_it_failed(pod) or ("has not ended" if is_late else ""):
-            what = f"The folder {self.folder} stays in claim {self.namespace}/{self.claim} on Talos: the Pod that deletes it {failure}"
+        late = f"has not ended: {why_it_waits(context.systems['target'], change.ref)}" if is_late else ""
+        if failure := "was deleted" if pod is None else why_it_failed(pod) or late:
+            what = f"{self.folder} stays in claim {self.namespace}/{self.claim} on Talos: the Pod that deletes it {failure}"
             return warn(what, **{LEFTOVER: self.folder})
         return not_yet(f"{self.folder} is being deleted", Ref("target", "Pod", self.namespace, ""), "Pods to end", **{RETRY_AFTER: 5.0})
 

@@ -130,6 +130,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *([Check("rows-are-counted")] if is_counted else []),
             *volumes.check_downtime(inventory),
             *replication.check_replicas(inventory),
+            *volumes.keep_senders(inventory),
             *close_fence("source", inventory),
             *replication.around_stop(inventory, "source", scale("source", inventory, up=False)),
             *(traffic.after_stop() if switches_early else []),

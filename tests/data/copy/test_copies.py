@@ -13,15 +13,18 @@ import pytest
 
 from portkey_migrate.apps.nodes.node_liveness import app_pods, nodes_responded
 from portkey_migrate.apps.workloads.scaling import KeepOff
+from portkey_migrate.commands.report.drawing.pages import Command
+from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FENCE, FENCE_ON, MADE_BY, MARK
-from portkey_migrate.core.errors import SendRefused, Unreachable
+from portkey_migrate.core.errors import Blocked, SendRefused
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, Change, Observation, Ref, Volume, value_at
 from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult
 from portkey_migrate.data.copy.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
 from portkey_migrate.data.copy.copy_pods import REQUEST
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
+from portkey_migrate.data.volumes.claims import spec_of_copy
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves import registry
 from tests.support.cluster_with_pods import APP, KEY, Cluster
@@ -316,7 +319,10 @@ def test_copy_back_reports_its_figures_and_leaves_the_kept_files_to_the_end(home
     result = home.verify(BACK, change)
     (text,) = leftovers([SimpleNamespace(result=result)])
     assert result.message.startswith("3 files and folders")
-    assert text.endswith(f".portkey-migrate-kept/move of claim {APP}/{APP} on K3s. Delete it when the app works")
+    assert f".portkey-migrate-kept/move of claim {APP}/{APP} on K3s. To delete it" in text
+    _, command = OutcomePage("rollback", APP, "prepared", 0, [text]).blocks(wide=False)
+    assert (type(command), command.text) == (Command, result.fix)  # it is never folded
+    assert result.fix.startswith("kubectl --context source -n notes run pm-discard")
 
 
 def test_reason_why_a_pod_does_not_start_is_shown(home: Home) -> None:
@@ -372,7 +378,10 @@ def test_pass_without_a_node_for_its_pod_fails_within_a_minute(home: Home) -> No
     home.clock.after_sleep = lambda: None
     for one in home.clusters.values():
         one.put("ResourceQuota", FENCE, spec={"hard": {"pods": "1M"}})
-    with pytest.raises(Unreachable, match="has no node after 60 s"):
+    claim = {"kind": "PersistentVolumeClaim", "name": APP}
+    home.clusters["target"].put("Event", "failed", type="Warning", reason="ProvisioningFailed", message="no disk", involvedObject=claim)
+    home.clusters["target"].put("Event", "again", type="Normal", reason="Provisioning", involvedObject=claim)
+    with pytest.raises(SendRefused, match="has no node after 60 s: claim notes: ProvisioningFailed: no disk"):
         home.start(FORWARD)
     assert FORWARD.send_timeout <= 60
 
@@ -455,3 +464,60 @@ def test_sender_is_replaced_if_the_app_may_have_mounted_another_folder_since(app
     )
     home.start(CopyVolume(APP, APP, "source", "again"))
     assert (home.pod("source") is sender) == is_kept
+
+
+@pytest.mark.parametrize(
+    ("step", "accepts", "verdict"), [(FIRST, False, "block"), (TIMED, False, "block"), (FIRST, True, "warn"), (BACK, False, "warn")]
+)
+def test_lost_acl_blocks_only_a_move_whose_plan_does_not_accept_it(home, step, accepts, verdict):
+    home.app = replace(home.app, accept_lost_acls=accepts)
+    change = home.start(step)
+    home.answer(step.sender, **DONE, lost_acl="'payroll'", warnings=["'a' is a socket", "'b' is a socket"])
+    result = home.verify(step, change)
+    assert result.verdict == verdict
+    assert "'a' is a socket. 'b' is a socket. The receiving volume cannot store the ACL of 'payroll'" in result.message
+
+
+def test_no_helper_waits_for_a_claim_that_only_one_pod_can_use(home):
+    home.clusters["target"].put("PersistentVolumeClaim", APP, spec={"accessModes": ["ReadWriteOncePod"]})
+    home.clusters["target"].put("Pod", "notes-1", **running("node"))
+    assert replace(BACK, copy="again").desired(Observation(None), home.context()) is None
+    with pytest.raises(SendRefused, match="Pod notes-1 on the target uses claim notes"):
+        home.start(BACK)
+    assert home.helpers("target") == []
+
+
+@pytest.mark.parametrize(
+    ("step", "owners"), [(FIRST, ["old"]), (TIMED, ["old"]), (replace(BACK, copy="again"), ["old"]), (replace(BACK, copy="timed"), [])]
+)
+def test_sender_that_holds_a_volume_on_a_node_ends_with_the_pods_of_the_app_there(home, step, owners):
+    cluster = home.clusters[step.sender]
+    cluster.put("PersistentVolumeClaim", APP, spec={"volumeName": "pv"})
+    cluster.objects[Ref(step.sender, "PersistentVolume", "", "pv")] = ({"spec": {"csi": {}}}, "1", "pv")
+    cluster.put("Pod", "new", metadata={"uid": "new"}, **{**running("metal1"), "status": {"phase": "Pending"}})
+    cluster.put("Pod", "old", metadata={"uid": "old"}, **running("metal2"))
+    home.start(step)
+    sender = home.pod(step.sender)
+    assert (nodes(sender), [owner["uid"] for owner in sender["metadata"].get("ownerReferences", ())]) == (["metal2"], owners)
+
+
+@pytest.mark.parametrize(
+    ("mode", "provisioner", "asked"),
+    [
+        ("ReadWriteMany", "rancher.io/local-path", "ReadWriteOnce"),
+        ("ReadWriteMany", "nfs", "ReadWriteMany"),
+        ("ReadOnlyMany", "nfs", "ReadWriteOnce"),
+    ],
+)
+def test_copy_has_an_access_mode_that_its_class_can_give(home, mode, provisioner, asked):
+    home.clusters["target"].put("StorageClass", "usual", provisioner=provisioner)
+    original, (volume,) = {"spec": {"accessModes": [mode], "storageClassName": "usual"}}, home.context().inventory.volumes
+    assert spec_of_copy(original, volume, home.context())["accessModes"] == [asked]
+
+
+def test_claim_that_several_nodes_use_gets_no_copy_for_one_node(home):
+    ready = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
+    for node in ("metal1", "metal2"):
+        home.clusters["source"].put("Pod", node, **{**running(node), "status": ready})
+    with pytest.raises(Blocked, match="Pods on several nodes use claim notes/notes"):
+        spec_of_copy({"spec": {"accessModes": ["ReadOnlyMany"]}}, home.context().inventory.volumes[0], home.context())

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
 import time
 
 import pytest
 
+from portkey_migrate.data.copy.copy_pods import deletion_of_kept
 from portkey_migrate.data.copy.volume_copy.tree import FILLED, KEPT, WORK
 from tests.data.volume_copy.processes import Copy
-from tests.data.volume_copy.volumes import describe, write
+from tests.data.volume_copy.volumes import describe, unpacked, write
 
 pytestmark = pytest.mark.world("subprocess", "sleep")
 OLD = {"same": "same", "changed": "old", "deleted/deep/file": "gone", "becomes-folder": "file", "becomes-file/inside": "inside"}
@@ -24,7 +26,7 @@ def fill(folder, files):
 
 def texts(folder):
     return {
-        str(path.relative_to(folder)): path.read_text() for path in folder.rglob("*") if path.is_file() and KEPT not in path.relative_to(folder).parts
+        str(path.relative_to(folder)): path.read_text() for path in folder.rglob("*") if path.is_file() and KEPT not in str(path.relative_to(folder))
     }
 
 
@@ -42,8 +44,8 @@ def test_replaced_and_deleted_files_are_kept_in_their_first_version(copy):
     done = copy.send("last", keep="move")
 
     assert texts(copy.target) == NEW
-    assert texts(copy.target / KEPT / "move") == {name: text for name, text in OLD.items() if name != "same"}
-    assert done["kept"] == {"folder": f"{KEPT}/move", "files": 4, "bytes": 17}
+    assert texts(unpacked(copy.target) / "move") == {name: text for name, text in OLD.items() if name != "same"}
+    assert done["kept"] == {"folder": f"{KEPT}-move.tar", "files": 4, "bytes": 17}
     assert copy.send("last", keep="move")["kept"] == done["kept"]
 
 
@@ -132,9 +134,9 @@ def test_files_that_had_arrived_stay_after_a_copy_is_undone(copy):
     fill(copy.target, OLD)
     fill(copy.source, NEW)
     copy.send("early", keep="back")
-    assert copy.restore()["kept"]["folder"] == f"{KEPT}/back-arrived"
+    assert copy.restore()["kept"]["folder"] == f"{KEPT}-back-arrived.tar"
     assert texts(copy.target) == OLD
-    assert texts(copy.target / KEPT / "back-arrived") == {name: text for name, text in NEW.items() if name != "same"}
+    assert texts(unpacked(copy.target) / "back-arrived") == {name: text for name, text in NEW.items() if name != "same"}
 
 
 def test_unfinished_copy_that_kept_nothing_cannot_be_undone(copy):
@@ -144,21 +146,50 @@ def test_unfinished_copy_that_kept_nothing_cannot_be_undone(copy):
 
 
 def test_kept_files_are_as_readable_as_they_were(copy):
-    """A volume of local-path belongs to root and is open to all, so an app that is not root can walk through it."""
     fill(copy.target, {"private/changed": "old"})
     fill(copy.source, {"private/changed": "newer"})
     copy.target.chmod(0o777)
     (copy.target / "private").chmod(0o750)
     copy.send("last", keep="move")
-    assert [(copy.target / KEPT / path).stat().st_mode & 0o777 for path in ("", "move", "move/private")] == [0o777, 0o777, 0o750]
+    assert [(unpacked(copy.target) / path).stat().st_mode & 0o777 for path in ("move", "move/private")] == [0o777, 0o750]
+    assert (copy.target / f"{KEPT}-move.tar").stat().st_mode & 0o777 == 0o600
 
 
-def test_data_folder_of_mariadb_gets_no_hidden_folder(copy):
-    fill(copy.target, {"ibdata1": "old"})
+@pytest.mark.parametrize("killed_in", ["", "os.link", "archive.tarfile.TarFile.close", "archive._write"])
+def test_copy_leaves_no_folder_and_copies_no_large_file_to_keep_it(copy, killed_in):
+    """The receiver is killed after a call that packs."""
+    old = {"ibdata1": "old", "film": "x" * (2 << 20)}
+    fill(copy.target, old)
     fill(copy.source, {"ibdata1": "newer"})
-    done = copy.send("last", keep="move")
-    assert sorted(path.name for path in copy.target.iterdir()) == ["ibdata1", "portkey_migrate_kept"]
-    assert (copy.target / done["kept"]["folder"] / "ibdata1").read_text() == "old"
+    inode = (copy.target / "film").stat().st_ino
+    copy.send("early", keep="move")
+    if killed_in:
+        copy.receiver.prelude = (
+            f"import os\nfrom volume_copy import archive\n{killed_in} = lambda *args, call={killed_in}: (call(*args), os.kill(os.getpid(), 9))\n"
+        )
+        copy.start_receiver()
+        copy.ask("last", keep="move")
+        assert copy.wait() is None
+        copy.receiver.prelude = ""
+        copy.start_receiver()
+        copy.wait()
+    assert copy.send("last", keep="move")["kept"]["files"] == 2
+    assert all(path.is_file() for path in copy.target.iterdir())
+    assert inode in [path.stat().st_ino for path in copy.target.iterdir()]
+    assert texts(unpacked(copy.target) / "move") == old
+
+
+@pytest.mark.parametrize(
+    ("kept", "deleted"),
+    [(f"{KEPT}-a.tar", [f"{KEPT}-a.tar", f"{KEPT}-a.7"]), (f"{KEPT}/a", [f"{KEPT}/a/x", f"{KEPT}/a-blocks/x"]), ("link/a", [])],
+)
+def test_deletion_takes_only_what_one_copy_has_kept(tmp_path, kept, deleted):
+    """Earlier releases have kept folders."""
+    others = ["data/a", f"{KEPT}-a1.tar", f"{KEPT}/b/x"]
+    fill(tmp_path, dict.fromkeys([*deleted, *others], "x"))
+    (tmp_path / "link").symlink_to("data")
+    status = subprocess.run([word.replace("/volume", str(tmp_path)) for word in deletion_of_kept(kept)], check=False).returncode
+    assert ([name for name in (*deleted, *others) if (tmp_path / name).exists()], status) == (others, 0 if deleted else 1)
 
 
 def test_copy_that_began_without_keeping_files_is_not_called_undone(copy):
@@ -174,7 +205,7 @@ def test_large_file_is_kept_whole_if_there_is_room(copy):
     write(copy.target / "database", old)
     write(copy.source / "database", b"xx" + old[2:], mtime=1)
     assert copy.send("last", keep="move")["sent_bytes"] < 40_000
-    assert (copy.target / KEPT / "move" / "database").read_bytes() == old
+    assert (unpacked(copy.target) / "move" / "database").read_bytes() == old
 
 
 @pytest.mark.parametrize("ending", ["undone", "completed"])

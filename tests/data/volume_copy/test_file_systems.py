@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import shutil
 import struct
+import subprocess
+import time
 from contextlib import ExitStack
 
 import pytest
@@ -12,7 +15,7 @@ import pytest
 from portkey_migrate.data.copy.volume_copy.blocks import BLOCK
 from portkey_migrate.data.copy.volume_copy.tree import KEPT, WORK
 from tests.data.volume_copy.processes import Copy
-from tests.data.volume_copy.volumes import change, checksum, describe, mounted, write
+from tests.data.volume_copy.volumes import DEFAULT_ACL, change, checksum, describe, mounted, unpacked, write
 
 pytestmark = [pytest.mark.world("subprocess", "sleep"), pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount an image")]
 MIB = 1 << 20
@@ -44,10 +47,10 @@ def test_full_volume_comes_back_with_a_renamed_folder_although_the_receiver_is_k
         back.start_receiver()
         kept = back.wait()["kept"]
         assert describe(k3s) == describe(talos)
-        assert (kept["folder"], kept["files"], kept["in_blocks"]) == (f"{KEPT}/back-blocks", 1, 1)
+        assert (kept["folder"], kept["files"]) == (f"{KEPT}-back.tar", 1)
 
         shutil.copy(k3s / "renamed" / "database", tmp_path / "earlier")
-        back.receiver.run("unpatch", f"{kept['folder']}/data/database", str(tmp_path / "earlier"))
+        back.receiver.run("unpatch", f"{unpacked(k3s)}/back-blocks/data/database", str(tmp_path / "earlier"))
     assert checksum(tmp_path / "earlier") == earlier
 
 
@@ -159,3 +162,45 @@ def test_what_the_receiver_may_not_set_is_named(copy):
     assert copy.send("last")["warnings"] == ["The receiver refuses the attribute security.capability of 'ping'. It is not copied"]
     os.chown(write(copy.source / "owned", "x"), 999, 999)
     assert copy.result("last")["error"] == "The receiver cannot set the owner of 'owned': Operation not permitted"
+
+
+def test_lost_acl_is_in_the_result_of_each_pass_until_the_source_has_none(tmp_path):
+    """Ramfs stores no attributes, and reports no free room."""
+    source, target = tmp_path / "source", tmp_path / "target"
+    for folder in (source / "payroll", target):
+        folder.mkdir(parents=True)
+    os.setxattr(source / "payroll", "system.posix_acl_default", DEFAULT_ACL)
+    for number in range(30):
+        os.mknod(source / f"socket-{number}", 0o140600)
+    with ExitStack() as stack:
+        if subprocess.run(["mount", "-t", "ramfs", "none", target], check=False).returncode:
+            pytest.skip("this machine cannot mount a file system")
+        stack.callback(subprocess.run, ["umount", "--lazy", target], check=True)
+        copy = Copy(source, target, tmp_path)
+        copy.receiver.prelude = "from volume_copy import disk\ndisk.free_bytes = lambda *_: 1 << 30\n"
+        stack.enter_context(copy)
+        results = [copy.send(kind) for kind in ("early", "early", "last")]
+        assert [result.get("lost_acl") for result in results] == ["'payroll'"] * 3
+        assert results[0]["warnings"][3:] == [
+            "at least one more file is a socket or a device and is not copied",
+            "The receiver refuses the attribute system.posix_acl_default of 'payroll'. It is not copied",
+        ]
+        os.removexattr(source / "payroll", "system.posix_acl_default")
+        assert "lost_acl" not in copy.send("last")
+
+
+@pytest.mark.skipif(not shutil.which("mkfs.xfs"), reason="it needs XFS")
+@pytest.mark.parametrize("folder", ["talos", "talos/deep", "k3s"])
+def test_files_that_were_exchanged_on_xfs_since_the_mark_are_read(tmp_path, folder):
+    with mounted(tmp_path / "disk", 300, "mkfs.xfs", "-q") as disk:
+        k3s, talos = disk / "k3s", disk / "talos"
+        for name in ("active", "staged", "deep/active", "deep/staged"):
+            write(k3s / name, name, mtime=1)
+        with Copy(k3s, talos, tmp_path) as copy:
+            for kind in ("early", "last"):
+                time.sleep(0.02)  # a file that is written in the tick of the proof would be read again
+                copy.send(kind, mark="move")
+        assert not ctypes.CDLL(None).renameat2(0, bytes(disk / folder / "active"), 0, bytes(disk / folder / "staged"), 2)  # mv --exchange
+        with Copy(talos, k3s, tmp_path) as back:
+            back.send("last", keep="back", expect="move", since_mark=True)
+        assert describe(k3s) == describe(talos)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import tarfile
 from pathlib import Path
 
 import pytest
@@ -23,7 +24,11 @@ OLD |= {"large": f"{LARGE}, which was longer", "old-name/large": f"{LARGE}y"}
 
 
 def contents(volume: Path) -> set[bytes]:
-    return {path.read_bytes() for path in volume.rglob("*") if path.is_file()}
+    packed = set()
+    for path in volume.glob("*.tar"):
+        with tarfile.open(path) as archive:
+            packed |= {archive.extractfile(entry).read() for entry in archive if entry.isfile()}
+    return packed | {path.read_bytes() for path in volume.rglob("*") if path.is_file()}
 
 
 def copy_with_killed_receiver(copy: Copy, changes: int) -> bool:

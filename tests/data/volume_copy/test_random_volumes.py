@@ -13,7 +13,7 @@ import pytest
 from portkey_migrate.data.copy.volume_copy.tree import WORK
 from tests.data.volume_copy.processes import SMALL_STEPS, WITHOUT_AMPLE_ROOM, Copy
 from tests.data.volume_copy.random_volume import RandomVolume
-from tests.data.volume_copy.volumes import checksum, describe
+from tests.data.volume_copy.volumes import checksum, describe, unpacked
 
 pytestmark = pytest.mark.world("subprocess", "sleep")
 SEEDS = range(int(os.environ.get("SEEDS", "4")))
@@ -65,7 +65,7 @@ def test_volume_arrives_and_comes_back(tmp_path, seed):
             talos.change(15)
         pass_with_mishaps(back, chance, "last", keep="back", since_mark=not seed % 2, allow_empty=True)
     assert describe(k3s.root) == describe(talos.root)
-    assert before <= checksums(k3s.root)
+    assert before <= checksums(k3s.root) | checksums(unpacked(k3s.root))
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import hashlib
 import os
+import shutil
 import stat
 import struct
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -91,7 +93,7 @@ def describe(volume: Path) -> dict[str, object]:
     first_names: dict[int, str] = {}
     for path in (volume, *sorted(volume.rglob("*"))):
         name = str(path.relative_to(volume))
-        if name.startswith(("lost+found", ".portkey-migrate-kept", ".portkey-migrate-filled")):
+        if name.startswith(("lost+found", ".portkey-migrate-keeping", ".portkey-migrate-kept", ".portkey-migrate-filled")):
             continue
         status = path.lstat()
         is_file = stat.S_ISREG(status.st_mode)
@@ -105,3 +107,14 @@ def describe(volume: Path) -> dict[str, object]:
             first_names.setdefault(status.st_ino, name),
         )
     return found
+
+
+def unpacked(volume: Path) -> Path:
+    """The folder with what copies have kept, after the commands of docs/rollback.md."""
+    assert not [path for path in volume.glob(".portkey-migrate-*") if path.is_dir()]
+    folder = Path(tempfile.mkdtemp(dir=volume.parent))
+    for file in volume.glob(".portkey-migrate-kept-*"):
+        shutil.copy(file, folder)
+    for archive in folder.glob("*.tar"):
+        subprocess.run(["tar", "-xpf", archive], cwd=folder, check=True)
+    return folder / ".portkey-migrate-kept"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line
 
 _CLUSTER_PROGRAMS = ("argocd", "ceph", "helm", "kubectl", "migrate", "pveum", "pvesh", "qm", "rbd", "talosctl")
@@ -32,3 +34,9 @@ def _can_be_copied(text: str) -> bool:
     """Whether a text begins like a command, a comment or YAML."""
     first = text.partition(" ")[0]
     return first in _PROGRAMS or text[:1] in (" ", "#", "-", "{", "[") or (first.endswith(":") and first != "commit:")
+
+
+def with_deletions(line: Line) -> list[Block]:
+    """A text about what a rollback has left, with each command that deletes something on a line of its own."""
+    parts = re.split(r"(?<=with all its contents:) `([^`]+)`\.? ?", line.text)
+    return [Command(part, label=" " * (line.indent - 1)) if n % 2 else line._replace(text=part) for n, part in enumerate(parts) if part or not n]

@@ -91,7 +91,8 @@ _STEPS = (
     ("", "", "exclude-relays restore-budget select-only-relays restore-selector release-services give-to-helm flux-keep-claim mount-claims"),
     ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting"),
     ("", "", "address-pool service-address-pool advertise-address node-ports take-service-address pin-images restore-strategy"),
-    ("", "", "end-copy end-receiver end-pull end-export disable-k3s keep-k3s-stopped eject-iso restore-labels-and-taints talos-secrets pin-target"),
+    ("", "", "keep-sender end-copy end-receiver end-pull end-export"),
+    ("", "", "disable-k3s keep-k3s-stopped eject-iso restore-labels-and-taints talos-secrets pin-target"),
     # ---- only in the moves of earlier releases ----
     ("", "", "probe close closed-service proxy-service proxy-endpoints traefik-probe traefik-probe-middleware traefik-close traefik-transport"),
     ("", "", "traefik-proxy-service called-service open-to-calls open-node-ports lead-calls lead-calls-back stop-leading-calls end-leading-calls"),

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report import API_VERSION, failures
+from portkey_migrate.commands.report.drawing.fixes import with_deletions
 from portkey_migrate.commands.report.drawing.pages import Block, Line
 from portkey_migrate.core.text import listed
 
@@ -42,7 +43,7 @@ class OutcomePage(NamedTuple):
         }
 
     def blocks(self, *, wide: bool) -> list[Block]:
-        return [Line(line) for line in (_grouped(self.lines) if self.is_short and not wide else self.lines)]
+        return [block for line in (_grouped(self.lines) if self.is_short and not wide else self.lines) for block in with_deletions(Line(line))]
 
 
 def _grouped(lines: Sequence[str]) -> list[str]:

@@ -23,7 +23,7 @@ would change the owners of all files. The sender (`serve`) never writes to its v
 | `id` | A pass with this id is made once. If it is asked for again, its result is printed again. A changed request cancels a running pass |
 | `pass` | `early`: the app may run. `last`: it ends when both volumes are proved equal and synced. `check`: it changes nothing, and checks the room |
 | `to` | `HOST:PORT` of the receiver |
-| `keep` | What is replaced or deleted is kept in a folder of this name (`kept.py`), and `restore` can undo the copy while it is unfinished |
+| `keep` | What is replaced or deleted is kept under this name (`kept.py`, `archive.py`), and `restore` can undo the copy while it is unfinished |
 | `discard` | Nothing is kept, and what this copy has kept so far is deleted |
 | `mark` | The last pass marks the volume with this text |
 | `expect` | A source without this mark is refused; if it is empty, one that lacks most of the data (`origin.py`) |
@@ -45,7 +45,7 @@ would change the owners of all files. The sender (`serve`) never writes to its v
     {"id": "…", "error": "…", "reason": "no-room"}
 
 The phases with figures are `scan` and `send`; `rate` is in bytes a second. `sha256` covers all paths, metadata and contents, and is null unless the
-pass is the last. The line `done` can also have `kept` and `warnings`. The reasons are `no-room`, `no-room-to-keep`, `source-is-empty`,
+pass is the last. The line `done` can also have `kept`, `warnings` and `lost_acl`. The reasons are `no-room`, `no-room-to-keep`, `source-is-empty`,
 `other-volume`, `still-written`, `unfinished-source`, `no-connection`, `sealed` and `failed`. The other commands print
 
     {"phase": "listen", "port": 8474, "unfinished": false}
@@ -62,8 +62,6 @@ from pathlib import Path
 
 #: The environment of both containers. Without it, glibc returns the memory of each block, and Linux has to clear it again for the next one.
 ENVIRONMENT = {"MALLOC_TRIM_THRESHOLD_": "67108864", "MALLOC_MMAP_THRESHOLD_": "16777216"}
-SOURCE_IS_EMPTY = "The source is empty"  # how the error begins that `allow_empty` prevents
-OTHER_VOLUME = "This is not the volume that the move has filled"  # how the error of `expect` begins
 
 
 def program_files() -> dict[str, str]:

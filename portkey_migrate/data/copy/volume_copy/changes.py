@@ -14,6 +14,8 @@ from .log import PassLog
 from .plan import IS_FILE
 from .tree import FIFO, FOLDER, SYMLINK, Metadata, describe, path_of, set_metadata
 
+_ACL = "system.posix_acl_"
+
 
 class Changes:
     def __init__(self, index: Index, kept: Kept | None, pass_log: PassLog) -> None:
@@ -70,7 +72,9 @@ class Changes:
             found = os.lstat(path)
             has = describe(path, found, found.st_mtime_ns)
             for name in refused:
-                self._log.warn(f"The receiver refuses the attribute {name} of {shown(path)}. It is not copied")
+                self._log.warn(f"The receiver refuses the attribute {name} of {{}}. It is not copied", path)
+                if name.startswith(_ACL):
+                    self._index.execute("INSERT OR IGNORE INTO lost_acls VALUES (?)", (key,))
                 del wanted.attributes[name]
             has = meta if has == wanted.packed() else has
         row = row_of(key, found, has, content)
@@ -123,6 +127,12 @@ class Changes:
         row = row_of(key, found, meta if _lacks_only_attributes(has, meta) else has, content if has_content else None)
         self._index.put([row])
         return row
+
+
+def lost_acl(index: Index) -> dict[str, str]:
+    """For the result: a file that still has an ACL on the sender, which this pass or an earlier one could not set."""
+    key = index.value("SELECT key FROM lost_acls CROSS JOIN entries USING (key) WHERE instr(meta, ?) LIMIT 1", _ACL.encode())
+    return {"lost_acl": shown(path_of(key))} if key else {}
 
 
 def _lacks_only_attributes(has: bytes, stored: bytes) -> bool:

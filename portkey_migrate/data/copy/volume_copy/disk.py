@@ -10,10 +10,12 @@ import sys
 from collections.abc import Iterator
 
 _LIBC = ctypes.CDLL(None, use_errno=True)
+#: It keeps the ctimes of two files that are exchanged (`mv --exchange`), and changes only those of their folders.
+XFS = 0x58465342
 #: ext4, XFS and Btrfs, see statfs(2). They change the ctime also for a write through memory, if that part of the file was on the disk.
-RECORD_EACH_CHANGE = {0xEF53, 0x58465342, 0x9123683E}
+RECORD_EACH_CHANGE = {0xEF53, XFS, 0x9123683E}
 #: ext4 and XFS. With `O_DIRECT`, Btrfs would not compress, and NFS would wait for the disk of its server.
-WRITE_DIRECTLY = {0xEF53, 0x58465342}
+WRITE_DIRECTLY = {0xEF53, XFS}
 #: Also ZFS, NFS and tmpfs: a file keeps the number of its inode when the volume is mounted again.
 KEEP_INODE_NUMBERS = {*RECORD_EACH_CHANGE, 0x2FC12FC1, 0x6969, 0x01021994}
 _PUNCH_HOLE_AND_KEEP_SIZE, _BEGIN_TO_WRITE = 3, 2

@@ -7,6 +7,7 @@ cache: it is never ahead of the volume, and a lost one is built again by the nex
 from __future__ import annotations
 
 import errno
+import glob
 import os
 import sqlite3
 import stat
@@ -18,9 +19,8 @@ from itertools import islice
 from typing import Any
 
 from . import disk
-from .errors import shown
 from .log import PassLog, Progress
-from .tree import FIFO, FILE, FOLDER, IGNORED, ROOT, SYMLINK, Times, describe, path_of, ranges_below
+from .tree import FIFO, FILE, FOLDER, IGNORED, KEPT, ROOT, SYMLINK, Times, describe, path_of, ranges_below
 
 Row = tuple[Any, ...]
 #: The ctime, the device, the inode, the mode, the size and the mtime. SQL takes the first three by their positions.
@@ -43,6 +43,7 @@ CREATE TABLE IF NOT EXISTS entries (key PRIMARY KEY, stamp, kind, size, allocate
 CREATE INDEX IF NOT EXISTS folders ON entries (key) WHERE kind = {FOLDER};
 CREATE INDEX IF NOT EXISTS linked ON entries (inode, key) WHERE inode NOT NULL;
 CREATE TABLE IF NOT EXISTS blocks (key, start, hashes, PRIMARY KEY (key, start));
+CREATE TABLE IF NOT EXISTS lost_acls (key PRIMARY KEY) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS names (key PRIMARY KEY) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS ranges (until PRIMARY KEY, after, checksum) WITHOUT ROWID;
 """
@@ -128,7 +129,8 @@ class Index:
             self._forget_below(path)
 
     def _sorted_keys(self, path: bytes) -> Iterator[bytes]:
-        prefix, ignored = path + b"\0", IGNORED if path == ROOT else set()
+        prefix = path + b"\0"
+        ignored = {*IGNORED, *(prefix + name for name in glob.iglob(f"{KEPT}-*".encode()))} if path == ROOT else set()
         with os.scandir(path) as listing:
             keys = [prefix + item.name for item in islice(listing, _SORTED_IN_MEMORY)]
             if len(keys) < _SORTED_IN_MEMORY:
@@ -166,10 +168,10 @@ class Index:
         for key, found in entries:
             path, mtime, kind = path_of(key), found.st_mtime_ns, found.st_mode >> 12
             if kind not in (FILE, FOLDER, SYMLINK, FIFO):
-                self._log.warn(f"{shown(path)} is a socket or a device and is not copied")
+                self._log.warn("{} is a socket or a device and is not copied", path)
                 continue
             if not earliest <= mtime <= latest:
-                self._log.warn(f"{shown(path)} has a time that the receiver cannot store. It gets the nearest one")
+                self._log.warn("{} has a time that the receiver cannot store. It gets the nearest one", path)
                 mtime = min(max(mtime, earliest), latest)
             try:
                 row = row_of(key, found, describe(path, found, mtime // step * step), None)

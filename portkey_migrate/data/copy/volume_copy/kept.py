@@ -1,7 +1,7 @@
 """Keeps what a copy replaces or deletes.
 
-A file is renamed into `KEPT/NAME`, under its own path. Before a large file is changed in place, it is copied there, or, if there is no room for that,
-its blocks are saved in `KEPT/NAME-blocks` as they are replaced. Files that stay as they are, or only get another name, take no further room.
+A file is renamed into `KEEPING/NAME`, under its own path. Before a large file is changed in place, it is copied there, or, without room for that,
+its blocks are saved in `KEEPING/NAME-blocks` as they are replaced. Files that stay as they are, or only get another name, take no further room.
 
 The *originals* are the entries that the volume had before the first change. They are listed in the folder of the unfinished copy.
 """
@@ -23,7 +23,7 @@ from . import disk, unfinished
 from .errors import CopyError
 from .index import DEVICE, INODE, Index
 from .saved_blocks import SavedBlocks
-from .tree import KEPT, KEPT_BESIDE_DATABASES, ROOT, WORK, Metadata, key_of, path_of, read_metadata, set_metadata
+from .tree import KEEPING, KEPT, KEPT_BESIDE_DATABASES, ROOT, WORK, Metadata, key_of, path_of, read_metadata, set_metadata
 
 _ORIGINALS = f"{WORK}/originals"
 _ELSEWHERE = f"{WORK}/elsewhere"  # the name of the folder in the other place
@@ -42,10 +42,6 @@ class Original(NamedTuple):
 def release_reserve() -> None:
     """Makes room for the way out of a copy that has filled the volume."""
     disk.remove(_RESERVE.encode())
-
-
-def top_folder(index: Index) -> str:
-    return KEPT_BESIDE_DATABASES if index.value("SELECT 1 FROM entries WHERE key = ?", b".\0ibdata1") else KEPT
 
 
 def can_follow_renames(index: Index) -> bool:
@@ -80,7 +76,7 @@ class Kept:
 
     @classmethod
     def begin(cls, name: str, index: Index, other_place: str | None) -> Kept:
-        folder = f"{top_folder(index)}/{name}"
+        folder = f"{KEEPING}/{name}"
         while any(os.path.lexists(os.fsencode(folder) + ending) for ending in (b"", BLOCKS, ARRIVED)):  # of a copy that has ended
             folder += "-again"
         with _new_list(index.folder) as file:
@@ -239,16 +235,15 @@ def move(source: bytes, destination: bytes) -> None:
 
 
 def summary(folders: list[bytes]) -> dict[str, Any]:
-    """`{folder, files, bytes, in_blocks}` for the log; empty if nothing is kept."""
-    files = size = in_blocks = 0
+    """`{folder, files, bytes}` for the log; empty if nothing is kept."""
+    files = size = 0
     named = b""
     for folder in folders:
         for ending in (BLOCKS, b""):
             for item in disk.below(folder + ending):
                 if not item.is_dir(follow_symlinks=False):
-                    files, size, in_blocks = files + 1, size + item.stat(follow_symlinks=False).st_size, in_blocks + bool(ending)
-                    named = folder + ending
-    return {"folder": os.fsdecode(named), "files": files, "bytes": size, **({"in_blocks": in_blocks} if in_blocks else {})} if files else {}
+                    files, size, named = files + 1, size + item.stat(follow_symlinks=False).st_size, folder + ending
+    return {"folder": os.fsdecode(named), "files": files, "bytes": size} if files else {}
 
 
 @contextlib.contextmanager

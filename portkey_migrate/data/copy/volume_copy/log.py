@@ -5,11 +5,14 @@ from __future__ import annotations
 import json
 import os
 import time
+from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
+from .errors import shown
+
 INTERVAL = 1.0  # seconds between two lines of one phase
-_PRINTED, _REPORTED = 20, 5  # warnings about files in the log of a pass, and in its result
+_EXAMPLES = 3  # files that are named for each kind of warning
 
 
 def write(**fields: Any) -> None:
@@ -22,20 +25,19 @@ class PassLog:
     def __init__(self, pass_id: str = "", watch: Callable[[], None] = lambda: None) -> None:
         self.watch = watch
         self._id = pass_id
-        self._warnings: list[str] = []
+        self.warnings: list[str] = []
+        self._counts = Counter[str]()
 
     def write(self, **fields: Any) -> None:
         write(id=self._id, **fields)
 
-    def warn(self, text: str) -> None:
-        """For something of the source that does not arrive as it is."""
-        if len(self._warnings) < _PRINTED and text not in self._warnings:
-            self._warnings.append(text)
+    def warn(self, kind: str, path: bytes = b"") -> None:
+        """For something of the source that does not arrive as it is. In `kind`, `{}` stands for the path."""
+        text = kind.replace("{}", shown(path) if self._counts[kind] < _EXAMPLES else "at least one more file") if path else kind
+        if text not in self.warnings:
+            self._counts[kind] += 1
+            self.warnings.append(text)
             self.write(warning=text)
-
-    @property
-    def warnings(self) -> list[str]:
-        return self._warnings[:_REPORTED]
 
 
 class Progress:

@@ -15,7 +15,6 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from . import OTHER_VOLUME
 from .errors import CopyError
 from .index import INODE, Index
 from .plan import Plan
@@ -96,4 +95,5 @@ def refuse_other_volume(expected: str, found: str, plan: Plan) -> None:
     deleted, files, lost, total = plan.losses()
     if files and (expected or 2 * lost > total):
         reason = f"its file {FILLED} is {'of another move' if found else 'missing'}" if expected else "most of its data is missing"
-        raise CopyError(f"{OTHER_VOLUME}: {reason}. A copy would delete {deleted} of {files} files, and {lost:,} of {total:,} bytes", "other-volume")
+        what = f"This is not the volume that the move has filled: {reason}"
+        raise CopyError(f"{what}. A copy would delete {deleted} of {files} files, and {lost:,} of {total:,} bytes", "other-volume")

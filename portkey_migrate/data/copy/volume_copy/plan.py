@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from . import disk
 from .blocks import BLOCK
 from .errors import shown
 from .index import ASSUMED, CTIME, INODE, Index, Row
@@ -66,8 +67,9 @@ class Plan:
         """For the files that neither side has touched. A folder that has changed may have been renamed, which its files do not show."""
         index = self._index
         for key, ctime in index.rows(CTIME, "entries INDEXED BY folders", f"kind = {FOLDER}"):
-            if key != ROOT and ctime >= untouched_before:
-                index.database.executemany("UPDATE theirs SET is_doubted = 1 WHERE key >= ? AND key < ?", ranges_below(path_of(key)))
+            if ctime >= untouched_before and (key != ROOT or disk.file_system_type() == disk.XFS):
+                doubted = ranges_below(path_of(key))[: 1 if key == ROOT else 2]  # the top folder cannot be renamed
+                index.database.executemany("UPDATE theirs SET is_doubted = 1 WHERE key >= ? AND key < ?", doubted)
         index.execute(
             f"""UPDATE entries SET content = ?1 WHERE key IN (SELECT key FROM theirs WHERE content = ?1 AND NOT is_doubted)
             AND {IS_FILE} AND {CTIME} < ?2 AND meta = (SELECT meta FROM theirs WHERE theirs.key = entries.key)""",

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import contextlib
-import errno
 import os
 import stat
 from itertools import chain, islice
 from typing import Any
 
-from . import disk, unfinished
+from . import archive, disk, unfinished
 from .blocks import BLOCK
 from .errors import CopyError, shown
 from .index import INODE, Index
-from .kept import ARRIVED, BLOCKS, Kept, Original, copy, move, release_reserve, summary
+from .kept import ARRIVED, BLOCKS, Kept, Original, move, release_reserve, summary
 from .log import PassLog
 from .saved_blocks import SavedBlocks
 from .tree import FOLDER, ROOT, WORK, Metadata, Times, path_of, read_metadata, set_metadata
@@ -28,16 +27,14 @@ def is_interrupted() -> bool:
 
 def restore(state: str, other_place: str | None) -> dict[str, Any]:
     """Returns the `summary` of the files that had arrived. They are kept, because they may be their last copy."""
-    if not unfinished.is_marked():
-        unfinished.clear(None)  # what is left of the mark after a crash
-        return {}
-    if os.listdir(WORK) and not os.path.lexists(unfinished.UNTOUCHED):  # its first pass kept nothing, whatever later ones have kept
+    # If its first pass kept nothing, it does not matter what later ones have kept.
+    if unfinished.is_marked() and os.listdir(WORK) and not os.path.lexists(unfinished.UNTOUCHED):
         raise CopyError(f"The unfinished copy has not kept the earlier files. To use the volume as it is, delete its folder {WORK}")
     release_reserve()
     kept = Kept.load(state, other_place)
     if kept is None:
-        unfinished.clear(None)
-        return {}
+        unfinished.clear(None)  # also what is left of the mark after a crash
+        return archive.pack("arrived", PassLog())
     with contextlib.closing(kept):
         if not is_interrupted():
             _remove_arrivals(kept, Index(state, "restore", Times()))
@@ -46,18 +43,17 @@ def restore(state: str, other_place: str | None) -> dict[str, Any]:
             disk.sync_names(WORK.encode())
         for original in kept.originals():
             _bring_back(kept, original)
-        root = None
+        root = Metadata.unpack(next(kept.originals()).meta)
         for original in kept.originals():
             path, metadata = path_of(original.key), Metadata.unpack(original.meta)
             if original.first is None and read_metadata(path) != metadata:
                 set_metadata(path, metadata)
-            root = root or metadata
     disk.sync_volume()
     unfinished.clear(root)
     kept.delete_folders()
-    if root is not None:
-        os.utime(ROOT, ns=(root.mtime, root.mtime))
-    return summary([folder + ARRIVED for folder in kept.folders])
+    os.utime(ROOT, ns=(root.mtime, root.mtime))
+    packed = archive.pack(os.fsdecode(os.path.basename(kept.folders[0]) + ARRIVED), PassLog())
+    return summary([folder + ARRIVED for folder in kept.folders]) or packed
 
 
 def _remove_arrivals(kept: Kept, index: Index) -> None:
@@ -100,12 +96,7 @@ def _return_file(kept: Kept, original: Original) -> None:
     if source is None and not os.path.lexists(path):
         raise CopyError(f"{shown(path)} is neither in its place nor in {shown(kept.folders[-1])}")
     if source is not None and not os.path.lexists(path):
-        try:
-            os.rename(source, path)
-        except OSError as error:
-            if error.errno != errno.EXDEV:
-                raise
-            copy(source, path, Metadata.unpack(original.meta))
+        move(source, path)
 
 
 def _link(kept: Kept, first: bytes, original: Original) -> None:

@@ -18,7 +18,7 @@ from .errors import Cancelled, ConnectionLost, CopyError, explained, shown
 from .index import ASSUMED, CTIME, DEVICE, Index, stamp_of
 from .log import PassLog
 from .request import LAST, PAUSE, Request, RequestFile, Results
-from .tree import FILE, ROOT, SECOND, WORK, Times, path_of, ranges_below
+from .tree import FILE, FOLDER, ROOT, SECOND, WORK, Times, path_of, ranges_below
 
 #: Seconds since the last change after which no call that writes a file is still running. Such a call changes the time only when it begins.
 AT_REST = 600.0
@@ -155,7 +155,7 @@ class _Pass:
             result.setdefault("room", answer["room"])
             if not is_last:
                 self._compare(entries)  # both sides store the checksums, so that the last pass need not compute them
-                return result
+                return {**result, **answer.get("losses", {})}
             if self._departures.changed:
                 self._refuse_writer(index.value(f"SELECT key FROM entries WHERE {_UNKNOWN}"))
         raise CopyError(f"The volumes still differ after {_ROUNDS} rounds, for example in {answer['example']}")
@@ -177,6 +177,9 @@ class _Pass:
             doubt = "UPDATE entries SET content = NULL WHERE content = ? AND key >= ? AND key < ?"
             for key in origin.moved_folders(self._index):
                 self._index.database.executemany(doubt, [(ASSUMED, *bounds) for bounds in ranges_below(path_of(key))])
+            if disk.file_system_type() == disk.XFS:
+                for key, _ in self._index.rows("0", "entries INDEXED BY folders", f"kind = {FOLDER} AND {CTIME} >= x'{proof.here:016x}'"):
+                    self._index.execute(doubt, (ASSUMED, *ranges_below(path_of(key))[0]))
         elif self._index.value("PRAGMA user_version"):
             self._index.execute("UPDATE entries SET content = NULL WHERE content = ?", (ASSUMED,))
             self._index.execute("PRAGMA user_version = 0")

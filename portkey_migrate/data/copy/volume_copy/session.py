@@ -6,9 +6,9 @@ import os
 from hashlib import sha256
 from typing import Any
 
-from . import SOURCE_IS_EMPTY, disk, kept, origin, ranges, unfinished
+from . import archive, disk, kept, origin, ranges, unfinished
 from .arrivals import Arrivals
-from .changes import Changes
+from .changes import Changes, lost_acl
 from .connection import Channel
 from .errors import CopyError
 from .index import END, Index
@@ -90,13 +90,13 @@ class Session:
             if request.kind != LAST:
                 disk.sync_volume()  # so that the last pass does not wait for it
         self._channel.send(end=True)
-        self._channel.send(room=room.figures(), warnings=self.log.warnings, example=example)
+        self._channel.send(room=room.figures(), warnings=self.log.warnings, example=example, losses=lost_acl(index))
 
     def _refuse_lost_volume(self, entries: int, plan: Plan) -> None:
         if self._is_checked or self._request.allow_empty:
             return
         if entries == 1 and (own := self._index.value("SELECT count(*) FROM entries") - 1):
-            raise CopyError(f"{SOURCE_IS_EMPTY}, but this volume holds {own} files and folders. Nothing was deleted", "source-is-empty")
+            raise CopyError(f"The source is empty, but this volume holds {own} files and folders. Nothing was deleted", "source-is-empty")
         if self._request.expect is not None:
             origin.refuse_other_volume(self._request.expect, self._found_mark, plan)
         self._is_checked = True
@@ -129,7 +129,6 @@ class Session:
             raise CopyError(f"The top folder has {Metadata.unpack(row[5])} on the receiver, and {Metadata.unpack(source['root'])} on the sender")
         disk.sync_volume(root)
         unfinished.clear(Metadata.unpack(source["root"]))
-        # A complete pass is repeated if both sides have lost its result.
-        earlier = [os.fsencode(f"{kept.top_folder(self._index)}/{request.keep}")] if request.keep else []
-        summary = kept.summary(self._kept.folders if self._kept else []) or kept.summary(earlier)
-        return {"room": {"free": disk.free_bytes(), "needed": 0}, **result, **({"kept": summary} if summary else {})}
+        packed = archive.pack(request.keep or "earlier", self.log)
+        summary = kept.summary(self._kept.folders if self._kept else []) or packed
+        return {"room": {"free": disk.free_bytes(), "needed": 0}, **result, **lost_acl(self._index), **({"kept": summary} if summary else {})}

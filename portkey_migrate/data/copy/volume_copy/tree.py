@@ -19,14 +19,14 @@ from .errors import CopyError, shown
 WORK = ".portkey-migrate-copy"
 #: What is being deleted, or was created for a test.
 SCRATCH = ".portkey-migrate-scratch"
-#: What copies to this volume have replaced or deleted, in one folder for each.
-KEPT = ".portkey-migrate-kept"
-#: MariaDB takes each folder in its data folder for a database, and `mariadb-dump --all-databases` fails for a name that begins with a dot.
-KEPT_BESIDE_DATABASES = "portkey_migrate_kept"
+#: What an unfinished copy has replaced or deleted.
+KEEPING = ".portkey-migrate-keeping"
+#: How the files begin into which that is packed. Earlier releases have left a folder of this name, or of the second one in the data of MariaDB.
+KEPT, KEPT_BESIDE_DATABASES = ".portkey-migrate-kept", "portkey_migrate_kept"
 #: A file that names the move which has filled this volume.
 FILLED = ".portkey-migrate-filled"
 ROOT = b"."
-IGNORED = {b".\0" + name.encode() for name in (WORK, SCRATCH, KEPT, KEPT_BESIDE_DATABASES, FILLED, "lost+found")}
+IGNORED = {b".\0" + name.encode() for name in (WORK, SCRATCH, KEEPING, KEPT, KEPT_BESIDE_DATABASES, FILLED, "lost+found")}
 #: The kinds of entries that are copied: the upper bits of their mode.
 FIFO, FOLDER, FILE, SYMLINK = (kind >> 12 for kind in (stat.S_IFIFO, stat.S_IFDIR, stat.S_IFREG, stat.S_IFLNK))
 SECOND = 10**9

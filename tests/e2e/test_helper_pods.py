@@ -1,0 +1,97 @@
+"""The Pods and the files of a copy never keep an app from running."""
+
+import json
+import os
+import re
+import shlex
+
+import pytest
+
+from tests.data.volume_copy.volumes import unpacked
+from tests.e2e.case import CASES
+from tests.e2e.site.ceph import STORAGE_CLASS, Ceph, CephCsi
+from tests.e2e.site.waiting import wait_for
+
+LEDGER = (CASES / "claim-for-one-pod.yaml").read_text()
+WITHOUT_PROVISIONER = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "absent"}, "provisioner": "example.com/absent"}
+
+
+def helpers(cluster, namespace):
+    return [pod["metadata"] for pod in cluster.get(f"/api/v1/namespaces/{namespace}/pods")["items"] if pod["metadata"]["name"].startswith("pm-copy-")]
+
+
+def change_access_mode(cluster, mode):
+    """The steps of docs/volumes.md#access-modes."""
+    volume = cluster.get("/api/v1/namespaces/ledger/persistentvolumeclaims/ledger")["spec"]["volumeName"]
+    cluster.kubectl("patch", "pv", volume, "-p", '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}')
+    cluster.kubectl("-n", "ledger", "scale", "deployment/ledger", "--replicas=0")
+    cluster.kubectl("-n", "ledger", "delete", "pvc", "ledger")
+    cluster.kubectl("patch", "pv", volume, "-p", json.dumps({"spec": {"accessModes": [mode], "claimRef": {"uid": None}}}))
+    cluster.kubectl("apply", "--filename=-", stdin=LEDGER.replace("ReadWriteOncePod", mode))
+    cluster.kubectl("-n", "ledger", "scale", "deployment/ledger", "--replicas=1")
+
+
+def test_claim_for_one_pod_and_app_that_allows_no_other_folder(case):
+    case.source.kubectl("apply", *(f"--filename={CASES / name}" for name in ("claim-for-one-pod.yaml", "folder-in-data-root.yaml")))
+    case.source.wait_for_workloads("ledger", "queue")
+    case.init(ledger={"called": False}, queue={"called": False})
+    assert "is ReadWriteOncePod" in case.migrate("advance app ledger --to prepared -y", status=3)
+    assert helpers(case.source, "ledger") == []
+    change_access_mode(case.source, "ReadWriteOnce")
+    case.start_users()
+    on_k3s = case.source.volume_folder("queue", "queue")
+    os.mknod(on_k3s / "socket", 0o140600)
+
+    assert "'socket' is a socket" in case.migrate("advance app queue --to protected -y")
+    said = case.migrate("rollback app queue -y")
+    assert case.served_by("http://queue.home.arpa/") == "attic"
+    (kept,) = unpacked(on_k3s).iterdir()
+    assert set() < set((kept / "ids").read_text().split()) < set((on_k3s / "ids").read_text().split())
+    case.source.kubectl(*shlex.split(re.search("-n queue run .* --attach", said)[0]))
+    assert sorted(path.name for path in on_k3s.iterdir()) == ["ids", "orders-0", "socket"]
+
+    case.migrate("advance app ledger --to protected -y")
+    case.migrate("rollback app ledger -y")
+    assert case.faults() == []
+
+
+@pytest.fixture
+def csi(case, tmp_path):
+    """K3s has volumes that any node could attach, and Talos a class that provides none."""
+    ceph = Ceph(case.site, tmp_path / "ceph")
+    driver = CephCsi(ceph, case.source)
+    case.target.kubectl("apply", "--filename=-", stdin=json.dumps(WITHOUT_PROVISIONER))
+    yield
+    case.stop_users()
+    case.source.kubectl("-n", "ledger", "delete", "deployments,pods", "--all")
+    wait_for("the volume to be detached", lambda: not case.source.kubectl("get", "volumeattachments", "--output=name"))
+    driver.stop()
+    ceph.stop()
+    case.source.kubectl("delete", "storageclass", STORAGE_CLASS)
+    case.target.kubectl("delete", "storageclass", "absent")
+
+
+@pytest.mark.usefixtures("csi")
+def test_sender_ends_with_the_pod_of_the_app_but_not_in_the_downtime(case):
+    """The claim is ReadWriteMany, which local-path on Talos does not provide."""
+    manifest = LEDGER.replace("[ReadWriteOncePod]", f"[ReadWriteMany]\n  storageClassName: {STORAGE_CLASS}").replace("1Gi", "64Mi")
+    case.source.kubectl("apply", "--filename=-", stdin=manifest)
+    case.source.wait_for_workloads("ledger")
+    case.site.set_address("ledger.home.arpa", case.source.machine.address)
+    case.init(ledger={"method": "copy", "called": False, "volumes": {"ledger/ledger": {"storage-class": "absent"}}})
+    assert "claim ledger: ExternalProvisioning" in case.migrate("advance app ledger --to prepared -y", status=6)
+
+    case.edit("apps.yaml", {"apps": {"ledger": {"volumes": {"ledger/ledger": {"storage-class": "local-path"}}}}})
+    case.migrate("advance app ledger --to prepared -y")
+    (sender,) = helpers(case.source, "ledger")
+    case.source.kubectl("-n", "ledger", "delete", "pod", sender["ownerReferences"][0]["name"])
+    wait_for("the end of the sender", lambda: not helpers(case.source, "ledger"))
+
+    case.start_users()
+    case.migrate("advance app ledger --to protected -y")
+    events = case.source.get("/api/v1/namespaces/ledger/events")["items"]
+    assert len({event["involvedObject"]["uid"] for event in events if event["involvedObject"]["name"] == sender["name"]}) == 2
+    said = case.migrate("rollback app ledger -y")
+    case.source.kubectl(*shlex.split(re.search("-n ledger run .* --attach", said)[0]))
+    assert "portkey" not in case.source.kubectl("-n", "ledger", "exec", "deployment/ledger", "--", "ls", "-A", "/data")
+    assert case.faults() == []

@@ -188,6 +188,7 @@ class Adoption:
     """What `migrate adopt` has found on Talos besides the app."""
 
     stand_ins: tuple[str, ...] = ()  # "namespace/name" of the relays that lead its callers on Talos to K3s
+    copies: tuple[str, ...] = ()  # "namespace/name" of the claims whose copy can still have Pods
 
 
 @dataclass(frozen=True)

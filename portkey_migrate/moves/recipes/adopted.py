@@ -16,11 +16,14 @@ from portkey_migrate.core.cluster.workloads import stopped_fields
 from portkey_migrate.core.items import ALWAYS, Check, Item, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory, matches
 from portkey_migrate.core.model.answers import Answer
+from portkey_migrate.core.model.inventory import Adoption
 from portkey_migrate.core.model.results import LEFTOVER, RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip
 from portkey_migrate.core.model.tasks import ADOPTED
 from portkey_migrate.core.recipes import Guarantee, Method
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.data.copy.copies import FIRST
+from portkey_migrate.data.copy.steps import EndCopy
 from portkey_migrate.traffic.answers import record
 from portkey_migrate.traffic.answers.checks import NOT_SERVED, compare
 from portkey_migrate.traffic.answers.record import Comparison, describe
@@ -34,12 +37,13 @@ _IS_STOPPED = "app-was-stopped-on-talos"
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
     """The relay of a stand-in gets a share of the app's requests on Talos, and leads them to K3s. So it is removed before K3s leads any back."""
-    stand_ins = inventory.adoption.stand_ins if inventory.adoption is not None else ()
-    commit: list[Item] = [RemoveTemporary("ReplicaSet", *name.split("/")) for name in stand_ins]
+    adoption = inventory.adoption or Adoption()
+    commit: list[Item] = [RemoveTemporary("ReplicaSet", *name.split("/")) for name in adoption.stand_ins]
     if fence := _fence(inventory):
         commit += [*fence, Check("source-is-quiet")]
     if inventory.relays:
         commit += [*prepare_entrances(), *_relays(inventory), Check("k3s-relays-the-app")]
+    commit += [EndCopy(*name.partition("/")[::2], "source", FIRST, qualified=True) for name in adoption.copies]
     return {"routed": [], "committed": commit}
 
 

@@ -12,6 +12,7 @@ from portkey_migrate.core.errors import Refused, Usage
 from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.model.inventory import NO_FENCE
 from portkey_migrate.core.model.tasks import ADOPTED, NOWHERE
+from portkey_migrate.data.copy.copies import LAST
 from portkey_migrate.journal.rows import CheckRecord, Statement, Subject
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.by_hand import refuse_unless_gone
@@ -140,14 +141,30 @@ class Adopt(_ByHand):
             warnings.append("The rest of its move is yours: on Talos, resume its GitOps, remove pinned digests from its images, and set up backups.")
         for one in compare(Record(self.subjects.journal, self.subject.id), self._context):
             self.execution.say({"event": "note", "text": f"Warning: {one.text}."})
-        question = " ".join((facts, *warnings, "Record the move?"))
-        ask(self.subjects, question, f"migrate adopt {self.subject.id}")
+        losses = [
+            f"The copy of {claim} is unfinished: Talos lacks what K3s wrote after {row.sent_at:%Y-%m-%d %H:%M} UTC, unless you have copied it."
+            for claim, row in self._latest_passes.items()
+            if not (row.name.startswith(f"copy-{LAST}:") and row.done_at)
+        ]
+        question = " ".join((facts, *warnings, *losses, "Record the move?"))
+        ask(self.subjects, question, f"migrate adopt {self.subject.id}", typed=bool(losses))
+
+    @computed_once
+    def _latest_passes(self) -> dict[str, Row]:
+        """By "namespace/claim": the latest pass to Talos that was begun and not rolled back."""
+        recorded = self.subjects.inventory(self.subject)
+        rows = sorted((row for _, row in self.subjects.started_rows(self.subject, self.life.first)), key=lambda row: (row.transition, row.n))
+        passes = {row.name.partition(":source/")[2]: row for row in rows if row.name.startswith("copy-") and row.sent_at}
+        volumes = recorded.copied if isinstance(recorded, AppInventory) else ()
+        return {f"{volume.namespace}/{volume.claim}": passes[volume.label] for volume in volumes if volume.label in passes}
 
     def statement(self) -> Statement:
         """What an unfinished move has created on Talos belongs to the running app now, so no rollback undoes it."""
         self.subjects.journal.record_checks(self._records)
         method, inventory = self.subjects.method(self._adopted), self._context.subject_inventory
         assert inventory is not None  # noqa: S101 (the rule has read it)
+        if isinstance(inventory, AppInventory) and inventory.adoption is not None and "source" in self._context.sides:
+            inventory = replace(inventory, adoption=replace(inventory.adoption, copies=(*self._latest_passes,)))
         recipe = RollbackRecipe.of(method, self.subjects.entry(self._adopted), inventory)
         earlier = {row.name for _, row in self.subjects.started_rows(self.subject, self.life.first)}
         skipped = {state: sorted({*names, *earlier}.difference(recipe.undone[state])) for state, names in recipe.skipped.items()}

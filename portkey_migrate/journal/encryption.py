@@ -8,10 +8,14 @@ from __future__ import annotations
 
 import hashlib
 import json
+from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 from functools import cache
 from pathlib import Path
 from typing import Any, Final
+from unicodedata import normalize
+
+import pyrage
 
 from portkey_migrate.core.errors import CopyRefused, Usage
 from portkey_migrate.core.text import shell_word
@@ -32,8 +36,7 @@ class CopyKey:
 
     @classmethod
     def new(cls, passphrase: str) -> CopyKey:
-        import pyrage
-
+        passphrase = spellings(passphrase)[0]
         if len(passphrase) < SHORTEST_PASSPHRASE:
             what = f"the passphrase has fewer than {SHORTEST_PASSPHRASE} characters"
             raise Usage(what, why="It protects the secrets of Talos from everybody who can read Secrets", hint="migrate state backup")
@@ -56,14 +59,19 @@ class CopyKey:
         state_files.replace(credentials / KEY_FILE, json.dumps(asdict(self)).encode())
 
     def encrypt(self, content: bytes, *, as_text: bool = False) -> bytes:
-        import pyrage
-
         return bytes(pyrage.encrypt(content, [pyrage.x25519.Recipient.from_str(self.recipient)], armored=as_text))
 
     def refuse_other_passphrase(self, passphrase: str) -> None:
         """A typing error must not make a backup that nobody can open."""
-        if repository_password(passphrase) != self.repository_password:
+        if self.repository_password not in map(repository_password, spellings(passphrase)):
             raise CopyRefused("this is not the passphrase of the earlier copies", hint="migrate state backup --new-passphrase (replaces it)")
+
+
+def spellings(passphrase: str) -> list[str]:
+    """The first one encrypts. Earlier releases have used the text as it came: with the byte order mark of its file, or decomposed accents."""
+    text = passphrase.removeprefix("\N{BOM}").strip()
+    forms = (normalize("NFC", text), normalize("NFD", text))
+    return [*dict.fromkeys((forms[0], passphrase, forms[1], *("\N{BOM}" + form for form in forms)))]
 
 
 def repository_password(passphrase: str) -> str:
@@ -72,16 +80,12 @@ def repository_password(passphrase: str) -> str:
 
 
 def encrypt_file(content: bytes, passphrase: str) -> bytes:
-    import pyrage
-
-    return bytes(pyrage.passphrase.encrypt(content, passphrase))
+    return bytes(pyrage.passphrase.encrypt(content, spellings(passphrase)[0]))
 
 
 def decrypt_file(encrypted: bytes, passphrase: str, path: Path) -> bytes:
-    import pyrage
-
     try:
-        return bytes(pyrage.passphrase.decrypt(encrypted, passphrase))
+        return _open(encrypted, passphrase)
     except pyrage.DecryptError as error:
         why = f"The passphrase is wrong, or the file was changed (age: {error})"
         raise CopyRefused(f"{path} cannot be opened", why=why, hint=f"migrate state restore {shell_word(path)}") from None
@@ -89,18 +93,14 @@ def decrypt_file(encrypted: bytes, passphrase: str, path: Path) -> bytes:
 
 def opened_identity(identity: bytes, passphrase: str, place: str) -> Any:
     """The private key of the copy in a place. `identity`: as in `CopyKey`."""
-    import pyrage
-
     try:
-        return pyrage.x25519.Identity.from_str(_open_identity(identity, passphrase))
+        return pyrage.x25519.Identity.from_str(_open(identity, passphrase).decode(errors="replace").strip())
     except (pyrage.DecryptError, pyrage.IdentityError):
         raise CopyRefused(_unopened(place), why="The passphrase is wrong, or its key was changed", hint="migrate state restore") from None
 
 
 def decrypt(encrypted: bytes, identity: bytes, passphrase: str, place: str) -> bytes:
     """Opens what `CopyKey.encrypt` has made. `identity`: as in `CopyKey`."""
-    import pyrage
-
     opened = opened_identity(identity, passphrase, place)
     try:
         return bytes(pyrage.decrypt(encrypted, [opened]))
@@ -115,7 +115,9 @@ def _unopened(place: str) -> str:
 
 
 @cache
-def _open_identity(identity: bytes, passphrase: str) -> str:
-    import pyrage
-
-    return str(pyrage.passphrase.decrypt(identity, passphrase).decode(errors="replace").strip())
+def _open(encrypted: bytes, passphrase: str) -> bytes:
+    *others, last = spellings(passphrase)
+    for spelling in others:
+        with suppress(pyrage.DecryptError):
+            return bytes(pyrage.passphrase.decrypt(encrypted, spelling))
+    return bytes(pyrage.passphrase.decrypt(encrypted, last))

@@ -61,6 +61,7 @@ class Snapshot:
     recorded: Mapping[str, str] = field(default_factory=dict)  # by subject that was begun: the method of its latest transition
     replaced: Mapping[str, str] = field(default_factory=dict)  # by subject that was begun: the plan's method, if it is another one
     untrusted: str = ""  # why commands refuse this journal; "": they do not
+    is_restoring: bool = False  # a restore has subjects left to compare with the clusters
     k3s_is_destroyed: bool = False  # the disk of one of its machines was overwritten
     finish: str = ""  # `migrate finish` is "open" or "done"; "": it has not begun
     moves: Sequence[Transition] = ()  # all transitions, the oldest first, if `load` was asked for them
@@ -195,6 +196,7 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
         return Snapshot(
             world=meta["world"],
             lineage=meta["lineage"],
+            is_restoring=bool(json.loads(meta.get("unrestored", "[]"))),
             untrusted=trust.distrust_reason(meta, known),
             plan=plan,
             operator=_holder(db),

@@ -13,7 +13,7 @@ from portkey_migrate.core.ports import Clock, Ids
 from portkey_migrate.journal import file, hmac_keys, lock, state_files, trust
 from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.queries import ReadOnlyJournal
-from portkey_migrate.journal.read import reading
+from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import Position
 from portkey_migrate.journal.seal import Seal
 from portkey_migrate.journal.statements import SKIPPED_IDS, UNRESTORED
@@ -47,9 +47,7 @@ def install(state: Path, files: Mapping[str, bytes], newest_id: int, clock: Cloc
 def is_unfinished(state: Path) -> bool:
     """Whether the journal is from a restore that has subjects left to compare with the clusters."""
     with _unless_damaged():
-        if (path := file.path_of(state)).exists():
-            with reading(path) as db:
-                return any(json.loads(value) for (value,) in db.execute("SELECT value FROM meta WHERE name = ?", (UNRESTORED,)))
+        return (snapshot := load(state, page=0)) is not None and snapshot.is_restoring
     return False
 
 

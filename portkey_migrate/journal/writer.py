@@ -148,12 +148,12 @@ class Journal(ForRestores):
         return hmac_keys.load(self.state, self._meta["key"])
 
     def folder_id(self) -> str:
-        """Tells this copy of the journal from others. A lab has one folder, which crash tests copy."""
-        return self._commits.seal.id_of(self.state) if self._commits.seal is not None else self.world
+        """Tells this copy of the journal from others. In a lab the folder's name does, because crash tests continue in copies of `state/`."""
+        seal = self._commits.seal
+        return seal.id_of(self.state) if seal is not None else f"{self.world}/{self.state.name}".removesuffix("/state")
 
-    def record_takeover(self, takeovers_of_others: int) -> None:
-        """Makes this copy newer than all others that have had that many takeovers."""
-        takeovers = max(takeovers_of_others, self.position().takeovers) + 1
+    def record_takeover(self, takeovers: int) -> None:
+        """Makes this copy newer than all others that have had fewer takeovers."""
         self._set_meta("takeovers", str(takeovers))
 
     # ---- pins ----

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from tests.e2e.operating import PLAN_NAME
+from tests.e2e.operating import PLAN_NAME, Operator
 from tests.e2e.site.waiting import wait_for
 
 NOTES = "http://notes.home.arpa/"
@@ -14,17 +14,22 @@ MOVE = "advance app notes --to protected -y"
 
 
 def lose_computer(case):
-    """Leaves an empty folder and an empty home. The Leases are made older, so that the restore need not wait for them."""
+    """Leaves an empty folder and an empty home."""
     for folder in (case.home, case.folder):
         shutil.rmtree(folder)
         folder.mkdir()
+    age_leases(case)
+
+
+def age_leases(case):
+    """A restore then need not wait for them."""
     for cluster in case.clusters:
         cluster.patch(LEASE, {"spec": {"renewTime": "2020-01-01T00:00:00.000000Z"}})
 
 
-def restore(case):
+def restore(case, confirm=PLAN_NAME, status=0):
     contexts = f"--source-context {case.source.machine.name} --target-context {case.target.machine.name}"
-    return case.migrate(f"state restore {contexts} --passphrase-from env:PASSPHRASE --confirm {PLAN_NAME}")
+    return case.migrate(f"state restore {contexts} --passphrase-from env:PASSPHRASE --confirm {confirm}", status=status)
 
 
 def write_on_talos(case):
@@ -50,3 +55,38 @@ def test_second_user_rolls_back_and_a_third_one_finishes(case, step, side):
         assert case.served_by(NOTES) == node
     assert all(cluster.get(SECRET) for cluster in case.clusters)
     assert case.faults() == []
+
+
+def test_teammate_declines_a_restore_repeats_it_later_and_adopts_the_app_on_its_first_copy(case, tmp_path):
+    def pods_of_the_copy():
+        pods = [pod["metadata"]["name"] for cluster in case.clusters for pod in cluster.get("/api/v1/namespaces/notes/pods")["items"]]
+        return [name for name in pods if name.startswith("pm-copy")]
+
+    case.environment["PASSPHRASE"] = "correct horse battery staple"
+    (tmp_path / "teammate").mkdir()
+    teammate = Operator(tmp_path / "teammate", "", case.clusters)
+    teammate.environment = {**case.environment, "HOME": str(teammate.home)}
+    teammate.source, teammate.target = case.source, case.target
+    case.deploy("notes.yaml")
+    case.init()
+    case.migrate("state backup --passphrase-from env:PASSPHRASE")
+    case.kill_after("advance app notes --to prepared -y", "claim:target")
+    age_leases(case)
+    assert "was not taken over" in restore(teammate, confirm="no", status=5)
+    teammate.migrate(MOVE, status=7)
+    case.migrate("advance app notes --to prepared -y")
+    output = restore(teammate)
+    assert ("Restoring the copy" in output, "No move is unfinished" in output) == (True, True)
+    case.migrate(MOVE, status=5)
+    assert case.faults() == []
+
+    deployment = "/apis/apps/v1/namespaces/notes/deployments/notes"
+    case.source.patch(deployment, {"spec": {"replicas": 0}})
+    case.target.patch("/api/v1/namespaces/notes", {"metadata": {"labels": {"portkey-migrate.io/fence-notes": "open"}}})
+    case.target.patch(deployment, {"spec": {"replicas": 1}})
+    wait_for("the app on Talos", lambda: case.target.get(deployment)["status"].get("readyReplicas"))
+    wait_for("the question", lambda: "is unfinished: Talos lacks" in teammate.migrate("adopt app notes -y", status=None))
+    assert pods_of_the_copy()
+    assert "app/notes is committed" in teammate.migrate(f"adopt app notes -y --confirm {PLAN_NAME}")
+    assert pods_of_the_copy() == []
+    wait_for("an answer of Talos", lambda: case.served_by(NOTES) == "cellar")

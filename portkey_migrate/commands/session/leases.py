@@ -42,6 +42,7 @@ from portkey_migrate.journal.to_undo import RESTORES
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine.waiting import holding
 from portkey_migrate.moves.kinds import last_server
+from portkey_migrate.systems.kube.journal_secrets import JournalSecrets
 from portkey_migrate.systems.kube.lease import DURATION, Lease, LeaseApi
 
 if TYPE_CHECKING:
@@ -150,6 +151,7 @@ class Leases:
 
     def take_over(self, connected: Connected) -> None:
         """Makes this journal the one of the migration, although the Leases know a newer copy. For a journal that was restored."""
+        self._connected = connected
         clusters = [_Cluster(LeaseApi(kube, self.ports.clock)) for kube in self._pinned(connected).values()]
         found = self._read_all(clusters)
         if (left := max((lease.seconds_left for _, lease in found if self._is_of_another_folder(lease) and lease.is_live), default=0.0)) > 0:
@@ -161,10 +163,33 @@ class Leases:
                 refuse_other_journal(cluster.api.kube, lease, self.journal)
             if self._is_of_another_folder(lease):
                 refuse_running_command(cluster.api.kube, lease)
-        if abandoned := [(cluster, lease) for cluster, lease in found if lease.is_held and self._is_of_another_folder(lease)]:
-            self._confirm_takeover(*abandoned[0], "Take over the migration with the restored journal?")
-        self.journal.record_takeover(max((lease.position[0] for _, lease in found), default=0))
+        self._outrank(found, "Take over the migration with the restored journal?")
         self.hold(connected)
+
+    def _refuse_newer_copy(self) -> None:
+        """A Lease lags behind the copy of a command that has died. After a takeover, this journal would replace that copy."""
+        for side, kube in self._pinned(self._connected).items() if self._connected is not None else ():
+            with suppress(SendError):
+                stored = JournalSecrets(kube).read()
+                if stored is not None and stored.lineage == self.journal.lineage and stored.position > self.journal.position():
+                    raise OlderJournal(f"this journal is older than its copy on {CLUSTERS[side]}", hint=RESTORE)
+
+    def _outrank(self, found: list[tuple[_Cluster, Lease]], question: str, *, lags: bool = False) -> None:
+        """The Leases come first, at the versions from before the question: a takeover that only the journal knew would outrank later work."""
+        self._refuse_newer_copy()
+        if abandoned := [(cluster, lease) for cluster, lease in found if lease.is_held and self._is_of_another_folder(lease)]:
+            self._confirm_takeover(*abandoned[0], question)
+        if lags:
+            self.journal.mark_as_lagging()
+        own = self.journal.position()
+        position = own._replace(takeovers=1 + max([own.takeovers, *(lease.position[0] for _, lease in found)]))
+        for cluster, lease in found:
+            try:
+                cluster.api.write(replace(self._own(lease.version), position=position, is_held=False))
+            except SendError as error:
+                why = f"Another command has used it meanwhile, or it cannot be written ({error})"
+                raise Locked(f"the Lease on {CLUSTERS[cluster.api.kube.side]} was not taken over", why=why, hint=RESTORE) from None
+        self.journal.record_takeover(position.takeovers)
 
     # ---- taking ----
 
@@ -249,11 +274,7 @@ class Leases:
     def _take(self, cluster: _Cluster, found: Lease | None) -> None:
         for _ in range(_TRIES):
             if found is not None and self._is_abandoned(found):
-                self._confirm_takeover(cluster, found, "This journal can lack its last changes. Take over the migration?")
-                self.journal.mark_as_lagging()
-                self.journal.record_takeover(found.position[0])
-                with suppress(SendError):
-                    cluster.api.write(replace(self._own(found.version), is_held=False))
+                self._outrank([(cluster, found)], "This journal can lack its last changes. Take over the migration?", lags=True)
                 safe = "This journal has taken the migration over. No app was changed."
                 raise NotRestored("the journal has to be compared with the clusters", why="it can lack the last changes", safe=safe, hint=RESTORE)
             if self._write(cluster, found.version if found is not None else ""):
@@ -269,7 +290,8 @@ class Leases:
         if not (operator.can_answer(severe=True, name=self.plan) and operator.confirm_typed(f"{facts}. {question}", self.plan)):
             hint = f"migrate {self.command()} --confirm {self.plan} (takes over)"
             why = f"{facts}. If that computer still works, continue there"
-            raise Locked("the Lease of another operator has expired, and was not taken over", why=why, hint=hint)
+            safe = "No cluster was changed. This folder moves nothing before a takeover."
+            raise Locked("the Lease of another operator has expired, and was not taken over", why=why, safe=safe, hint=hint)
 
     def _write(self, cluster: _Cluster, version: str) -> bool:
         """False: the Lease has to be read again."""

@@ -138,6 +138,16 @@ def test_restored_journal_waits_for_a_dead_holder_and_takes_over_although_it_is_
         leases.hold(home.connected())
 
 
+def test_takeover_counts_for_nothing_if_the_holder_has_gone_on_during_the_question(home, anna, monkeypatch):
+    ben = home.operator("ben", copy_of=anna)
+    anna.moves("b", is_killed=True)
+    with ben.command(confirm="home") as leases:
+        monkeypatch.setattr(type(leases.ports.operator), "confirm_typed", lambda *_: anna.moves("c") or True)
+        with pytest.raises(Locked, match="was not taken over"):
+            leases.take_over(home.connected())
+        assert leases.journal.position().takeovers == 0
+
+
 def test_restored_journal_does_not_take_over_from_a_command_that_runs(home, anna):
     ben = home.operator("ben", copy_of=anna)
     with anna.command() as running, ben.command(confirm="home") as leases:

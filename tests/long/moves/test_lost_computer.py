@@ -7,17 +7,22 @@ import base64
 import json
 import re
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
+import pyrage
 import pytest
 
 from portkey_migrate.commands.rehearsal import repeated_advance
 from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehearsal
 from portkey_migrate.commands.session.session import load_plan
+from portkey_migrate.journal.archive import Archive
+from portkey_migrate.journal.encryption import CopyKey, decrypt_file, encrypt_file, repository_password
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab import copies
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.scenarios import catalog as scenarios
+from tests.journal.test_copies import MANIFEST
 from tests.long import lost_computer
 from tests.long.moves.plans import attic_with_a_copy
 from tests.long.moves.test_rollbacks_end import switch_off
@@ -38,6 +43,11 @@ def happen(world, event, _app):
             world.store.patch(side, *SECRET, {"data": {"part": base64.b64encode(part).decode()}}, INITIAL_WRITER)
         elif what == "switch-off":
             switch_off(world, "notes", side)
+        elif what in ("stop", "start"):
+            world.store.patch(side, "Deployment", "notes", "notes", {"spec": {"replicas": int(what == "start")}}, INITIAL_WRITER)
+        elif what == "lag":
+            position = {"metadata": {"annotations": {"portkey-migrate.io/position": "0.1.1"}}}
+            world.store.patch(side, "Lease", "kube-system", "portkey-migrate", position, INITIAL_WRITER)
         elif what == "delete":
             world.store.delete(side, *SECRET, INITIAL_WRITER)
         elif what == "occupy":  # the Secret of another journal is never replaced, so no copy is stored from now on
@@ -77,6 +87,9 @@ class Team:
     def lose_computer(self):
         shutil.rmtree(self.operator.state)
         shutil.rmtree(self.credentials)
+
+    def in_folder(self, name):
+        return Team(replace(self.operator, state=self.operator.folder / name))
 
     def world(self):
         self.operator.lab.ask("save", path=str(self.operator.folder / "saved"), state=False)
@@ -276,3 +289,77 @@ def test_migration_all_at_once_goes_on_from_the_repository_while_no_cluster_exis
         assert repeated_advance.advance_phases(rehearsal), rehearsal.commands[-1]
         team.assert_served_by("target")
         assert operator.leaks((team.credentials / "restic-password").read_text()) == []
+
+
+def test_restore_that_was_declined_takes_the_newer_copy_when_it_is_repeated(team):
+    teammate = team.in_folder("teammate")
+    team.kill_after("advance", "copy-again:source/notes")
+    assert "was not taken over" in teammate.restore("--confirm", "no", status=5)
+    teammate.run("rollback", *NOTES, "-y", status=7)
+    assert "restore is unfinished" in teammate.run("status")
+    team.run("advance", *NOTES, "-y")
+    team.run("advance", "app", "blog")
+    assert "Restoring the copy" in teammate.restore()
+    assert teammate.operator.states() == team.operator.states()
+    teammate.run("rollback", *NOTES, "-y")
+    team.assert_served_by("source")
+
+
+def test_copied_folder_does_not_take_over_from_a_newer_copy_that_the_lease_does_not_know(team):
+    teammate = team.in_folder("teammate")
+    shutil.copytree(team.operator.state, teammate.operator.state)
+    team.kill_after("advance", "copy-last:source/notes")
+    team.happen("lag source target")
+    team.operator.wait(120)
+    assert "older than its copy on K3s" in teammate.run("advance", *NOTES, "-y", "--confirm", "attic", status=5)
+    assert "newest data is on K3s" in teammate.restore("--confirm", "attic")
+
+
+def test_backup_replaces_only_an_earlier_backup_and_checks_each_passphrase(team):
+    def refusal(who, status, *options):
+        before = file.read_bytes(), CopyKey.load(team.credentials)
+        output = who.run("state", "backup", str(file), *team.passphrase, *options, status=status)
+        assert (file.read_bytes(), CopyKey.load(team.credentials)) == before
+        return output
+
+    file, older = team.operator.folder / "journal.age", team.in_folder("older")
+    shutil.copytree(team.operator.state, older.operator.state)
+    team.run("state", "backup", str(file), *team.passphrase)
+    team.run("advance", "app", "blog")
+    team.run("state", "backup", str(file), *team.passphrase)
+    assert "is newer than the journal" in refusal(older, 8)
+    file.write_bytes(pyrage.encrypt(b"the only copy", [pyrage.x25519.Identity.generate().to_public()]))
+    assert "is not an earlier backup" in refusal(team, 2, "--new-passphrase")
+    file.write_bytes(encrypt_file(Archive(MANIFEST, {}).packed(), lost_computer.PASSPHRASE))
+    assert "backup of another journal" in refusal(team, 2)
+    (team.operator.folder / "passphrase").write_text("another passphrase")
+    assert "not the passphrase of the earlier copies" in team.run("state", "backup", *team.passphrase, status=8)
+
+
+@pytest.mark.parametrize("history", ["prepared", "rolled back", "in the last pass", "copied"])
+def test_adoption_asks_for_the_name_of_the_plan_unless_the_copy_is_complete_and_ends_its_pods(team, history):
+    if history == "rolled back":
+        team.run("advance", *NOTES, "-y")
+        team.run("rollback", *NOTES, "-y")
+    elif history != "prepared":
+        team.kill_after("advance", "scale-up:target/notes" if history == "copied" else "copy-last:source/notes")
+    for event in ("stop source", "open target", "start target"):
+        team.happen(event)
+        team.operator.wait(60)
+    team.run("adopt", *NOTES, "-y", "--confirm", "no", status=0 if history == "copied" else 3)
+    team.run("adopt", *NOTES, "-y", "--confirm", "attic")
+    pods = [pod["metadata"]["name"] for side in ("source", "target") for pod in team.world().store.list(side, "Pod", "notes")]
+    assert [name for name in pods if name.startswith("pm-copy")] == []
+    team.happen("stop target")
+    team.operator.wait(60)
+    team.run("rollback", *NOTES, "-y", "--confirm", "attic")
+
+
+def test_copy_that_an_earlier_release_has_encrypted_with_a_byte_order_mark_and_decomposed_accents_opens():
+    typed, in_file = "caf\u00e9 on the corner", "\ufeffcafe\u0301 on the corner"
+    earlier = pyrage.passphrase.encrypt(b"journal", in_file)
+    for given in (typed, in_file):
+        assert decrypt_file(earlier, given, Path("journal.age")) == b"journal"
+        CopyKey("", "", repository_password(in_file)).refuse_other_passphrase(given)
+    assert pyrage.passphrase.decrypt(encrypt_file(b"journal", in_file), typed) == b"journal"
+    assert CopyKey.new(in_file).repository_password == repository_password(typed)

@@ -103,7 +103,7 @@ def test_rollback_is_refused_only_until_the_operator_has_undone_the_step(tmp_pat
     """The operator deletes the snapshot without this journal, here by a rollback from a copy of it. As by hand, that takes no Lease."""
     monkeypatch.setattr(Leases, "hold", lambda *_: None)
     with replay.operator_at(CEPH._replace(name="tasks"), tmp_path, monkeypatch) as operator:
-        other = replace(operator, state=tmp_path / "copy", folder=tmp_path / "other", results=[])
+        other = replace(operator, state=tmp_path / "copy" / "state", folder=tmp_path / "other", results=[])
         with monkeypatch.context() as later_version:
             rename(later_version, VmSnapshot)
             refused = operator.run_command("rollback", "task", "vm-snapshots", "-o", "json")

@@ -51,7 +51,7 @@ def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, shared
     has_journal = Journal.exists(shared.state_folder, connections.name)
     if file is not None and not has_journal:
         raise Usage(f"{shared.state_folder} has no journal", why="the first move creates it", hint="migrate state backup (sets the passphrase)")
-    passphrase, lines = backups.set_up(connections, passphrase_from, _asker(shared), file, replaces=new_passphrase)
+    passphrase, lines = backups.set_up(connections, passphrase_from, _asker(shared), file, shared.state_folder, replaces=new_passphrase)
     connections.close()
     later = "The clusters get a copy when a move begins."
     if not has_journal:
@@ -93,11 +93,10 @@ def restore(
     shared = shared._replace(home=str(home))
     state = paths.state(shared.state, shared.home, new=True)
     Journal.refuse_locked(state)
-    if file is not None or not restoration.is_unfinished(state):
-        if stated and file is None and (state / "journal.db").exists():
-            raise Usage("--newest-data is not needed: no restore is unfinished", hint="migrate status")
-        request = Request(file and file.expanduser(), newest, repository, passphrase_from, _asker(shared))
-        Restore(home, state, shared.options(), request, progress_output.ProgressPrinter().show).run()
+    if stated and file is None and (state / "journal.db").exists() and not restoration.is_unfinished(state):
+        raise Usage("--newest-data is not needed: no restore is unfinished", hint="migrate status")
+    request = Request(file and file.expanduser(), newest, repository, passphrase_from, _asker(shared))
+    Restore(home, state, shared.options(), request, progress_output.ProgressPrinter().show).run()
     return run_command.run("restore", shared, None, lambda opened: compare_with_clusters(opened, stated))
 
 

@@ -59,7 +59,7 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     chosen = [one for one in statuses if one.subject == only] if only else statuses
     moves = {id_: move for id_, move in moving.items() if id_ == only} if only else moving
     found = {id_: guard.still_wrong(id_, known[id_].moves()) for id_ in known} if guard and guard.wrong and not snapshot.untrusted else {}
-    return Report(
+    report = Report(
         plan=str(snapshot.plan.get("name", "")),
         world=snapshot.world,
         products=str(snapshot.plan.get("products", "")),
@@ -82,6 +82,8 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         tz=tz,
         untrusted=snapshot.untrusted,
     )
+    restore = ("migrate state restore", "a restore is unfinished, so this can be outdated")
+    return report._replace(next=[restore]) if snapshot.is_restoring and not snapshot.untrusted else report
 
 
 def _with_changes(status: SubjectStatus, at: str, what: str, tz: tzinfo | None) -> SubjectStatus:

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from portkey_migrate.commands.session.end_of_k3s import is_finished
 from portkey_migrate.commands.session.leases import is_under_way
-from portkey_migrate.core.errors import Locked, Refused, Unreachable, Usage
+from portkey_migrate.core.errors import CopyRefused, Locked, Refused, Unreachable, Usage
 from portkey_migrate.core.text import listed, shell_word
-from portkey_migrate.journal import encryption, state_files
+from portkey_migrate.journal import encryption, restoration, state_files
+from portkey_migrate.journal.archive import Archive
 from portkey_migrate.journal.encryption import CopyKey
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 #: Asks for the passphrase on the terminal, twice if it is a new one. None: there is no terminal.
 AskPassphrase = Callable[[bool], str] | None
-_AGE = b"age-encryption.org/"
+_LARGEST_FILE = 256 * 1024 * 1024
 
 
 def passphrase_of(connections: Connections, reference: str, ask: AskPassphrase, *, is_new: bool = False) -> str:
@@ -33,17 +33,20 @@ def passphrase_of(connections: Connections, reference: str, ask: AskPassphrase, 
     return ask(is_new)
 
 
-def set_up(connections: Connections, reference: str, ask: AskPassphrase, file: Path | None, *, replaces: bool) -> tuple[str, list[str]]:
-    """Creates the key unless it exists. Returns the passphrase if `file` or a new key has needed it, and what was done."""
-    if file is not None:
-        _refuse_file(file)
+def set_up(connections: Connections, reference: str, ask: AskPassphrase, file: Path | None, state: Path, *, replaces: bool) -> tuple[str, list[str]]:
+    """Creates the key unless it exists. Returns the passphrase if one was given or needed, and what was done."""
+    if file is not None and not file.parent.is_dir():
+        raise Usage(f"the folder {file.parent} does not exist", hint="migrate state backup FILE")
     credentials = connections.settings.credentials(connections.plan.name)
     key = None if replaces else CopyKey.load(credentials)
-    if key is not None and file is None:
+    if key is not None and not (file or reference or connections.settings.values.get("passphrase")):
         return "", []
     passphrase = passphrase_of(connections, reference, ask, is_new=key is None)
     if key is not None:
         key.refuse_other_passphrase(passphrase)
+    if file is not None and file.exists():
+        _refuse_to_replace(file, passphrase, state)
+    if key is not None:
         return passphrase, []
     CopyKey.new(passphrase).save(credentials)
     return passphrase, ["The passphrase is set. Keep it away from this computer: a restore needs it."]
@@ -56,13 +59,10 @@ def back_up(session: Session, file: Path | None, passphrase: str) -> list[str]:
         session.clusters()
         if copies.is_set_up() and is_under_way(session.journal):
             session.write_ahead.renew_forecasts(subject.id for subject in session.journal.subjects())
-            if not copies.store() and file is None:
+            if copies.store():
+                lines += [f"The journal is copied to {listed(copies.places)}.", *(f"Warning: {problem}." for problem in copies.problems())]
+            elif file is None:
                 raise Unreachable("no cluster has taken the copy of the journal", why=". ".join(copies.problems()), hint="migrate state backup FILE")  # noqa: TRY301 (with a file it is not raised)
-            lines += (
-                [f"The journal is copied to {listed(copies.places)}.", *(f"Warning: {problem}." for problem in copies.problems())]
-                if copies.places
-                else []
-            )
         elif is_finished(session.journal):
             lines.append("The migration is finished, so the clusters keep no copy.")
     except (Locked, Refused, Unreachable) as error:
@@ -78,18 +78,25 @@ def back_up(session: Session, file: Path | None, passphrase: str) -> list[str]:
     return lines
 
 
-def _refuse_file(file: Path) -> None:
-    """Only an earlier backup is replaced."""
-    hint = f"migrate state backup {shell_word(file / 'journal.age') if file.is_dir() else 'FILE'}"
-    if not file.parent.is_dir():
-        raise Usage(f"the folder {file.parent} does not exist", hint=hint)
-    if file.exists() and not _is_encrypted(file):
-        raise Usage(f"{file} exists, and is not an earlier backup", hint=hint)
+def open_file(file: Path, passphrase: Callable[[], str]) -> Archive:
+    try:
+        if not file.is_file() or file.stat().st_size > _LARGEST_FILE:
+            raise Usage(f"{file} {'is not a backup of a journal' if file.exists() else 'does not exist'}", hint="migrate state restore --help")
+        encrypted = file.read_bytes()
+    except OSError as error:
+        raise Usage(f"{file} cannot be read: {error.strerror}", hint=f"ls -l {shell_word(file)}") from None
+    return Archive.unpack(encryption.decrypt_file(encrypted, passphrase(), file), str(file))
 
 
-def _is_encrypted(file: Path) -> bool:
-    if not file.is_file():
-        return False
-    with suppress(OSError), file.open("rb") as content:
-        return content.read(len(_AGE)) == _AGE
-    return False
+def _refuse_to_replace(file: Path, passphrase: str, state: Path) -> None:
+    """Only an earlier backup of this journal is replaced. One with more attempts is not earlier, even if a takeover has outranked it."""
+    hint = f"migrate state backup {shell_word(file / 'journal.age') if file.is_dir() else 'ANOTHER-FILE'}"
+    try:
+        found = open_file(file, lambda: passphrase).manifest
+    except (CopyRefused, Usage) as error:
+        raise Usage(f"{file} exists, and is not an earlier backup with this passphrase", why=error.why or error.what, hint=hint) from None
+    lineage, position = restoration.journal_in(state)
+    if found.lineage != lineage:
+        raise Usage(f"{file} is the backup of another journal, of plan {found.plan}", hint=hint)
+    if found.position > position or found.position[1] > position.attempts:
+        raise CopyRefused(f"{file} is newer than the journal in {state}", hint=f"migrate state restore {shell_word(file)} --newest | {hint}")

@@ -56,6 +56,7 @@ class JournalCopies:
     def __post_init__(self) -> None:
         self._plan, self._settings, self._clock = self.connections.plan, self.connections.settings, self.connections.ports.clock
         self._credentials = self._settings.credentials(self._plan.name)
+        self._repository = repository_of(self.connections)
         self._has_warned, self._has_looked_for_key = False, False
         self._key: CopyKey | None = None
         self._first_position = self.journal.position()
@@ -71,13 +72,10 @@ class JournalCopies:
 
     def is_set_up(self) -> bool:
         if not self._has_looked_for_key:
-            self._look_for_key()
+            with holding(self._turn, self._clock):
+                if not self._has_looked_for_key:  # another thread may have done it meanwhile
+                    self._key, self._has_looked_for_key = self._find_key(), True
         return self._key is not None
-
-    def _look_for_key(self) -> None:
-        with holding(self._turn, self._clock):
-            if not self._has_looked_for_key:  # another thread may have done it meanwhile
-                self._key, self._has_looked_for_key = self._find_key(), True
 
     def _find_key(self) -> CopyKey | None:
         try:
@@ -174,10 +172,6 @@ class JournalCopies:
         return JournalSnapshots(
             self.connections.ports.run, self._settings.words("exports", "restic"), self._repository, self._key.repository_password
         )
-
-    @property
-    def _repository(self) -> str:
-        return repository_of(self.connections)
 
     def _warn(self, why: str) -> None:
         if not self._has_warned:

@@ -20,7 +20,7 @@ from portkey_migrate.commands.session.inspect import connect_without_plan, ignor
 from portkey_migrate.commands.session.leases import RENEW_DEADLINE
 from portkey_migrate.commands.session.other_migrations import RESTORE, described, refuse_running_command
 from portkey_migrate.commands.session.plan_files import load_plan
-from portkey_migrate.commands.session.recovery.backup import AskPassphrase, passphrase_of
+from portkey_migrate.commands.session.recovery.backup import AskPassphrase, open_file, passphrase_of
 from portkey_migrate.commands.session.recovery.journal_copies import REPOSITORY
 from portkey_migrate.core.errors import (
     CopyRefused,
@@ -61,7 +61,6 @@ if TYPE_CHECKING:
 #: Seconds after the last renewal of a Lease in which its command can send a request, and that request can still land.
 _LAST_REQUEST = RENEW_DEADLINE + SERVER_TIMEOUT
 _LOOK_INTERVAL = 5.0
-_LARGEST_FILE = 256 * 1024 * 1024
 
 
 @dataclass(frozen=True)
@@ -104,6 +103,7 @@ class Restore:
         except MigrateError as error:
             error.hint = " | ".join(map(self._with_typed_options, error.hint.split(" | ")))
             raise
+        self._connections.close()
 
     def _with_typed_options(self, hint: str) -> str:
         """Nothing is remembered before a restore has written the journal, so its next command needs the same way to the clusters."""
@@ -117,13 +117,18 @@ class Restore:
 
     def _restore(self) -> None:
         file = self.request.file
-        from_file = self._from_file = self._open_file(file) if file is not None else None
+        from_file = self._from_file = open_file(file, self._asked_passphrase) if file is not None else None
         with tempfile.TemporaryDirectory(prefix="portkey-migrate-") as scratch:
             for side in CLUSTERS:
                 self._read_cluster(side, partial(self._connections.kube, side))
             named = ("source", "target") if self._connections.settings.names_target else ("source",)
             self._own_contexts = {side: kube.context for side, kube in self._kubes.items() if side in named}
             self._read_repository(self.request.repository or repository_of(self._connections))
+            if file is None and self._continues():
+                if self.request.passphrase_from and self._stored:
+                    self._refuse_wrong_passphrase(max(self._stored, key=lambda place: self._stored[place].position))
+                self._warn_of_newer(restoration.journal_in(self.state)[1])
+                return
             name, copy = (f"in {file}", from_file) if from_file is not None else self._open_newest()
             self._read_places_of(copy, Path(scratch))
             self._refuse_older_file()
@@ -132,12 +137,21 @@ class Restore:
             self._refuse_other_migration(copy)
         self._refuse_silent_talos()
         self._refuse_to_replace(copy)
+        self._warn_of_newer(copy.manifest.position)
+        self._install(copy, name)
+
+    def _continues(self) -> bool:
+        """Whether an unfinished restore still has the newest journal. A command that has died can have stored more at the same position."""
+        lineage, position = restoration.journal_in(self.state)
+        newest = max((stored.position for stored in self._stored.values() if stored.lineage == lineage), default=())
+        has_died = any(lease.is_held for lease in self._leases.values())
+        return restoration.is_unfinished(self.state) and (position > newest if has_died else position >= newest)
+
+    def _warn_of_newer(self, position: tuple[int, ...]) -> None:
         for place, why in self._unread.items():
             self._note(f"Warning: {place} was not asked for a newer copy: {why}")
-        if not self._stored and any(lease.position > copy.manifest.position for lease in self._leases.values()):
+        if not self._stored and any(lease.position > position for lease in self._leases.values()):
             self._note("Warning: the migration has gone on after this backup. What was done to machines and in tasks since then is not restored")
-        self._install(copy, name)
-        self._connections.close()
 
     # ---- the places ----
 
@@ -183,9 +197,10 @@ class Restore:
         if not address or address in self._repositories:
             return
         self._repositories.add(address)
-        restic, password = self._connections.settings.words("exports", "restic"), encryption.repository_password(self._asked_passphrase())
+        snapshots = partial(JournalSnapshots, self._connections.ports.run, self._connections.settings.words("exports", "restic"), address)
+        found = (snapshots(encryption.repository_password(spelling)).read() for spelling in encryption.spellings(self._asked_passphrase()))
         try:
-            if (stored := JournalSnapshots(self._connections.ports.run, restic, address, password).read()) is not None:
+            if (stored := next(filter(None, found), None)) is not None:
                 self._stored[REPOSITORY] = stored
         except SendError as error:
             self._unread[REPOSITORY] = str(error)
@@ -211,15 +226,6 @@ class Restore:
     def _asked_passphrase(self) -> str:
         self._passphrase = self._passphrase or passphrase_of(self._connections, self.request.passphrase_from, self.request.ask)
         return self._passphrase
-
-    def _open_file(self, file: Path) -> Archive:
-        try:
-            if not file.is_file() or file.stat().st_size > _LARGEST_FILE:
-                raise Usage(f"{file} {'is not a backup of a journal' if file.exists() else 'does not exist'}", hint=f"{RESTORE} --help")
-            encrypted = file.read_bytes()
-        except OSError as error:
-            raise Usage(f"{file} cannot be read: {error.strerror}", hint=f"ls -l {shell_word(file)}") from None
-        return Archive.unpack(encryption.decrypt_file(encrypted, self._asked_passphrase(), file), str(file))
 
     def _open_newest(self, lineage: str = "") -> tuple[str, Archive]:
         """An older copy never takes the place of one that cannot be opened. Another place with the same one does."""

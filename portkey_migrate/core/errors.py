@@ -236,8 +236,8 @@ class NoReply(SendError):
 
 
 class SendRefused(SendError):
-    """400, 403, 404, 422 or 429: the call had no effect. `message` is cut to 300 characters."""
+    """400, 403, 404, 422 or 429: the call had no effect. `message` is cut to `limit` characters."""
 
-    def __init__(self, status: int, reason: str, message: str) -> None:
-        super().__init__(f"{status} {reason}: {message[:300]}" if status else message[:300])
-        self.status, self.reason, self.message = status, reason, message[:300]
+    def __init__(self, status: int, reason: str, message: str, limit: int = 300) -> None:
+        super().__init__(f"{status} {reason}: {message[:limit]}" if status else message[:limit])
+        self.status, self.reason, self.message = status, reason, message[:limit]

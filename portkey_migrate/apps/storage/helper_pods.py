@@ -66,7 +66,7 @@ class HelperPods:
         while not (found := look()):
             if self.clock.monotonic() > until:
                 what = f"{problem} after {PATIENCE:.0f} s"
-                raise SendRefused(0, "Pending", f"{what}: {why_it_waits(self.systems[pod.system], pod)}") if pod else Unreachable(what)
+                raise SendRefused(0, "Pending", f"{what}: {why_it_waits(self.systems[pod.system], pod)}", limit=1000) if pod else Unreachable(what)
             self.clock.sleep(PAUSE)
         return found
 

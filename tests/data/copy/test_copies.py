@@ -375,13 +375,17 @@ def test_fence_that_was_opened_for_a_pod_is_closed(home: Home, kind: str) -> Non
 
 
 def test_pass_without_a_node_for_its_pod_fails_within_a_minute(home: Home) -> None:
-    home.clock.after_sleep = lambda: None
     for one in home.clusters.values():
         one.put("ResourceQuota", FENCE, spec={"hard": {"pods": "1M"}})
     claim = {"kind": "PersistentVolumeClaim", "name": APP}
     home.clusters["target"].put("Event", "failed", type="Warning", reason="ProvisioningFailed", message="no disk", involvedObject=claim)
     home.clusters["target"].put("Event", "again", type="Normal", reason="Provisioning", involvedObject=claim)
-    with pytest.raises(SendRefused, match="has no node after 60 s: claim notes: ProvisioningFailed: no disk"):
+    pod = Pass(APP, APP, "source", "last").pod("target")
+    home.clusters["target"].put(
+        "Event", "pod", type="Warning", reason="FailedScheduling", message=f"{'x' * 178} end", involvedObject={"name": pod.name}
+    )
+    home.clock.after_sleep = lambda: home.pod("target")["metadata"].update(name=pod.name)
+    with pytest.raises(SendRefused, match=r"has no node after 60 s: claim notes: ProvisioningFailed: no disk; FailedScheduling: x+ end"):
         home.start(FORWARD)
     assert FORWARD.send_timeout <= 60
 

@@ -61,6 +61,7 @@ class Step(_Dataclass):
     )
     stays_if_changed: ClassVar[bool] = False  # a rollback leaves its object in place if somebody else has changed it, and does not stop
     creates_helper: ClassVar[bool] = False  # its call also creates the object that its undo deletes, so that undo waits for a late request
+    overrides_others: ClassVar[bool] = False  # controllers set its fields too, so it and its undo replace whatever value they find
     needs_target: ClassVar[bool] = False  # its object is on K3s, but a rollback without Talos postpones it
 
     @property
@@ -131,6 +132,14 @@ class Step(_Dataclass):
     def reason_to_leave(self, context: Context) -> str:
         """Why its change is not wanted any more, asked before each attempt. An interrupted command may have recorded it long ago. "": it is."""
         return ""
+
+    def is_sent_if_in_place(self, change: Change, context: Context) -> bool:
+        """Whether the object gets an annotation if somebody else has made the change, or its undo, before the first attempt."""
+        return False
+
+    def seconds_for_pods(self, context: Context) -> float:
+        """The time that the app's Pods get to start or to end. It counts if it is longer than `timeout`."""
+        return 0.0
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """The changes that undo this one. They are computed and recorded before the first attempt."""

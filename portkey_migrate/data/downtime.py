@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.apps.storage.postgres import seconds_to_shut_down
 from portkey_migrate.apps.workloads.running_app import pods_of
+from portkey_migrate.apps.workloads.scaling import POD_SECONDS
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.conditions import condition_holds, condition_of
 from portkey_migrate.core.cluster.context import Context
@@ -29,7 +30,7 @@ _CLUSTER = 50.0  # until the new API server answers
 _COMMANDS = 18.0  # for the commands of one task
 _LONG_TASKS = {"storage-carries-a-write": 90.0, "storage-keeps-a-write": 30.0}
 _RESTORE = 2.0  # times the duration of a backup: a restore writes the files, and reads them again to compare them. So does the last export
-#: Seconds of the downtime of one app that cannot be measured before: its Pods end, new ones are created, and users are routed to them.
+#: Seconds of the downtime that cannot be measured before, for each workload: its Pods end, new ones are created, and users are routed to them.
 STOP_AND_ROUTE = 4.0
 #: The same for a cluster of CloudNativePG: the operator shuts both servers down and replaces the Pod of the replica, and a node renews its Lease.
 PROMOTION = 20.0
@@ -99,7 +100,7 @@ def estimate(plan: Plan, volumes: Iterable[Mapping[str, Any]], *, has_backups: b
     return sorted((part for part in parts if part.seconds), key=lambda part: -part.seconds)
 
 
-# ---- the check ----
+# ---- the checks ----
 
 _RESERVE = 1.5  # of the limit that a refusal proposes: one measurement is not exact
 
@@ -116,7 +117,9 @@ def downtime_fits_the_limit(context: Context) -> CheckResult:
         if result is None or "seconds" not in result.values:
             return warn(f"the time of a pass of {volume.label} is not known", cluster="both")
         passes.append(float(result.values["seconds"]))
-    total, measured = STOP_AND_ROUTE + max(passes, default=0.0), [f"a pass took {duration(max(passes))}"] if passes else []
+    stops = max(sum(bool(member.replicas) for member in inventory.members) - len(inventory.replicated), 1)
+    total, measured = stops * STOP_AND_ROUTE + max(passes, default=0.0), [f"a pass took {duration(max(passes))}"] if passes else []
+    measured += [f"{stops} workloads stop one after the other"] if stops > 1 else []
     pods = pods_of(context, "source")
     for cluster in inventory.replicated:  # each starts before the next one, and all before the app
         instances = context.pods(cluster.ref("source"))
@@ -126,7 +129,21 @@ def downtime_fits_the_limit(context: Context) -> CheckResult:
         pods = [pod for pod in pods if pod not in instances]
     start = seconds_to_start(pods)
     total += start or 0.0
-    parts = f"{', '.join(measured)}, and {_started('the app', start)}"
+    return _against_limit(context, total, f"{', '.join(measured)}, and {_started('the app', start)}")
+
+
+@check(reads=("source",), real_case="test_starts.py::test_slow_app_moves_and_returns", sources="facts/kubernetes#terminating-pods")
+def start_fits_the_limit(context: Context) -> CheckResult:
+    """The start of the app on K3s fits into the limit. It is recorded, so that a move and a rollback wait long enough for the Pods."""
+    pods = pods_of(context, "source")
+    start, grace = seconds_to_start(pods), max((value_at(pod, "spec.terminationGracePeriodSeconds") or 0 for pod in pods), default=0)
+    result = _against_limit(context, start or 0.0, _started("the app", start))
+    if context.rollback_seconds and not result.passes:  # a method without downtime keeps no time for a rollback
+        return result
+    return ok(_started("the app", start), cluster="source", **{POD_SECONDS: max(start or 0.0, grace)})
+
+
+def _against_limit(context: Context, total: float, parts: str) -> CheckResult:
     limit = context.app.outage if context.app is not None else 0.0
     allowed = seconds_until_rollback(limit, context.rollback_seconds)
     values: dict[str, Any] = {"value": round(total, 1), "threshold": allowed, "cluster": "both"}

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.apps.fence import close_fence
 from portkey_migrate.apps.nodes.node_liveness import allow_silent_node, app_pods, claims_of, copy_pods, nodes_of, nodes_responded, record_nodes
 from portkey_migrate.apps.storage.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.apps.storage.volsync import mover_of
@@ -17,7 +18,7 @@ from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.names import is_copy_pod
 from portkey_migrate.core.cluster.workloads import BUILT_IN, is_on, owner_of, pod_spec, stopped_fields
-from portkey_migrate.core.model import Ref, matches, value_at
+from portkey_migrate.core.model import Member, Ref, Side, matches, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
@@ -42,15 +43,22 @@ def _namespace(pods: Sequence[Mapping[str, Any]]) -> str:
     return namespaces.pop() if len(namespaces) == 1 else ""
 
 
-def _quiet(context: Context, side: str) -> CheckResult:
-    """Whether the app has 0 replicas and no Pods on one cluster, and its volume is detached there."""
+def _is_held_by_fence(context: Context, side: Side, member: Member) -> bool:
+    """Whether the replicas that a scaler has given a workload again have no Pod, and can get none."""
+    fences = (fence for fence in close_fence(side, inventory_of(context)) if fence.namespace == member.namespace)
+    has_pod = any("deletionTimestamp" not in pod["metadata"] for pod in context.pods(member.ref(side)))
+    return member.kind in ("Deployment", "StatefulSet") and not has_pod and any(not fence.admits_the_app(context) for fence in fences)
+
+
+def _quiet(context: Context, side: Side) -> CheckResult:
+    """Whether the app is stopped and has no Pods on one cluster, and its volume is detached there."""
     inventory, pods = inventory_of(context), app_pods(context, side)
     attached = _attached(context, side)
     record_nodes(context, side, pods, attached)
     values: dict[str, Any] = {"value": len(pods), "threshold": 0, "cluster": side}
     for member in inventory.members:
         workload = next((one for one in context.list(side, member.kind, member.namespace) if one["metadata"]["name"] == member.name), None)
-        if workload is not None and not matches(workload, stopped_fields(member)):
+        if workload is not None and not matches(workload, stopped_fields(member)) and not _is_held_by_fence(context, side, member):
             return block(f"{member.kind} {member.name} was started again", **values)
     if pods:
         names = ", ".join(str(pod["metadata"]["name"]) for pod in pods)

@@ -7,11 +7,13 @@ failed, and only shown on the operator's terminal.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from datetime import UTC, timedelta
 from typing import Any
 
 from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.cluster.names import FENCE
 from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.ports import System
@@ -32,7 +34,7 @@ def explain(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) 
     clock, key = context.clock.monotonic(), f"not-ready:{workload}"
     since, listed, event = context.observations.get(key, (clock, None, ""))
     if clock - since >= EVENTS_AFTER and (listed is None or clock - listed >= EVENTS_EVERY):
-        listed, event = clock, _newest_events(lambda: context.list(workload.system, "Event", workload.namespace), workload, not_ready)
+        listed, event = clock, _newest_events(lambda: _events_of_start(context, workload, clock - since), workload, not_ready)
     context.observations[key] = since, listed, event
     problems = [*dict.fromkeys(text for pod in not_ready for text in _states(pod)), *([event] if event else [])]
     if not problems and listed is None:
@@ -40,6 +42,13 @@ def explain(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) 
     subject = f"pod/{not_ready[0]['metadata']['name']}" if not_ready else f"{_KINDS.get(workload.kind, workload.kind)}/{workload.name}"
     kubectl = _kubectl(context, workload)
     return "; ".join(problems), f"{kubectl} describe {shell_word(subject)}\n{kubectl} logs {shell_word(subject)} --all-containers --tail=20"
+
+
+def _events_of_start(context: Context, workload: Ref, seconds: float) -> list[Mapping[str, Any]]:
+    """Leaves out what the fence has refused before this start, which began `seconds` ago."""
+    began = f"{context.now().astimezone(UTC) - timedelta(seconds=seconds):%Y-%m-%dT%H:%M:%SZ}"
+    events = context.list(workload.system, "Event", workload.namespace)
+    return [event for event in events if FENCE not in str(event.get("message")) or _when(event) > began]
 
 
 def why_it_waits(system: System, ref: Ref) -> str:

@@ -7,6 +7,7 @@ from typing import Any
 
 from portkey_migrate.apps.nodes.node_liveness import on_lost_nodes
 from portkey_migrate.apps.storage.nfs import share_of, shares_of_pod
+from portkey_migrate.apps.workloads.scaling import replicas_now
 from portkey_migrate.core.checks import NO_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import is_off, is_selected, pod_spec, stopped_fields, wanted_pods
@@ -138,7 +139,7 @@ def pods_are_ready(context: Context, side: str) -> CheckResult:
     for member in inventory_of(context).members:
         pods = context.pods(member.ref(side))
         ready_here = sum(is_ready(pod) for pod in pods)
-        if ready_here < member.replicas:
+        if ready_here < member.replicas and not 0 < replicas_now(context, member.ref(side)) <= ready_here:  # a scaler can want fewer by now
             if context.rolling_back and member.kind == "DaemonSet" and len(on_lost_nodes(context, side, pods)) == len(pods):
                 without_node.append(member.name)
                 continue

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
@@ -21,23 +22,44 @@ from portkey_migrate.core.cluster.workloads import (
     workload_kind,
 )
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import LogExcerpt, Step
 from portkey_migrate.core.text import count
+from portkey_migrate.systems.kube import kube_of
 
 _MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"
+#: A value of the check `start-fits-the-limit`: the start of the slowest Pod on K3s or the longest grace period, whichever is longer.
+POD_SECONDS = "pod_seconds"
 
 
-class Scale(Step):
-    """Sets the replicas of a workload."""
+class _WorkloadStep(Step):
+    """A step after which Pods of the app may have to start or to end."""
+
+    def seconds_for_pods(self, context: Context) -> float:
+        """If all apps move at once, their limit is hours, for which one broken app must not keep the others waiting."""
+        limit = context.app.outage if context.app is not None and context.app.strategy == ROLLING else 0.0
+        measured = context.migration.passed_entry_check(context.subject, "start-fits-the-limit")
+        return max(limit, 2 * float(measured.values.get(POD_SECONDS, 0.0)) if measured else 0.0)
+
+
+class _StartOrStop(_WorkloadStep):
+    side: Side
+    workload: str  # its kind
+    namespace: str
+    member: str
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, self.workload, self.namespace, self.member)
+
+
+class Scale(_StartOrStop):
+    """Sets the replicas of a workload, which a scaler or a person can change too at any moment (facts/kubernetes#scalers)."""
 
     kind = "scale"
     timeout = 300.0
     starts_together = True
-    side: Side
-    workload: str  # a kind with replicas
-    namespace: str
-    member: str
+    overrides_others = True
     to: int
     required_checks: tuple[str, ...] = ()
     switchover: bool = False  # see `scale`
@@ -52,36 +74,46 @@ class Scale(Step):
     def effect(self) -> str:
         return f"{'starts' if self.to else 'stops'}:{self.side}"
 
-    @property
-    def undoes_any_value(self) -> bool:
-        """An autoscaler or a person may have scaled the app while it ran on Talos."""
-        return self.side == "target" and self.to > 0
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, self.workload, self.namespace, self.member)
-
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {REPLICAS: self.to}
+
+    def first_change(self, observed: Observation, context: Context) -> Change:
+        """Also if a scaler was quicker, a rollback has to stop the workload on Talos and to start it on K3s."""
+        change = super().first_change(observed, context)
+        if self.to and change.before is not None:
+            return replace(change, before={REPLICAS: 0})
+        if self.side == "source" and change.is_noop:
+            return replace(change, before={REPLICAS: _recorded_replicas(context, change.ref)})
+        return change
+
+    def is_sent_if_in_place(self, change: Change, context: Context) -> bool:
+        """A move records its undo with an attempt. And a controller that the fence has refused waits for minutes, unless its workload changes."""
+        if context.rolling_back and len(context.pods(change.ref)) >= (change.after or {}).get(REPLICAS, 0):
+            return False
+        return bool(self.to or kube_of(context, self.side).can_i(verb="patch", kind=self.workload, namespace=self.namespace)["allowed"])
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.after is None:
             return super().verify(change, context)
-        return _pods_match(change, context, change.after[REPLICAS])
+        sent, pods = change.after[REPLICAS], [pod for pod in context.pods(change.ref) if "deletionTimestamp" not in pod["metadata"]]
+        current = sent if len(pods) == sent else replicas_now(context, change.ref, sent)
+        if bool(current) != bool(sent):
+            what = f"something else has scaled {self.workload} {self.member} to {current}"
+            return block(what, "pause what scales it, then run the command again", **{SEND_AGAIN: True})
+        if current != sent and (ready := sum(map(is_ready, pods))) >= min(current, sent):
+            return ok(f"{ready} Pods ready; something else has scaled it to {current}", wanted=current, pods=len(pods), ready=ready)
+        return _pods_match(change, context, current)
 
     def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
         starts = change.after is not None and change.after[REPLICAS] > 0
         return log_excerpts(context, change.ref, context.pods(change.ref)) if starts else ()
 
 
-class Suspend(Step):
+class Suspend(_StartOrStop):
     """Stops a workload that has no replicas, such as a CronJob or an object of an operator, or lets it run again."""
 
     kind = "suspend"
     timeout = 900.0  # a Job that is running is not interrupted
-    side: Side
-    workload: str
-    namespace: str
-    member: str
     on: bool
     fields: Mapping[str, Any]  # the wanted values
     required_checks: tuple[str, ...] = ()
@@ -99,9 +131,6 @@ class Suspend(Step):
     @property
     def effect(self) -> str:
         return f"{'stops' if self.on else 'starts'}:{self.side}"
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, self.workload, self.namespace, self.member)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return self.fields
@@ -136,7 +165,7 @@ class SuspendDaemonSet(Suspend):
     def _has_started(self, found: Mapping[str, Any], change: Change, context: Context, watch: Ref) -> CheckResult:
         """The nodes that it ran on may have left K3s since, and a rollback has to end without them."""
         wanted, ready = wanted_pods(found), int(value_at(found, "status.numberReady") or 0)
-        if not wanted and self._had_pods(context):
+        if not wanted and _recorded_replicas(context, change.ref):
             fix = "give a node the labels that its node selector asks for, or let it tolerate the taints"
             refusal = warn if context.rolling_back else block
             return refusal(f"no node of the {self.side} can run DaemonSet {self.namespace}/{self.member}", fix, wanted=1, ready=0)
@@ -148,10 +177,6 @@ class SuspendDaemonSet(Suspend):
         why, command = explain(context, change.ref, pods)
         message = f"{ready} of {wanted} Pods ready{f': {why}' if why else ''}"
         return not_yet(message, watch=watch, waits_for="Pods to be ready", wanted=wanted, ready=ready).changed(fix=command)
-
-    def _had_pods(self, context: Context) -> bool:
-        members = context.inventory.members if context.inventory is not None else ()
-        return any(member.replicas for member in members if member.ref(self.side) == self.ref(context))
 
     def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
         starts = change.after != WORKLOADS[self.workload].stopped
@@ -209,6 +234,17 @@ class Operate(Suspend):
         return log_excerpts(context, change.ref, context.pods(change.ref))
 
 
+def _recorded_replicas(context: Context, workload: Ref) -> int:
+    members = context.inventory.members if context.inventory is not None else ()
+    return next((member.replicas for member in members if member.ref(workload.system) == workload), 0)
+
+
+def replicas_now(context: Context, workload: Ref, otherwise: int = 0) -> int:
+    """`otherwise`: for a workload that is gone, or of a kind without replicas."""
+    beside = context.list(workload.system, workload.kind, workload.namespace) if workload_kind(workload.kind).has_replicas else ()
+    return next((int(found["spec"].get("replicas", otherwise)) for found in beside if found["metadata"]["name"] == workload.name), otherwise)
+
+
 def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
     pods = context.pods(change.ref)
     if context.rolling_back and change.ref.system == "target" and not replicas:
@@ -261,7 +297,7 @@ def _scale(side: Side, member: Member, *, up: bool, required_checks: tuple[str, 
     return step(*place, not up, member.running if up else stopped, *options)
 
 
-class TargetWorkloadStep(Step):
+class TargetWorkloadStep(_WorkloadStep):
     """A step whose object is one workload on Talos."""
 
     name_format = "{kind}:target/{workload}/{namespace}/{member}"

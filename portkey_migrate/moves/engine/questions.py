@@ -58,7 +58,7 @@ def _digest(command: OwnCommand) -> str:
 
 
 # ---- the expected downtime ----
-# It is what a check has just measured, else that of an earlier move, else the estimate of the method.
+# It is what a check has just measured or that of an earlier move, whichever is longer, else the estimate of the method.
 
 _STEP = 5  # seconds; one measurement does not allow a more precise estimate
 #: What a rollback after the switchover does, by `Guarantee.writes`, and until when.
@@ -79,10 +79,12 @@ def fill_in(question: str, transitions: Sequence[Transition], method: Method, re
     if "{" not in question:
         return question
     measured = [result.values for result in results if result is not None and EXPECTED_DOWNTIME in result.values]
-    of_move = measured[-1]["value"] if measured else outages.last_move(transitions)
+    of_move, basis = outages.last_move(transitions), "as in its last move"
+    if measured and measured[-1]["value"] >= (of_move or 0.0):
+        of_move, basis = measured[-1]["value"], measured[-1][EXPECTED_DOWNTIME]
     of_rollback = method.rollback_seconds if of_move is None or method.outage_task else of_move  # a rollback has the steps of the move
     return question.format(
-        down=about(of_move, method.rollback_seconds) + (f" ({measured[-1][EXPECTED_DOWNTIME]})" if measured else ""),
+        down=about(of_move, method.rollback_seconds) + (f" ({basis})" if measured else ""),
         automatic_rollback=about(outages.last_automatic_rollback(transitions), of_rollback),
         requested_rollback=about(outages.last_rollback(transitions), of_rollback),
         rollback_keeps=_ROLLBACK_KEEPS[method.guarantee.writes],

@@ -176,7 +176,7 @@ class TransitionRunner:
         elif isinstance(item, (Step, Undo)):
             applied = self._sent_ahead.pop(row.n, None) or self._left_to_others(row, item) or self._apply_together(row, item)
             step = step_of(item)
-            timeout = step.timeout if isinstance(item, Step) else step.send_timeout or step.timeout
+            timeout = max(step.timeout if isinstance(item, Step) else step.send_timeout or step.timeout, step.seconds_for_pods(self.context))
             self._sent_ahead[row.n] = applied
             result = applied.kept or self._wait_for(row, partial(self._verify_batch, row.n, item), timeout)
             applied = self._sent_ahead.pop(row.n)
@@ -347,13 +347,13 @@ class TransitionRunner:
             if deleted is not None or (not row.attempt and isinstance(item, Step) and change.is_noop):
                 return AppliedChange(row, change, deleted)
             sending, state = change, "before" if _must_repeat(row, item) else change.compare(seen)
-            if state == "elsewhere":
+            if state == "elsewhere" and not (step.overrides_others and seen.object is not None and not seen.deleting):
                 return self._changed_externally(row, item, change, seen)
             if state == "after":
                 if unanswered is not None and _no_version_stops_requests(change, seen) and self._wait_until_request_expires(unanswered):
                     unanswered = None
                     continue
-                sending = self._change_against(unanswered, row, change, seen)
+                sending = self._change_against(unanswered, row, step, change, seen)
                 if sending is change:
                     kept = undos.kept_result(change, "it was replaced, and ours is gone") if change.replaced(seen) else None
                     return AppliedChange(row, change, kept)
@@ -369,12 +369,13 @@ class TransitionRunner:
                 return AppliedChange(row, change)
             # Read the object again, because the change may be incomplete, or an earlier request may still take effect.
 
-    def _change_against(self, unanswered: Row | None, row: Row, change: Change, seen: Observation) -> Change:
-        """The same change if no earlier request can still succeed. Otherwise one that only adds an annotation.
+    def _change_against(self, unanswered: Row | None, row: Row, step: Step, change: Change, seen: Observation) -> Change:
+        """The same change, or one that only adds an annotation: if an earlier request can still succeed, or if the step asks for it.
 
         This changes the version of the object, and the API server refuses a request with an old version.
         """
-        if unanswered is None or _no_version_stops_requests(change, seen) or seen.version != unanswered.sent_under:
+        is_asked = (not row.attempt or row.reply == "conflict") and step.is_sent_if_in_place(change, self.context)
+        if not is_asked and (unanswered is None or _no_version_stops_requests(change, seen) or seen.version != unanswered.sent_under):
             return change
         return replace(change, before=change.after, sent_only={MARK_FIELD: f"{self.transition.key}-{row.n}-{row.attempt}"})
 

@@ -1,0 +1,69 @@
+"""Finds what would work against the stop or the start of an app, while it still serves: scalers, and calls of its own public names."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+
+from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.workloads.scaling import replicas_now
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import containers_of, is_selected
+from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.model.changes import CLUSTERS, ObjectKey
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems.kube import kube_of
+
+_PAUSED = "autoscaling.keda.sh/paused"
+
+
+@check(needs_target=False, real_case="test_starts.py::test_scaled_app_moves_and_returns", sources="facts/kubernetes#scalers")
+def scalers_are_paused(context: Context) -> CheckResult:
+    """KEDA is paused for the app on both clusters, and nothing has scaled up its prepared workloads on Talos."""
+    return worst_of(_scalers(context), ok("no scaler is known to start or stop the app")).changed(values={"cluster": "both"})
+
+
+def _scalers(context: Context) -> Iterator[CheckResult]:
+    inventory, is_prepared = inventory_of(context), context.has_target and context.migration.reached(context.subject, "prepared")
+    keys = [key for key in map(ObjectKey.parse, inventory.owned) if key.kind == "ScaledObject.keda.sh"]
+    for ref in (key.ref(side) for key in keys for side in (("source", "target") if is_prepared else ("source",))):
+        scaler, name = context.get(ref).object, f"ScaledObject {ref.name} on {CLUSTERS[ref.system]}"
+        annotations = value_at(scaler, "metadata.annotations") or {}
+        if scaler and (annotations.get(_PAUSED) != "true" or f"{_PAUSED}-replicas" in annotations):
+            pause = _kubectl(context, ref, "annotate", "--overwrite", f"{_PAUSED}=true", f"{_PAUSED}-replicas-")
+            yield block(f"{name} lets KEDA start and stop the app during its move", pause)
+        elif scaler and ref.system == "target":
+            yield warn(f"{name} stays paused until you remove its annotation {_PAUSED}, after the move")
+    for member in inventory.members if is_prepared and not context.migration.reached(context.subject, "started") else ():
+        if f"scale-up:target/{member.label}" not in context.changes and (replicas := replicas_now(context, member.ref("target"))):
+            stop = ["# pause what scales it on Talos, then:", _kubectl(context, member.ref("target"), "scale", "--replicas=0")]
+            yield block(f"something has scaled {member.kind} {member.name} to {replicas} on Talos, where it has to be stopped", stop)
+
+
+def _kubectl(context: Context, ref: Ref, verb: str, *arguments: str) -> str:
+    return f"{kube_of(context, ref.system).kubectl()} {shell_line(['-n', ref.namespace, verb, ref.kind.lower(), ref.name, *arguments])}"
+
+
+@check(blocks=False, reads=("source",), real_case="test_starts.py::test_app_that_calls_itself_moves_as_two", sources="facts/kubernetes#endpoints")
+def app_starts_without_its_hosts(context: Context) -> CheckResult:
+    """No workload names a host that another one of the app serves. In a downtime, a host answers only after all workloads are ready."""
+    inventory = inventory_of(context)
+    keys = [ObjectKey(member.kind, member.namespace, member.name) for member in inventory.members if member.replicas]
+    if len(keys) <= 1 or not context.rollback_seconds or not inventory.relays:
+        return skip("no workload can wait for another one in a downtime", cluster="source")
+    assignment = read_assignment(context, context.app)
+    for key in keys:
+        containers = (container for pods in assignment.pods_of(key) for container in containers_of(pods.spec))
+        files = [value_at(assignment.objects.get(other), "data") for other in assignment.companions_of(key) if other.kind == "ConfigMap"]
+        settings = json.dumps([files, *(container.get(part) for container in containers for part in ("env", "command", "args"))])
+        for host in (host for host in inventory.hosts if re.search(rf"(?<![\w.@-]){re.escape(host.name)}(?![\w.-])", settings)):
+            service = assignment.objects.get(ObjectKey("Service", host.namespace, host.service))
+            if service and not is_selected(key.kind, assignment.objects.get(key, {}), service):
+                what = f"a setting of {key.kind} {key.name} names {host.name}, which answers only after the whole app has started"
+                fix = f"phases/apps.yaml: select: [{{namespace: {key.namespace}, names: [{key.name}]}}]"
+                return warn(f"{what}. If it needs that host to start, the move fails: make it an app of its own", fix, cluster="source")
+    return ok("no workload names a host that another one serves", cluster="source")

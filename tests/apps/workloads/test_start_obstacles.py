@@ -1,0 +1,114 @@
+"""What the checks say about scalers, slow starts, and apps that call themselves."""
+
+from dataclasses import replace
+from datetime import timedelta
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate.apps.fence import close_fence
+from portkey_migrate.apps.workloads.pod_problems import explain
+from portkey_migrate.apps.workloads.running_app import app_runs_on_source
+from portkey_migrate.apps.workloads.scaling import POD_SECONDS
+from portkey_migrate.apps.workloads.start_obstacles import app_starts_without_its_hosts, scalers_are_paused
+from portkey_migrate.core.model import Member
+from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, ok
+from portkey_migrate.data.downtime import downtime_fits_the_limit, start_fits_the_limit
+from portkey_migrate.data.writers import source_is_quiet
+from portkey_migrate.moves.engine.questions import fill_in
+from portkey_migrate.moves.methods import METHODS
+from tests.support.manifests import manifest, website, workload
+from tests.support.two_clusters import TwoClusters, controller
+from tests.support.vaultwarden import INVENTORY, NAME, NOW, clusters, make_object, pod
+
+__all__ = ["clusters"]
+PAUSED = {"autoscaling.keda.sh/paused": "true"}
+MEMBER = INVENTORY.members[0]
+
+
+def prepared(clusters):
+    context = clusters.context()
+    context.migration.reached = lambda _, state: state == "prepared"
+    clusters.source.kubectl = clusters.target.kubectl = lambda: "kubectl"
+    return context
+
+
+@pytest.mark.parametrize(
+    ("on_k3s", "on_talos", "verdict"),
+    [
+        ({}, PAUSED, "block"),
+        (PAUSED, {}, "block"),
+        (PAUSED | {"autoscaling.keda.sh/paused-replicas": "1"}, PAUSED, "block"),
+        (PAUSED, PAUSED, "warn"),
+    ],
+)
+def test_keda_has_to_be_paused_on_both_clusters(clusters, on_k3s, on_talos, verdict):
+    name = f"ScaledObject.keda.sh/{NAME}/web"
+    clusters.inventory = replace(INVENTORY, owned=(name,))
+    clusters.source.put(manifest(name, annotations=on_k3s))
+    clusters.target.put(manifest(name, annotations=on_talos))
+    assert scalers_are_paused(prepared(clusters)).verdict == verdict
+
+
+@pytest.mark.parametrize(("replicas", "verdict"), [(0, "ok"), (1, "block")])
+def test_prepared_workload_has_to_be_stopped(clusters, replicas, verdict):
+    clusters.target.get("Deployment")["spec"]["replicas"] = replicas
+    assert scalers_are_paused(prepared(clusters)).verdict == verdict
+
+
+@pytest.mark.parametrize(("quota", "pods", "verdict"), [("0", [], "ok"), ("1M", [], "block"), ("0", [pod("late", "metal0")], "block")])
+def test_replicas_are_harmless_only_behind_a_closed_fence_and_without_a_pod(clusters, quota, pods, verdict):
+    clusters.stop_source()
+    clusters.inventory = replace(INVENTORY, fences={})
+    fence = close_fence("source", clusters.inventory)[0].ref(clusters.context())
+    clusters.source.put(make_object("ResourceQuota", fence.name, spec={"hard": {"pods": quota}}), *pods)
+    clusters.source.get("Deployment")["spec"]["replicas"] = 1
+    assert source_is_quiet(clusters.context()).verdict == verdict
+
+
+@pytest.mark.parametrize(("replicas", "verdict"), [(1, "ok"), (2, "not-yet"), (0, "not-yet")])
+def test_app_runs_with_fewer_pods_if_its_scaler_wants_fewer(clusters, replicas, verdict):
+    clusters.inventory = replace(INVENTORY, members=(replace(MEMBER, replicas=3),))
+    clusters.source.get("Deployment")["spec"]["replicas"] = replicas
+    assert app_runs_on_source(clusters.context()).verdict == verdict
+
+
+def test_slow_start_is_recorded_and_blocks_only_a_downtime(clusters):
+    slow = clusters.source.get("Pod", "vaultwarden-1")
+    slow["status"]["containerStatuses"][0]["state"] = {"running": {"startedAt": "2026-01-10T08:00:00Z"}}
+    slow["status"]["conditions"][0]["lastTransitionTime"] = "2026-01-10T08:06:00Z"
+    assert start_fits_the_limit(replace(clusters.context(), rollback_seconds=60)).fix == "phases/apps.yaml: outage: 10m"
+    assert start_fits_the_limit(clusters.context()).values[POD_SECONDS] == 360
+    slow["spec"]["terminationGracePeriodSeconds"] = 600
+    assert start_fits_the_limit(clusters.context()).values[POD_SECONDS] == 600
+
+
+def test_estimate_counts_the_stop_of_each_running_workload(clusters):
+    clusters.inventory = replace(INVENTORY, members=tuple(Member("Deployment", f"web{replicas}", replicas, NAME) for replicas in range(4)))
+    assert downtime_fits_the_limit(clusters.context()).values["value"] == 12
+
+
+@pytest.mark.parametrize(("estimate", "text"), [(10, "about 25s (as in its last move)"), (40, "about 40s (a pass)")])
+def test_second_move_expects_at_least_the_downtime_of_the_first(estimate, text):
+    first = SimpleNamespace(direction="forward", reaches="routed", down_from=NOW, down_to=NOW + timedelta(seconds=25))
+    assert fill_in("{down}", [first], METHODS["copy"], [ok(value=estimate, **{EXPECTED_DOWNTIME: "a pass"})]) == text
+
+
+@pytest.mark.parametrize(("time", "is_quoted"), [("13:25:00", False), ("13:30:20", True)])
+def test_refusal_of_the_fence_explains_only_the_start_that_it_has_refused(clusters, time, is_quoted):
+    refusal = {"type": "Warning", "message": "exceeded quota: pm-fence", "lastTimestamp": f"2026-01-10T{time}Z"}
+    clusters.source.put(make_object("Event", "refusal", involvedObject={"name": NAME}, **refusal))
+    explain(prepared(clusters), MEMBER.ref("source"), [])
+    clusters.clock.at += 60
+    assert bool(explain(prepared(clusters), MEMBER.ref("source"), [])[0]) == is_quoted
+
+
+@pytest.mark.parametrize(
+    ("caller", "value", "verdict"),
+    [("proxy", "https://wiki.example/", "warn"), ("wiki", "https://wiki.example/", "ok"), ("proxy", "old.wiki.example", "ok")],
+)
+def test_only_a_host_that_another_workload_serves_is_a_warning(caller, value, verdict):
+    objects = [*website("wiki", "wiki"), workload("Deployment/wiki/proxy"), *controller("traefik", "192.0.2.1")]
+    both = TwoClusters(objects, controller("traefik", "192.0.2.2"))
+    both.systems["source"].objects["Deployment", "wiki", caller]["spec"]["template"]["spec"]["containers"][0]["args"] = [value]
+    assert app_starts_without_its_hosts(replace(both.context(both.inventory()), rollback_seconds=30)).verdict == verdict

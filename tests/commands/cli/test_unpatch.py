@@ -16,7 +16,7 @@ from portkey_migrate.data.copy.volume_copy import disk
 from portkey_migrate.data.copy.volume_copy.blocks import BLOCK
 from portkey_migrate.data.copy.volume_copy.saved_blocks import SavedBlocks
 from tests.data.volume_copy.processes import WITHOUT_AMPLE_ROOM, Copy
-from tests.data.volume_copy.volumes import change, write
+from tests.data.volume_copy.volumes import change, unpacked, write
 
 EARLIER = b"a" * BLOCK + bytes(BLOCK) + b"b" * 62 * BLOCK + b"the end"
 LATER = {
@@ -51,7 +51,8 @@ def test_files_that_a_copy_back_has_changed_are_rebuilt(migrate, tmp_path):
     back = Copy(talos, k3s, tmp_path)
     back.receiver.prelude = WITHOUT_AMPLE_ROOM
     with back:
-        kept = k3s / back.send("last", keep="back")["kept"]["folder"]
+        back.send("last", keep="back")
+    kept = unpacked(k3s) / "back-blocks"
 
     for name, content in LATER.items():
         assert migrate("unpatch", str(k3s / name), "--blocks", str(kept / name), "--to", name).status == 0

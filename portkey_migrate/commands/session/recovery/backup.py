@@ -99,4 +99,5 @@ def _refuse_to_replace(file: Path, passphrase: str, state: Path) -> None:
     if found.lineage != lineage:
         raise Usage(f"{file} is the backup of another journal, of plan {found.plan}", hint=hint)
     if found.position > position or found.position[1] > position.attempts:
-        raise CopyRefused(f"{file} is newer than the journal in {state}", hint=f"migrate state restore {shell_word(file)} --newest | {hint}")
+        hint = f"migrate state restore {shell_word(file)} --newest | migrate state backup ANOTHER-FILE"
+        raise CopyRefused(f"{file} is newer than the journal in {state}", hint=hint)

@@ -29,6 +29,7 @@ def _run_check(clusters: Clusters, check: str, at: float) -> CheckResult:
 
 def _verify_scale_down(clusters: Clusters, at: float) -> CheckResult:
     clusters.clock.at = at
+    clusters.source.get("Deployment", "vaultwarden")["spec"]["replicas"] = 0
     return SCALE.verify(SCALE_DOWN, clusters.context())
 
 

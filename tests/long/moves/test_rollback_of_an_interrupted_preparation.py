@@ -59,6 +59,6 @@ def test_namespace_in_use_is_kept_without_the_quota(tmp_path: Path, kill_point: 
     result, lines = run_and_roll_back(tmp_path, kill_point, create_config_of_other_team)
     assert cluster_audit.deleted_objects_of_others(result.world) == []
     assert "the namespace contains ConfigMap theirs, which `migrate` did not create" in lines[1]
-    assert lines[1].endswith(f"delete namespace {APP}")
+    assert lines[1].endswith(f"delete namespace {APP}`")
     assert result.world.store.get("target", "ConfigMap", APP, "theirs") is not None
     assert result.world.store.get("target", "ResourceQuota", APP, FENCE) is None

@@ -170,7 +170,7 @@ def test_namespace_with_an_unreadable_object_is_kept(tmp_path: Path) -> None:
     assert cluster_audit.deleted_objects_of_others(result.world) == []
     assert (document["exit"], document["state"]) == (0, "planned")
     assert "the namespace still contains 1 certificates.cert-manager.io" in document["lines"][1]
-    assert document["lines"][1].endswith("--context target delete namespace speedtest")
+    assert document["lines"][1].endswith("--context target delete namespace speedtest`")
 
 
 def delete_claim_and_roll_back(rehearsal: RunningRehearsal) -> None:

@@ -14,4 +14,4 @@ from tests.support.inventories import make_inventory
 def test_only_a_preparation_needs_to_patch_the_policies_of_stand_ins(recorded, needed):
     call = SimpleNamespace(verb="patch-stand-in", ref=Ref("target", "NetworkPolicy", "", ""))
     context = Context("app/notes", "", None, {}, None, None, migration=SimpleNamespace(recorded=recorded.get, planned_calls=lambda: [call]))
-    assert [permission.verb for permission in permissions._sent(context)] == needed
+    assert [permission.verb for permission in permissions.needed_for(context, context.migration.planned_calls())] == needed

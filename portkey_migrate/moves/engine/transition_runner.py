@@ -340,6 +340,7 @@ class TransitionRunner:
         step, self._failure = step_of(item), ""
         unanswered = self._request_without_reply(row)  # an earlier request without a reply, which may still succeed
         deadline = self.context.clock.monotonic() + (step.send_timeout or step.timeout) + (SERVER_TIMEOUT if unanswered else 0.0)
+        refused = int(row.reply == "conflict")  # attempts that are known to have changed nothing
         while True:
             seen = self._read_object(row, step, deadline)
             change = self._change_to_send(row, item, seen)
@@ -353,7 +354,8 @@ class TransitionRunner:
                 if unanswered is not None and _no_version_stops_requests(change, seen) and self._wait_until_request_expires(unanswered):
                     unanswered = None
                     continue
-                sending = self._change_against(unanswered, row, step, change, seen)
+                is_asked = row.attempt == refused and step.is_sent_if_in_place(change, self.context)
+                sending = self._change_against(unanswered, row, change, seen, is_asked=is_asked)
                 if sending is change:
                     kept = undos.kept_result(change, "it was replaced, and ours is gone") if change.replaced(seen) else None
                     return AppliedChange(row, change, kept)
@@ -367,14 +369,14 @@ class TransitionRunner:
             row = self._send(row, item, sending, change, undo, seen)
             if row.reply == "ok" and sending is change and not step.repeats and not (change.after is None and unanswered is not None):
                 return AppliedChange(row, change)
+            refused += row.reply == "conflict"
             # Read the object again, because the change may be incomplete, or an earlier request may still take effect.
 
-    def _change_against(self, unanswered: Row | None, row: Row, step: Step, change: Change, seen: Observation) -> Change:
+    def _change_against(self, unanswered: Row | None, row: Row, change: Change, seen: Observation, *, is_asked: bool) -> Change:
         """The same change, or one that only adds an annotation: if an earlier request can still succeed, or if the step asks for it.
 
         This changes the version of the object, and the API server refuses a request with an old version.
         """
-        is_asked = (not row.attempt or row.reply == "conflict") and step.is_sent_if_in_place(change, self.context)
         if not is_asked and (unanswered is None or _no_version_stops_requests(change, seen) or seen.version != unanswered.sent_under):
             return change
         return replace(change, before=change.after, sent_only={MARK_FIELD: f"{self.transition.key}-{row.n}-{row.attempt}"})

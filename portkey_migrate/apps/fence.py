@@ -124,8 +124,8 @@ class Fence(Step):
         return self._dry_run(context, {}, f"exceeded quota: {change.ref.name},", closed=limit == FENCE_ON)
 
     def admits_the_app(self, context: Context) -> bool:
-        """Whether its objects, as they are now, let the app start. It only reads, for `migrate guard`."""
-        return value_at(context.get(self.ref(context)).object, _POD_LIMIT) in (None, FENCE_OFF)
+        """Whether its objects, as they are now, let the app start. It only reads."""
+        return not self.read_state(context).is_closed
 
     def _dry_run(self, context: Context, metadata: Fields, refusal: str, *, closed: bool) -> CheckResult:
         tried = kube_of(context, self.side).dry_run_pod(namespace=self.namespace, metadata=metadata)

@@ -47,7 +47,8 @@ def _is_held_by_fence(context: Context, side: Side, member: Member) -> bool:
     """Whether the replicas that a scaler has given a workload again have no Pod, and can get none."""
     fences = (fence for fence in close_fence(side, inventory_of(context)) if fence.namespace == member.namespace)
     has_pod = any("deletionTimestamp" not in pod["metadata"] for pod in context.pods(member.ref(side)))
-    return member.kind in ("Deployment", "StatefulSet") and not has_pod and any(not fence.admits_the_app(context) for fence in fences)
+    closed = (fence.read_state(context).is_closed and not fence.admits_the_app(context) for fence in fences)  # a released one needs its label
+    return member.kind in ("Deployment", "StatefulSet") and not has_pod and any(closed)
 
 
 def _quiet(context: Context, side: Side) -> CheckResult:
@@ -257,12 +258,8 @@ def _unused_images(context: Context, side: str) -> set[str]:
 
 
 def _addresses(context: Context, side: str, node: str) -> set[str]:
-    for item in context.list(side, "Node"):
-        if item["metadata"]["name"] == node:
-            return {
-                str(address["address"]) for address in value_at(item, "status.addresses") or [] if address["type"] in ("InternalIP", "ExternalIP")
-            }
-    return set()
+    found = next((item for item in context.list(side, "Node") if item["metadata"]["name"] == node), None)
+    return {str(address["address"]) for address in value_at(found, "status.addresses") or [] if address["type"] in ("InternalIP", "ExternalIP")}
 
 
 # ---- shares ----

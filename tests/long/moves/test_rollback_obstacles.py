@@ -151,3 +151,11 @@ def test_cordoned_node_of_the_volume_is_refused_although_another_is_ready(owner)
     owner.create(K3S, "Node", "spare", spec={}, status={"conditions": [{"type": "Ready", "status": "True"}], "addresses": []})
     owner.patch(K3S, "Node", "attic", spec={"unschedulable": True})
     assert "attic (cordoned), spare (the volume is elsewhere)" in refusal(owner)
+
+
+def test_replicas_behind_the_fence_of_k3s_start_only_after_the_data_is_back(owner):
+    owner.expect(0, MOVE)
+    owner.patch(K3S, "Deployment", "notes", spec={"replicas": 1})
+    assert owner.seen_by_users()["serves"] == TALOS
+    owner.expect(0, ROLLBACK)
+    assert_is_back(owner)

@@ -16,7 +16,8 @@ from portkey_migrate.apps.objects.changes import scaled
 from portkey_migrate.apps.objects.state import IMAGE, SETTINGS, STATES, AppOnCluster
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
-from portkey_migrate.core.model import CLUSTERS
+from portkey_migrate.core.cluster.workloads import is_off, stopped_fields
+from portkey_migrate.core.model import CLUSTERS, matches
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
@@ -38,6 +39,7 @@ class Difference(NamedTuple):
     remedy: str = ""  # "": a rollback need not ask
     carry: CarrySetting | None = None
     is_image: bool = False
+    lacks_permission: bool = False  # the role of an earlier release never stops a rollback, so this is only a warning
 
 
 class Record:
@@ -75,7 +77,7 @@ def compare(record: Record, context: Context) -> list[Difference]:
 
 def answer(found: list[Difference], context: Context) -> tuple[str, str]:
     """As `GuardRecord.changes` keeps it for `migrate status`."""
-    return context.now().isoformat(), "; ".join(one.text for one in found)
+    return context.now().isoformat(), "; ".join(change.text for change in found)
 
 
 class _Comparison:
@@ -101,8 +103,12 @@ class _Comparison:
             texts = scaled(inventory, self.target.own | self.target.objects("HorizontalPodAutoscaler"))
             remedy = "" if "HorizontalPodAutoscaler" in self.unread or not then else "Scale it on K3s after the rollback"
             yield from (Difference(f"{text} on Talos", (), remedy) for text in texts)
+        for member in filter(is_off, inventory.members) if inventory.adoption is None else ():
+            key = ObjectKey(member.kind, member.namespace, member.name)
+            if key in self.target.own and not matches(self.target.own[key], stopped_fields(member)):
+                yield Difference(f"{key} was switched on after its move, and stays off on K3s until you start it there")
         if self.unread:
-            yield Difference(f"{listed(sorted(self.unread))} cannot be compared without the roles that `migrate roles` prints")
+            yield Difference(f"{listed(sorted(self.unread))} cannot be compared without the roles that `migrate roles` prints", lacks_permission=True)
 
     def _unrecorded(self, key: ObjectKey) -> Iterator[Difference]:
         """An earlier release or the operator has moved the app, so it is unknown which side has changed."""
@@ -153,7 +159,8 @@ class _Comparison:
         elif old.get("immutable") or old.get("type") != new.get("type"):
             obstacle, remedy = "K3s cannot update it", "Create it anew on K3s first"
         elif not all(can_i(verb=verb, kind=key.kind, namespace=key.namespace)["allowed"] for verb in ("get", "create", "patch")):
-            obstacle, remedy = "`migrate` may not change it on K3s", "Apply the roles that `migrate roles` prints"
+            text, remedy = f"{key} was changed on Talos, but `migrate` may not change it on K3s", f"{SAME_ON_K3S}, or apply `migrate roles`"
+            return Difference(text, ("target",), "" if self._is_renewed(key) else remedy, lacks_permission=True)
         else:
             return Difference(f"{key} was changed on Talos", ("target",), carry=CarrySetting(*key, self.now["source"][name]))
         return Difference(f"{key} was changed on Talos, but {obstacle}", ("target",), "" if self._is_renewed(key) else remedy)

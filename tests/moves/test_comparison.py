@@ -56,6 +56,8 @@ class Cluster:
 class Home:
     """Two clusters, and the journal of one app."""
 
+    replicas = 1
+
     def __init__(self, state):
         self.k3s, self.talos, self.state, self.said = Cluster("web:1"), Cluster("web:1@sha256:old"), state, []
         self.recorded = [Row(1, 1, "images-are-equal", {}, result=ok("", value="sha256:old"))]
@@ -69,7 +71,9 @@ class Home:
 
     def context(self, *_):
         systems, app = {"source": self.k3s, "target": self.talos}, App("shop", "copy", (), 60.0, 0.0)
-        inventory = AppInventory((), (Member("Deployment", "shop", 1, "shop"),), (), (), "", "", volumes=(Volume("shop", "data", "pv", "1Gi", ""),))
+        inventory = AppInventory(
+            (), (Member("Deployment", "shop", self.replicas, "shop"),), (), (), "", "", volumes=(Volume("shop", "data", "pv", "1Gi", ""),)
+        )
         return Context("app/shop", "pm", FakeClock(NOW), systems, None, None, app, None, inventory, migration=NothingBegun(), identity=systems)
 
     def move(self):
@@ -77,12 +81,15 @@ class Home:
         return self
 
     def found(self):
-        return {one.text: "carried" if one.carry else "asked" if one.remedy else "said" for one in compare(Record(self, "app/shop"), self.context())}
+        return {
+            change.text: "carried" if change.carry else "asked" if change.remedy else "said"
+            for change in compare(Record(self, "app/shop"), self.context())
+        }
 
-    def rollback(self):
+    def rollback(self, to="prepared"):
         subjects = SimpleNamespace(journal=self, context=self.context, method=lambda _: METHODS["copy"])
         subjects.started_rows = lambda *_: [(None, START)]
-        return ChangedApp(subjects, self.said.append, Subject("app", "shop", "protected", 7, "copy"), ONE_BY_ONE, "prepared")
+        return ChangedApp(subjects, self.said.append, Subject("app", "shop", "protected", 7, "copy"), ONE_BY_ONE, to)
 
 
 @pytest.fixture
@@ -159,7 +166,6 @@ def test_change_is_found(home, change, text, outcome):
         (new_password, "it has differed from that of K3s before"),
         (lambda k3s: k3s.secret["metadata"].update(ownerReferences=[{"kind": "SealedSecret", "name": "key"}]), "a controller writes it"),
         (lambda k3s: k3s.secret.update(immutable=True), "K3s cannot update it"),
-        (lambda k3s: setattr(k3s, "allows", False), "`migrate` may not change it on K3s"),
     ],
 )
 def test_setting_that_cannot_go_back_is_asked_about(home, before, obstacle):
@@ -228,3 +234,26 @@ def test_update_that_guard_has_seen_counts_until_a_rollback(home):
     assert home.move().rollback().warning().startswith("Warning: shop has a new image on Talos (found Tue 2026-11-24 14:06 UTC)")
     home.moves.append(SimpleNamespace(id=2, why="", leaves="protected", reaches="prepared", direction="back", ended=NOW + timedelta(seconds=60)))
     assert home.rollback().warning() == ""
+
+
+def test_role_that_may_not_carry_a_setting_warns_and_only_the_deletion_asks(home):
+    home.move().k3s.allows = False
+    new_password(home.talos)
+    rollback = home.rollback()
+    assert (rollback.warning(), rollback.rows([])) == ("", [])
+    assert "Warning: Secret/shop/key was changed on Talos, but `migrate` may not change it on K3s. Make" in home.said[-1]["text"]
+    assert "this deletes shop on Talos" in home.rollback("planned").warning()
+
+
+@pytest.mark.parametrize("to", ["prepared", "planned"])
+def test_role_that_may_not_compare_gives_a_warning(home, to):
+    home.move().talos.errors["Secret"] = 403
+    assert home.rollback(to).warning() == ""
+    assert "Secret cannot be compared" in home.said[-1]["text"]
+
+
+def test_workload_that_moved_asleep_is_named_once_it_runs(home):
+    home.replicas = home.k3s.spec["replicas"] = home.talos.spec["replicas"] = 0
+    assert home.move().found() == {}
+    home.talos.spec["replicas"] = 1
+    assert home.found() == {"Deployment/shop/shop was switched on after its move, and stays off on K3s until you start it there": "said"}

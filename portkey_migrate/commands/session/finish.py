@@ -138,7 +138,7 @@ class Finisher:
         for app in (app for app in self._apps() if app.state != FORGOTTEN):
             try:
                 found = compare(Record(self.journal, app.id), self.subjects.context(app))
-                yield from (f"{one.text}. What K3s has of it ends with K3s" for one in found if "source" in one.sides)
+                yield from (f"{change.text}. What K3s has of it ends with K3s" for change in found if "source" in change.sides)
             except MigrateError as error:
                 yield f"{app.name} could not be compared with K3s: {error.what}"
 

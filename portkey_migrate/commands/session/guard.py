@@ -159,9 +159,9 @@ class Guard:
             yield Finding(f"{subject.id}:runs", messages.problem(subject.id, f"{name} runs on K3s again", text), is_wrong=True)
         found = compare(Record(subjects.journal, subject.id), context) if inventory.adoption is None else []
         self._changes[subject.id] = answer(found, context)
-        if left := "; ".join(one.text for one in found if one.remedy):
+        if left := "; ".join(change.text for change in found if change.remedy):
             title, text, ends_rollback = f"{name} has changes that a rollback cannot carry", f"{left}.", ""
-            if any(one.is_image for one in found) and subjects.method(subject).guarantee.data != "none":
+            if any(change.is_image for change in found) and subjects.method(subject).guarantee.data != "none":
                 title, ends_rollback = f"{name} has a new image on Talos", subject.id
                 text += " A rollback to K3s can lose data from now on, because the old version may not be able to read what the new one writes."
             yield Finding(f"{subject.id}:changes:{left}", messages.problem(subject.id, title, text), ends_rollback=ends_rollback)

@@ -50,17 +50,19 @@ class ChangedApp:
             return ""
         earlier, found = self._found, self._compare(record, context)
         if self._deletes:
-            found = [Difference(one.text, remedy="Save it first if you need it") for one in found if "target" in one.sides]
+            unread = [change for change in found if change.lacks_permission and not change.sides]
+            found = [*(Difference(change.text, remedy="Save it first if you need it") for change in found if "target" in change.sides), *unread]
         elif not record.states:
             found.insert(0, Difference(f"the move of {name} has not recorded its settings, so none go back to K3s"))
         elif carried is not None:
-            found = [Difference(one.text, remedy=_STAYS) if one.carry and one.carry.name not in carried else one for one in found]
-        self._found, new = found, [one for one in found if one not in (earlier or ())]
-        for one in new:
-            text = f"{one.text}, and goes back to K3s" if one.carry else f"Warning: {one.text}. {one.remedy}".removesuffix(". ")
+            found = [Difference(change.text, remedy=_STAYS) if change.carry and change.carry.name not in carried else change for change in found]
+        self._found, new = found, [change for change in found if change not in (earlier or ())]
+        for change in new:
+            text = f"{change.text}, and goes back to K3s" if change.carry else f"Warning: {change.text}. {change.remedy}".removesuffix(". ")
             self.say({"event": "note", "text": f"{text}."})
         loss = f"this deletes {name} on Talos, with" if self._deletes else f"{name} starts on K3s without"
-        warning = f"Warning: {loss} the changes in the warnings above." if any(one.remedy for one in new) else ""
+        asks = any(change.remedy and not change.lacks_permission for change in new)
+        warning = f"Warning: {loss} the changes in the warnings above." if asks else ""
         return f"{self._update(new) if earlier is None and not self._deletes else ''} {warning}".strip()
 
     def _compare(self, record: Record, context: Context) -> list[Difference]:
@@ -85,7 +87,7 @@ class ChangedApp:
         at, why = guard_file.load(self.subjects.journal.state).why_ended(self.subject.id, self.subjects.journal.transitions(self.subject.id))
         if at:
             why = f"{why} (found {datetime.fromisoformat(at):%a %Y-%m-%d %H:%M} UTC)"
-        elif any(one.is_image for one in found) and self.subjects.method(self.subject).guarantee.data != "none":
+        elif any(change.is_image for change in found) and self.subjects.method(self.subject).guarantee.data != "none":
             why = f"{self.subject.name} has a new image on Talos"
         return f"Warning: {why}. The old version may not be able to read what the new one has written, so the rollback can lose data." if why else ""
 
@@ -93,7 +95,7 @@ class ChangedApp:
         """The rows of the rollback after the latest `warning`. Old values are kept before the downtime, and new ones follow the data."""
         if self._deletes and self._found is not None:
             return [*map(_with_any_values, rows)]
-        steps = [one.carry for one in self._found or () if one.carry is not None]
+        steps = [change.carry for change in self._found or () if change.carry is not None]
         added = [NewRow(step.name, stored_items.to_data(step)) for step in (*(KeepSetting(*astuple(step)) for step in steps), *steps)]
         start = next((n for n, row in enumerate(rows) if row.item.get("effect") in ("allows-starts:source", "starts:source")), 0)
         return [*added[: len(steps)], *rows[:start], *added[len(steps) :], *rows[start:]]

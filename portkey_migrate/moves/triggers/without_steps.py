@@ -139,8 +139,8 @@ class Adopt(_ByHand):
             warnings.append("No fence is possible on K3s, so make sure that neither GitOps nor a person starts it there again.")
         if self.subjects.started_rows(self.subject, self.life.first):
             warnings.append("The rest of its move is yours: on Talos, resume its GitOps, remove pinned digests from its images, and set up backups.")
-        for one in compare(Record(self.subjects.journal, self.subject.id), self._context):
-            self.execution.say({"event": "note", "text": f"Warning: {one.text}."})
+        for change in compare(Record(self.subjects.journal, self.subject.id), self._context):
+            self.execution.say({"event": "note", "text": f"Warning: {change.text}."})
         losses = [
             f"The copy of {claim} is unfinished: Talos lacks what K3s wrote after {row.sent_at:%Y-%m-%d %H:%M} UTC, unless you have copied it."
             for claim, row in self._latest_passes.items()

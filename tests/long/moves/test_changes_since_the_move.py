@@ -11,6 +11,7 @@ from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from tests.long import lost_computer
+from tests.long.moves.owner import K3S, owner_of
 from tests.long.moves.plans import attic_with_a_copy
 from tests.long.moves.test_lost_computer import Team
 from tests.long.moves.test_rollbacks_end import Move, switch_off
@@ -68,9 +69,9 @@ def other_claim(world, app):
 
 
 def dump(world, app, path):
-    found = (one for kind in ("Secret", "ConfigMap") for one in world.store.list("source", kind, app) if one["metadata"]["name"].startswith("own"))
+    found = (item for kind in ("Secret", "ConfigMap") for item in world.store.list("source", kind, app) if item["metadata"]["name"].startswith("own"))
     with open(path, "w") as file:  # noqa: PTH123 (a word of the event)
-        json.dump(sorted(([one["metadata"]["name"].partition("-pm-")[0], one["data"]] for one in found), key=lambda pair: pair[0]), file)
+        json.dump(sorted(([item["metadata"]["name"].partition("-pm-")[0], item["data"]] for item in found), key=lambda pair: pair[0]), file)
 
 
 EVENTS = {event.__name__: event for event in (add_settings, change_settings, change_on_k3s, drop_volume, move_by_hand, other_claim, dump, switch_off)}
@@ -203,3 +204,14 @@ def test_commit_of_flux_is_no_change_and_allows_a_second_move(tmp_path):
         assert "Warning" not in move.without_the_name()
         move.run("advance", "--to", "protected")
         assert "Warning" not in move.without_the_name("--to", "planned")
+
+
+@pytest.mark.parametrize("kind", ["Secret", "ConfigMap"])
+def test_setting_that_changes_on_k3s_after_the_preparation_blocks_the_move(tmp_path, kind):
+    with owner_of(tmp_path, attic_with_a_copy(tmp_path)) as owner:
+        owner.create(K3S, kind, "own", data={"key": encoded("first")}, **({"type": "Opaque"} if kind == "Secret" else {}))
+        owner.change_container(K3S, envFrom=[{"secretRef" if kind == "Secret" else "configMapRef": {"name": "own"}}])
+        owner.operator.wait(120)
+        owner.expect(0, "advance app notes --to prepared -y")
+        owner.patch(K3S, kind, "own", data={"key": encoded("second")})
+        assert f"{kind}/notes/own was changed" in owner.expect(DECLINED, "advance app notes -y --confirm attic")

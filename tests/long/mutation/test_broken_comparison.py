@@ -12,6 +12,8 @@ SEED = 22  # its story changes a Secret, a ConfigMap, the Deployment and the cla
 def test_story_loses_what_the_comparison_overlooks(tmp_path, monkeypatch, overlooked):
     differences = comparison._Comparison.differences
     monkeypatch.setattr(
-        comparison._Comparison, "differences", lambda self: (one for one in differences(self) if not any(name in one.text for name in overlooked))
+        comparison._Comparison,
+        "differences",
+        lambda self: (change for change in differences(self) if not any(name in change.text for name in overlooked)),
     )
     assert tell(tmp_path, SEED, "rollback app notes")[1] == overlooked

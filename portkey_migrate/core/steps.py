@@ -62,6 +62,7 @@ class Step(_Dataclass):
     stays_if_changed: ClassVar[bool] = False  # a rollback leaves its object in place if somebody else has changed it, and does not stop
     creates_helper: ClassVar[bool] = False  # its call also creates the object that its undo deletes, so that undo waits for a late request
     overrides_others: ClassVar[bool] = False  # controllers set its fields too, so it and its undo replace whatever value they find
+    waits_for_pods: ClassVar[bool] = False  # Pods of the app may have to start or to end, which can take longer than `timeout`
     needs_target: ClassVar[bool] = False  # its object is on K3s, but a rollback without Talos postpones it
 
     @property
@@ -136,10 +137,6 @@ class Step(_Dataclass):
     def is_sent_if_in_place(self, change: Change, context: Context) -> bool:
         """Whether the object gets an annotation if somebody else has made the change, or its undo, before the first attempt."""
         return False
-
-    def seconds_for_pods(self, context: Context) -> float:
-        """The time that the app's Pods get to start or to end. It counts if it is longer than `timeout`."""
-        return 0.0
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """The changes that undo this one. They are computed and recorded before the first attempt."""

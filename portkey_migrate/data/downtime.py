@@ -9,12 +9,13 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.apps.storage.postgres import seconds_to_shut_down
 from portkey_migrate.apps.workloads.running_app import pods_of
-from portkey_migrate.apps.workloads.scaling import POD_SECONDS
+from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.conditions import condition_holds, condition_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import EXPORTED, Plan, value_at
 from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult, block, ok, warn
+from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import as_in_a_plan, duration
 from portkey_migrate.data.copy.copies import TIMED, Pass, copies_of
@@ -102,6 +103,8 @@ def estimate(plan: Plan, volumes: Iterable[Mapping[str, Any]], *, has_backups: b
 
 # ---- the checks ----
 
+#: Values of `start-fits-the-limit`: the longest start or grace period of a Pod on K3s, and whether each container says when it has started.
+POD_SECONDS, HAS_PROBES = "pod_seconds", "has_probes"
 _RESERVE = 1.5  # of the limit that a refusal proposes: one measurement is not exact
 
 
@@ -140,7 +143,16 @@ def start_fits_the_limit(context: Context) -> CheckResult:
     result = _against_limit(context, start or 0.0, _started("the app", start))
     if context.rollback_seconds and not result.passes:  # a method without downtime keeps no time for a rollback
         return result
-    return ok(_started("the app", start), cluster="source", **{POD_SECONDS: max(start or 0.0, grace)})
+    has_probes = all(container.keys() & {"readinessProbe", "startupProbe"} for pod in pods for container in pod["spec"]["containers"])
+    return ok(_started("the app", start), cluster="source", **{POD_SECONDS: max(start or 0.0, grace), HAS_PROBES: has_probes})
+
+
+def seconds_for_pods(context: Context, *, are_ready: bool = False) -> float:
+    """The time for a start or a stop. Pods that `are_ready` need it only if they lack a probe, because they are then ready before they answer."""
+    # If all apps move at once, their limit is hours, for which one broken app must not keep the others waiting.
+    limit = context.app.outage if context.app is not None and context.app.strategy == ROLLING else 0.0
+    measured = (context.migration.passed_entry_check(context.subject, "start-fits-the-limit") or ok()).values
+    return 0.0 if are_ready and measured.get(HAS_PROBES) else max(Scale.timeout, limit, 2 * float(measured.get(POD_SECONDS, 0.0)))
 
 
 def _against_limit(context: Context, total: float, parts: str) -> CheckResult:

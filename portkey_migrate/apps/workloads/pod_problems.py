@@ -103,14 +103,14 @@ def _states(pod: Mapping[str, Any]) -> Iterator[str]:
     scheduled = condition_of(pod, "PodScheduled")
     if scheduled.get("status") == "False":
         yield _text(scheduled.get("reason"), scheduled.get("message"))
-    for one in _container_statuses(pod):
-        waiting = value_at(one, "state.waiting") or {}
+    for status in _container_statuses(pod):
+        waiting = value_at(status, "state.waiting") or {}
         if waiting.get("reason") and waiting["reason"] not in _STARTING:
             yield _text(waiting["reason"], waiting.get("message"))
-        ended = value_at(one, "state.terminated") or value_at(one, "lastState.terminated") or {}
+        ended = value_at(status, "state.terminated") or value_at(status, "lastState.terminated") or {}
         if ended.get("exitCode"):
             last = (str(ended.get("message") or "").strip().splitlines() or [""])[-1]
-            yield _text(f"container {one.get('name')} ended with status {ended['exitCode']}", last)
+            yield _text(f"container {status.get('name')} ended with status {ended['exitCode']}", last)
 
 
 def _newest_events(read: Callable[[], Sequence[Mapping[str, Any]]], workload: Ref, pods: Sequence[Mapping[str, Any]]) -> str:
@@ -126,11 +126,11 @@ def _newest_events(read: Callable[[], Sequence[Mapping[str, Any]]], workload: Re
         return name in names if names else name == workload.name or name.startswith(f"{workload.name}-")
 
     # Without a provisioner, a claim has only normal events.
-    of_claims = {one["involvedObject"]["name"]: one for one in events if value_at(one, "involvedObject.kind") == "PersistentVolumeClaim"}
+    of_claims = {event["involvedObject"]["name"]: event for event in events if value_at(event, "involvedObject.kind") == "PersistentVolumeClaim"}
     claims = {claim for pod in pods if not value_at(pod, "spec.nodeName") for claim in claims_of(pod)} if of_claims else set()
-    warnings = [("", one) for one in events if one.get("type") == "Warning" and about(one)]
-    newest = [*((f"claim {name}: ", one) for name, one in of_claims.items() if name in claims), *warnings[-1:]]
-    return "; ".join(subject + _text(one.get("reason"), one.get("message")) for subject, one in newest)
+    warnings = [("", event) for event in events if event.get("type") == "Warning" and about(event)]
+    newest = [*((f"claim {name}: ", event) for name, event in of_claims.items() if name in claims), *warnings[-1:]]
+    return "; ".join(subject + _text(event.get("reason"), event.get("message")) for subject, event in newest)
 
 
 def _when(event: Mapping[str, Any]) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.apps.nodes.node_liveness import on_lost_nodes
 from portkey_migrate.apps.storage.nfs import share_of, shares_of_pod
 from portkey_migrate.apps.workloads.scaling import replicas_now
@@ -155,8 +156,6 @@ def pods_are_ready(context: Context, side: str) -> CheckResult:
 # ---- webhooks and aggregated APIs ----
 # A move stops an app that extends the API server of K3s, and the API server keeps calling it.
 
-Object = Mapping[str, Any]
-
 _CONFIGURATIONS = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
 _IGNORE = "until the app has moved, set the webhook's `failurePolicy` to Ignore on K3s, and in Git or the values of its chart"
 _DELETE = "once the app has stopped on K3s, delete the APIService there. Save it first, because a rollback does not create it again"
@@ -196,10 +195,6 @@ def _list(context: Context, kind: str) -> Sequence[Object]:
         return ()
 
 
-def _is_served_by_the_app(context: Context, service: Object | None) -> bool:
-    return service is not None and _leads_to_the_app(context, service["namespace"], service["name"])
-
-
 def _judges_every_pod(webhook: Object) -> bool:
     is_narrowed = any(any((webhook.get(selector) or {}).values()) for selector in ("namespaceSelector", "objectSelector"))
     wanted = {"operations": {"CREATE", "*"}, "apiGroups": {"", "*"}, "resources": {"pods", "*", "*/*"}}
@@ -208,8 +203,8 @@ def _judges_every_pod(webhook: Object) -> bool:
     return has_rule and not is_narrowed and not webhook.get("matchConditions")
 
 
-def _leads_to_the_app(context: Context, namespace: str, service: str) -> bool:
+def _is_served_by_the_app(context: Context, service: Object | None) -> bool:
     """Whether a Service on the source selects Pods of the app."""
-    members = [member for member in inventory_of(context).members if member.namespace == namespace]
-    found = context.get(Ref("source", "Service", namespace, service)).object if members else None
+    members = [member for member in inventory_of(context).members if member.namespace == value_at(service, "namespace")]
+    found = context.get(Ref("source", "Service", service["namespace"], service["name"])).object if service and members else None
     return found is not None and any(is_selected(member.kind, context.get(member.ref("source")).object or {}, found) for member in members)

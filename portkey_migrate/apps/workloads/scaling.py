@@ -23,27 +23,15 @@ from portkey_migrate.core.cluster.workloads import (
 )
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, warn
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import LogExcerpt, Step
 from portkey_migrate.core.text import count
 from portkey_migrate.systems.kube import kube_of
 
 _MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"
-#: A value of the check `start-fits-the-limit`: the start of the slowest Pod on K3s or the longest grace period, whichever is longer.
-POD_SECONDS = "pod_seconds"
 
 
-class _WorkloadStep(Step):
-    """A step after which Pods of the app may have to start or to end."""
-
-    def seconds_for_pods(self, context: Context) -> float:
-        """If all apps move at once, their limit is hours, for which one broken app must not keep the others waiting."""
-        limit = context.app.outage if context.app is not None and context.app.strategy == ROLLING else 0.0
-        measured = context.migration.passed_entry_check(context.subject, "start-fits-the-limit")
-        return max(limit, 2 * float(measured.values.get(POD_SECONDS, 0.0)) if measured else 0.0)
-
-
-class _StartOrStop(_WorkloadStep):
+class _StartOrStop(Step):
+    waits_for_pods = True
     side: Side
     workload: str  # its kind
     namespace: str
@@ -51,6 +39,10 @@ class _StartOrStop(_WorkloadStep):
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, self.workload, self.namespace, self.member)
+
+    def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
+        stops = change.after in (None, workload_kind(self.workload).stopped)
+        return () if stops else log_excerpts(context, change.ref, context.pods(change.ref))
 
 
 class Scale(_StartOrStop):
@@ -104,10 +96,6 @@ class Scale(_StartOrStop):
             return ok(f"{ready} Pods ready; something else has scaled it to {current}", wanted=current, pods=len(pods), ready=ready)
         return _pods_match(change, context, current)
 
-    def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
-        starts = change.after is not None and change.after[REPLICAS] > 0
-        return log_excerpts(context, change.ref, context.pods(change.ref)) if starts else ()
-
 
 class Suspend(_StartOrStop):
     """Stops a workload that has no replicas, such as a CronJob or an object of an operator, or lets it run again."""
@@ -151,7 +139,7 @@ class SuspendDaemonSet(Suspend):
     starts_together = True
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        found = next((one for one in context.list(self.side, self.workload, self.namespace) if one["metadata"]["name"] == self.member), None)
+        found = next((item for item in context.list(self.side, self.workload, self.namespace) if item["metadata"]["name"] == self.member), None)
         watch = Ref(self.side, self.workload, self.namespace, "")
         # Until its controller has seen the change, it can still create Pods, and its status is that of the old selector.
         if found is not None and value_at(found, "status.observedGeneration") != value_at(found, "metadata.generation"):
@@ -177,10 +165,6 @@ class SuspendDaemonSet(Suspend):
         why, command = explain(context, change.ref, pods)
         message = f"{ready} of {wanted} Pods ready{f': {why}' if why else ''}"
         return not_yet(message, watch=watch, waits_for="Pods to be ready", wanted=wanted, ready=ready).changed(fix=command)
-
-    def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
-        starts = change.after != WORKLOADS[self.workload].stopped
-        return log_excerpts(context, change.ref, context.pods(change.ref)) if starts else ()
 
 
 class KeepOff(Suspend):
@@ -229,9 +213,6 @@ class Operate(Suspend):
             watch = Ref(self.side, "Pod", self.namespace, "")
             return not_yet(f"{ready} of {len(pods)} Pods ready{f': {why}' if why else ''}", watch, "Pods to be ready").changed(fix=command)
         return takes_writes(context, change.ref) if member.kind == POSTGRES_CLUSTER else ok(f"{ready} Pods ready")
-
-    def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
-        return log_excerpts(context, change.ref, context.pods(change.ref))
 
 
 def _recorded_replicas(context: Context, workload: Ref) -> int:
@@ -297,10 +278,11 @@ def _scale(side: Side, member: Member, *, up: bool, required_checks: tuple[str, 
     return step(*place, not up, member.running if up else stopped, *options)
 
 
-class TargetWorkloadStep(_WorkloadStep):
+class TargetWorkloadStep(Step):
     """A step whose object is one workload on Talos."""
 
     name_format = "{kind}:target/{workload}/{namespace}/{member}"
+    waits_for_pods = True
     workload: str  # its kind
     namespace: str
     member: str

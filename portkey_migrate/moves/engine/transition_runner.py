@@ -32,6 +32,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.results import LEFTOVER, PROGRESS, SEND_AGAIN, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.model.tasks import OwnCommand
 from portkey_migrate.core.steps import Step
+from portkey_migrate.data.downtime import seconds_for_pods
 from portkey_migrate.journal import outages
 from portkey_migrate.moves import registry, stored_items
 from portkey_migrate.moves.engine import questions
@@ -176,7 +177,8 @@ class TransitionRunner:
         elif isinstance(item, (Step, Undo)):
             applied = self._sent_ahead.pop(row.n, None) or self._left_to_others(row, item) or self._apply_together(row, item)
             step = step_of(item)
-            timeout = max(step.timeout if isinstance(item, Step) else step.send_timeout or step.timeout, step.seconds_for_pods(self.context))
+            for_pods = seconds_for_pods(self.context) if step.waits_for_pods else 0.0
+            timeout = max(step.timeout if isinstance(item, Step) else step.send_timeout or step.timeout, for_pods)
             self._sent_ahead[row.n] = applied
             result = applied.kept or self._wait_for(row, partial(self._verify_batch, row.n, item), timeout)
             applied = self._sent_ahead.pop(row.n)
@@ -187,7 +189,11 @@ class TransitionRunner:
                 undos.record_created_uids(self.journal, row, self.context)
         elif isinstance(item, Check):
             check = registry.check_by_id(item.check)
-            result = self._wait_for(row, lambda: check.run(self.context), item.timeout or check.timeout)
+            # An app that has answered on Talos has started there, so a longer wait for its routes would only add downtime.
+            has_answered = check.confirms == "serves:target" and self.context.inventory is not None and self.context.inventory.hosts
+            may_be_starting = check.confirms.startswith(("answers:", "serves:")) and not has_answered
+            for_pods = seconds_for_pods(self.context, are_ready=True) if may_be_starting else 0.0
+            result = self._wait_for(row, lambda: check.run(self.context), max(item.timeout or check.timeout, for_pods))
             if not check.blocks and result.verdict in ("block", "unknown"):
                 result = result.changed(verdict="warn")
             self.context.results = {**self.context.results, item.check: result}

@@ -7,14 +7,16 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.apps.fence import close_fence
+from portkey_migrate.apps.fence_policy import BINDING, POLICY
 from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.apps.workloads.running_app import app_runs_on_source
-from portkey_migrate.apps.workloads.scaling import POD_SECONDS
 from portkey_migrate.apps.workloads.start_obstacles import app_starts_without_its_hosts, scalers_are_paused
+from portkey_migrate.core.cluster.names import fence_label, fence_policy_name
 from portkey_migrate.core.model import Member
+from portkey_migrate.core.model.inventory import BY_POLICY
 from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, ok
-from portkey_migrate.data.downtime import downtime_fits_the_limit, start_fits_the_limit
-from portkey_migrate.data.writers import source_is_quiet
+from portkey_migrate.data.downtime import HAS_PROBES, POD_SECONDS, downtime_fits_the_limit, start_fits_the_limit
+from portkey_migrate.data.writers import source_is_quiet, target_is_quiet
 from portkey_migrate.moves.engine.questions import fill_in
 from portkey_migrate.moves.methods import METHODS
 from tests.support.manifests import manifest, website, workload
@@ -56,7 +58,9 @@ def test_prepared_workload_has_to_be_stopped(clusters, replicas, verdict):
     assert scalers_are_paused(prepared(clusters)).verdict == verdict
 
 
-@pytest.mark.parametrize(("quota", "pods", "verdict"), [("0", [], "ok"), ("1M", [], "block"), ("0", [pod("late", "metal0")], "block")])
+@pytest.mark.parametrize(
+    ("quota", "pods", "verdict"), [("0", [], "ok"), ("1M", [], "block"), ("5", [], "block"), ("0", [pod("late", "metal0")], "block")]
+)
 def test_replicas_are_harmless_only_behind_a_closed_fence_and_without_a_pod(clusters, quota, pods, verdict):
     clusters.stop_source()
     clusters.inventory = replace(INVENTORY, fences={})
@@ -112,3 +116,27 @@ def test_only_a_host_that_another_workload_serves_is_a_warning(caller, value, ve
     both = TwoClusters(objects, controller("traefik", "192.0.2.2"))
     both.systems["source"].objects["Deployment", "wiki", caller]["spec"]["template"]["spec"]["containers"][0]["args"] = [value]
     assert app_starts_without_its_hosts(replace(both.context(both.inventory()), rollback_seconds=30)).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("label", "kinds", "verdict"),
+    [
+        ("closed", (POLICY, BINDING), "ok"),
+        ("open", (POLICY, BINDING), "block"),
+        (None, (POLICY, BINDING), "block"),
+        ("closed", (POLICY,), "block"),
+        ("closed", (BINDING,), "block"),
+    ],
+)
+def test_replicas_on_talos_need_the_label_the_policy_and_its_binding(clusters, label, kinds, verdict):
+    clusters.inventory = replace(INVENTORY, own_name=NAME, fences={"target": BY_POLICY})
+    clusters.target.put(make_object("Namespace", NAME, "", meta={"labels": {fence_label(NAME): label} if label else {}}))
+    clusters.target.put(*(make_object(kind, fence_policy_name(NAME, NAME), "") for kind in kinds))
+    clusters.target.get("Deployment")["spec"]["replicas"] = 1
+    assert target_is_quiet(clusters.context()).verdict == verdict
+
+
+@pytest.mark.parametrize(("probe", "counts"), [("readinessProbe", True), ("startupProbe", True), ("livenessProbe", False)])
+def test_it_is_recorded_whether_ready_pods_have_started(clusters, probe, counts):
+    clusters.source.get("Pod", "vaultwarden-1")["spec"]["containers"][0][probe] = {"tcpSocket": {"port": 80}}
+    assert start_fits_the_limit(clusters.context()).values[HAS_PROBES] is counts

@@ -4,13 +4,15 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.workloads.scaling import POD_SECONDS, scale
-from portkey_migrate.core.items import undo
+from portkey_migrate.apps.workloads.scaling import scale
+from portkey_migrate.core.cluster.context import RETRY_AFTER
+from portkey_migrate.core.items import Check, undo
 from portkey_migrate.core.model import Member
-from portkey_migrate.core.model.results import ok
+from portkey_migrate.core.model.results import not_yet, ok
 from portkey_migrate.core.recipes import Method
+from portkey_migrate.data.downtime import HAS_PROBES, POD_SECONDS
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves import kinds, methods
+from portkey_migrate.moves import kinds, methods, registry
 from tests.support.toy_moves import APP, FOUND, PLAN, advance, rollback, run_until_done
 from tests.support.toy_system import ToySystem
 
@@ -118,3 +120,21 @@ def test_start_gets_the_limit_or_twice_the_measurement_or_five_minutes(stopped, 
     stopped.plan, stopped.toy.start_seconds = replace(PLAN, apps={"x": replace(APP, outage=limit)}), seconds
     run_until_done(stopped, start)
     assert stopped.clock.at >= seconds
+
+
+@pytest.mark.parametrize(("start", "name"), [(advance("started"), "app-answers-on-target"), (rollback("planned"), "source-answers")])
+@pytest.mark.parametrize(
+    ("recorded", "limit", "seconds", "is_awaited"),
+    [(None, 60, 290, True), (ok(**{HAS_PROBES: False}), 900, 800, True), (ok(**{HAS_PROBES: True}), 900, 200, False)],
+)
+def test_app_without_a_probe_gets_the_time_of_a_start_to_answer(running, monkeypatch, start, name, recorded, limit, seconds, is_awaited):
+    stop, by_id = scale("source", INVENTORY, up=False), registry.check_by_id
+    forward, back = {"prepared": stop, "started": [Check(name)]}, {"prepared": [], "planned": [*undo(stop), Check(name)]}
+    methods.METHODS["toy"] = Method("toy", lambda *_: forward, lambda *_: back, 0.0, (), {})
+    answers = replace(by_id(name), run=lambda _: ok() if running.clock.at >= seconds else not_yet("502", **{RETRY_AFTER: 10}))
+    answers.run.__doc__ = by_id(name).summary
+    monkeypatch.setattr(registry, "check_by_id", lambda id_: answers if id_ == name else by_id(id_))
+    monkeypatch.setattr(Journal, "passed_entry_check", lambda *_: recorded)
+    running.plan = replace(PLAN, apps={"x": replace(APP, outage=limit)})
+    run_until_done(running, advance("prepared"))
+    assert ("502" not in str(running.run(start)), running.clock.at >= seconds) == (is_awaited, is_awaited)

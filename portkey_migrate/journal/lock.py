@@ -40,10 +40,6 @@ class Holder:
     doing: str = ""
 
 
-def _text(holder: Holder) -> bytes:
-    return json.dumps({"who": holder.who, "host": holder.host, "pid": holder.pid, "since": holder.since.isoformat()}).encode()
-
-
 def _read_holder(state: Path) -> Holder | None:
     """The holder, as written to the lock file. None if it was not written yet."""
     try:
@@ -87,7 +83,7 @@ def held(state: Path, holder: Holder, in_journal: Callable[[], Holder | None] = 
             if not _is_same_file(fd, state / NAME):
                 continue  # the file was removed meanwhile, so another process would lock a new one
             os.fchmod(fd, 0o600)
-            content = _text(holder)
+            content = json.dumps({"who": holder.who, "host": holder.host, "pid": holder.pid, "since": holder.since.isoformat()}).encode()
             os.ftruncate(fd, 0)
             os.pwrite(fd, content, 0)
             if _HAS_OFD_LOCKS:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import sqlite3
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, closing, contextmanager
 from functools import cache, cached_property, lru_cache
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import Any, TypeVar
 
 from sqlalchemy import Connection, Executable, Select
 
+from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.journal import file, formats, statements
 from portkey_migrate.journal.commit import Question
@@ -97,6 +99,21 @@ class Queries:
     def rows(self, transition_id: int) -> list[Row]:
         """All rows of a transition, in order."""
         return self._select(Row, statements.ROWS, its_transition=transition_id)
+
+    def created_uids(self, transition: int) -> Mapping[tuple[int, Ref], tuple[str, ...]]:
+        """The uids of the objects that steps have created, by row and object. A rollback deletes no others.
+
+        A row can have several: a request without a reply may take effect after its object was deleted.
+        """
+
+        def query(db: Connection) -> Mapping[tuple[int, Ref], tuple[str, ...]]:
+            uids: dict[tuple[int, Ref], tuple[str, ...]] = {}
+            for n, ref, uid in db.execute(statements.CREATED_UIDS, {"its_transition": transition}).all():
+                key = (n, Ref(*json.loads(ref)))
+                uids[key] = (*uids.get(key, ()), uid)
+            return uids
+
+        return self._answer((statements.CREATED_UIDS, transition), query)
 
     def rollback_recipe(self, subject_id: str) -> str:
         """The newest rollback recipe of a subject, as stored JSON. "" if it has none."""

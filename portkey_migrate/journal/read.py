@@ -10,13 +10,14 @@ import json
 import re
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
+from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, FINISH_TASK, NOWHERE, ROLLING, method_text
 from portkey_migrate.journal import file, formats, lock, trust
 from portkey_migrate.journal.lock import Holder
@@ -137,11 +138,10 @@ def _connect(path: Path) -> sqlite3.Connection:
 
 
 def holder_of(path: Path) -> Holder | None:
-    """Who holds the lock, or held it last."""
-    if not path.exists():
-        return None
-    with reading(path) as db:
+    """Who holds the lock, or held it last. None also if the journal is missing or cannot be read."""
+    with suppress(MigrateError), reading(path) as db:
         return _holder(db)
+    return None
 
 
 def _holder(db: sqlite3.Connection) -> Holder | None:

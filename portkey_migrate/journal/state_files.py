@@ -165,15 +165,3 @@ def save_leased_clusters(state: Path, uids: AbstractSet[str]) -> None:
 def page_of(state: Path, subject: str) -> Path:
     """For example state/undo/app-speedtest.md. Characters that could lead out of the folder become underscores."""
     return state / "undo" / (re.sub(r"[^A-Za-z0-9._-]", "_", subject.replace("/", "-", 1)) + ".md")
-
-
-def write_runbook(state: Path, subject: str, text: str) -> Path:
-    """A page is replaced with an atomic rename and synced to disk before a step is sent. So it is complete and up to date even after a crash."""
-    page = page_of(state, subject)
-    make_folder(page.parent)
-    replace(page, text.encode())
-    return page
-
-
-def remove_runbook(state: Path, subject: str) -> None:
-    page_of(state, subject).unlink(missing_ok=True)

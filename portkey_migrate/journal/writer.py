@@ -6,8 +6,9 @@ one sync. If the process dies before a held write is committed, the next command
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
@@ -18,24 +19,26 @@ from sqlalchemy import Connection
 
 from portkey_migrate import __version__
 from portkey_migrate.core.cluster.names import key_prefix
-from portkey_migrate.core.errors import JournalUnusable, MigrateError, WrongCluster
-from portkey_migrate.core.model import Change, Direction, Plan
+from portkey_migrate.core.errors import JournalUnusable, WrongCluster
+from portkey_migrate.core.model import Change, Direction, Plan, Ref
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.ports import Clock, Ids
 from portkey_migrate.journal import file, hmac_keys, lock, state_files, statements, trust
-from portkey_migrate.journal.commit import Commits, require_one_row
+from portkey_migrate.journal.commit import Commits, Question, require_one_row
 from portkey_migrate.journal.earlier_releases.upgrade import upgrade
-from portkey_migrate.journal.for_restores import ForRestores
+from portkey_migrate.journal.forecasts import Forecast
 from portkey_migrate.journal.formats import stamped
 from portkey_migrate.journal.lock import Holder, is_held, locked_error
 from portkey_migrate.journal.outages import outages
-from portkey_migrate.journal.queries import rollback_recipe, row, subject
+from portkey_migrate.journal.queries import Queries, T, rollback_recipe, row, subject
 from portkey_migrate.journal.read import holder_of
+from portkey_migrate.journal.restoration import MARGIN
 from portkey_migrate.journal.rows import (
     CheckRecord,
     NewRow,
     Outcome,
     Pin,
+    Position,
     Row,
     Statement,
     Subject,
@@ -63,13 +66,12 @@ def create_journal(path: Path, world: str, ids: Ids) -> None:
     file.create(path, meta, seal.start if seal is not None else None)
 
 
-class Journal(ForRestores):
+class Journal(Queries):
     """The journal, open for writing. Only one process can have it open."""
 
     def __init__(self, state: Path, commits: Commits, flock: ExitStack, meta: Mapping[str, str], clock: Clock, ids: Ids) -> None:
         self.state, self.who, self.lineage, self.world = state, ids.who(), meta["lineage"], meta["world"]
-        super().__init__(commits)
-        self._flock, self._meta, self._clock = flock, meta, clock
+        self._commits, self._flock, self._meta, self._clock = commits, flock, meta, clock
         self._pages: dict[str, str] = {}
         self.older_copy: Path | None = None  # if this command has upgraded the journal: the file as it was before
 
@@ -80,7 +82,7 @@ class Journal(ForRestores):
         """Raises `Locked` if another command holds the lock. It does not take the lock."""
         path = file.path_of(state)
         if is_held(state):
-            raise locked_error(state, _holder_if_readable(path))
+            raise locked_error(state, holder_of(path))
 
     @staticmethod
     def exists(state: Path, world: str) -> bool:
@@ -106,7 +108,7 @@ class Journal(ForRestores):
                 file.refuse_unwritable(path)
             state_files.make_folder(state)
             holder = Holder(ids.who(), ids.host(), ids.pid(), clock.now())
-            flock.enter_context(lock.held(state, holder, lambda: _holder_if_readable(path)))
+            flock.enter_context(lock.held(state, holder, lambda: holder_of(path)))
             state_files.ignore_in_git(state)
             if not path.exists():
                 create_journal(path, world, ids)
@@ -151,10 +153,6 @@ class Journal(ForRestores):
         """Tells this copy of the journal from others. In a lab the folder's name does, because crash tests continue in copies of `state/`."""
         seal = self._commits.seal
         return seal.id_of(self.state) if seal is not None else f"{self.world}/{self.state.name}".removesuffix("/state")
-
-    def record_takeover(self, takeovers: int) -> None:
-        """Makes this copy newer than all others that have had fewer takeovers."""
-        self._set_meta("takeovers", str(takeovers))
 
     # ---- pins ----
 
@@ -382,6 +380,12 @@ class Journal(ForRestores):
             self._commits.hold(statements.UPDATE_SUBJECT_OF_TRANSITION, {"its_id": row.transition, "serves": where})
         return replace(row, change=row.change or change, undo=undo if row.change is None else row.undo, result=result, done_at=now)
 
+    def record_uid(self, transition: int, n: int, ref: Ref, uid: str) -> None:
+        """Records a uid with the next commit. A known uid is not recorded again."""
+        if uid not in self.created_uids(transition).get((n, ref), ()):
+            stored = json.dumps([ref.system, ref.kind, ref.namespace, ref.name])
+            self._commits.hold(statements.ADD_CREATED_UID, {"transition": transition, "n": n, "ref": stored, "uid": uid})
+
     def record_checks(self, records: Sequence[CheckRecord]) -> None:
         """Records the results of entry checks. Written with the next commit."""
         for record in records:
@@ -401,20 +405,59 @@ class Journal(ForRestores):
 
         return self._commits.write(act)
 
+    # ---- copies and restores. All that they record is in `meta`, which earlier versions ignore ----
+
+    def image(self) -> tuple[Position, bytes]:
+        """The journal as one file, with its position."""
+        self._commits.flush()
+        return self._commits.image(lambda db: Position(*db.execute(statements.POSITION).one()))
+
+    def next_transition_id(self) -> int:
+        with self._read() as db:
+            return _next(db)
+
+    def record_forecast(self, subject_id: str, forecast: Forecast) -> None:
+        self._set_meta(f"forecast {subject_id}", forecast.stored())
+
+    def forecast(self, subject_id: str) -> Forecast | None:
+        """The latest forecast of a subject, unless a rollback has followed it."""
+        stored = self._meta_value(f"forecast {subject_id}")
+        forecast = Forecast.of(stored) if stored else None
+        if forecast is None or any(move.direction == "back" and move.id > forecast.after for move in self.transitions(subject_id)):
+            return None
+        return forecast
+
+    def unrestored(self) -> list[str]:
+        """The subjects that a restore has not brought up to date with the clusters."""
+        return list(json.loads(self._meta_value(statements.UNRESTORED) or "[]"))
+
+    def set_unrestored(self, subject_ids: Sequence[str]) -> None:
+        self._set_meta(statements.UNRESTORED, json.dumps([*subject_ids]))
+
+    def mark_as_lagging(self) -> None:
+        """For a copy that was not restored but can lack steps. Nothing moves until `migrate state restore` has compared it with the clusters."""
+        self._set_meta(statements.SKIPPED_IDS, str(self.next_transition_id() + MARGIN))
+        self.set_unrestored([subject.id for subject in self.subjects()])
+
+    def record_takeover(self, takeovers: int) -> None:
+        """Makes this copy newer than all others that have had fewer takeovers."""
+        self._set_meta("takeovers", str(takeovers))
+
     # ---- rollback runbooks ----
 
     def write_runbook(self, subject_id: str, page: str) -> None:
-        """Replaces the rollback runbook of a subject, unless it is unchanged."""
+        """Replaces the rollback runbook of a subject, unless it is unchanged. It is on the disk before a step is sent."""
         if self._pages.get(subject_id) == page:
             return
-        with file.writing(state_files.page_of(self.state, subject_id)):
-            state_files.write_runbook(self.state, subject_id, self._commits.seal.signed(page) if self._commits.seal else page)
+        with file.writing(path := state_files.page_of(self.state, subject_id)):
+            state_files.make_folder(path.parent)
+            state_files.replace(path, (self._commits.seal.signed(page) if self._commits.seal else page).encode())
         self._pages[subject_id] = page
 
     def remove_runbook(self, subject_id: str) -> None:
         self._pages.pop(subject_id, None)
-        with file.writing(state_files.page_of(self.state, subject_id)):
-            state_files.remove_runbook(self.state, subject_id)
+        with file.writing(path := state_files.page_of(self.state, subject_id)):
+            path.unlink(missing_ok=True)
 
     def subjects_with_unsigned_runbook(self) -> list[Subject]:
         """Those whose runbook this journal's key has not signed: it is from before `migrate trust`, or another program has changed it."""
@@ -426,6 +469,19 @@ class Journal(ForRestores):
 
     # ---- internal ----
 
+    def _read(self) -> AbstractContextManager[Connection]:
+        return self._commits.read()
+
+    def _answer(self, question: Question, query: Callable[[Connection], T]) -> T:
+        return self._commits.answer(question, query)
+
+    def _meta_value(self, name: str) -> str:
+        with self._read() as db:
+            return db.scalar(statements.META_VALUE, {"its_name": name}) or ""
+
+    def _set_meta(self, name: str, value: str) -> None:
+        self._commits.write(lambda db: db.execute(statements.SET_META, {"name": name, "value": value}), ("meta",))
+
     def _key(self, id_: int) -> str:
         return f"{key_prefix(self.lineage)}-{id_}"
 
@@ -433,13 +489,6 @@ class Journal(ForRestores):
         values = {**vars(move), "by_itself": int(move.by_itself), "down_from": None, "down_to": None}
         values |= {"found": text(stamped(move.found)), "guarantee": text(move.guarantee), "begun": when(move.begun), "ended": when(move.ended)}
         db.execute(statements.ADD_TRANSITION, {**values, "version": version})
-
-
-def _holder_if_readable(path: Path) -> Holder | None:
-    try:
-        return holder_of(path)
-    except MigrateError:
-        return None
 
 
 def _next(db: Connection) -> int:

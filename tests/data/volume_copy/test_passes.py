@@ -212,9 +212,9 @@ def test_folder_that_is_sorted_on_the_disk_grows_and_shrinks(tmp_path):
             assert describe(copy.target) == describe(copy.source)
 
 
-def test_volume_is_marked_from_the_first_change_to_the_end_of_the_last_pass(copy, tmp_path):
+def test_volume_is_marked_from_the_first_change_to_the_end_of_the_last_pass(copy):
     def is_marked():
-        return Copy(copy.target, copy.source, tmp_path).sender.run("status")["unfinished"]
+        return (copy.target / WORK).exists()
 
     write(copy.source / "file", "x")
     copy.send("check")

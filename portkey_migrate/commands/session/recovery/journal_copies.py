@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 import threading
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
-from functools import cached_property
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -108,20 +108,13 @@ class JournalCopies:
         packed, lineage, position = content.packed(), content.manifest.lineage, content.manifest.position
         copy = StoredCopy(lineage, position, copy_key.identity.encode(), copy_key.encrypt(packed) if self._kubes else b"")
         self.places = []
-        for side, kube in self._kubes.items():
-            with self._attempt(CLUSTERS[side]) as is_due:
-                if is_due:
-                    self.before_change(side)
-                    JournalSecrets(kube).write(copy)
-                    self.places.append(CLUSTERS[side])
+        for side in self._kubes:
+            self._attempt(CLUSTERS[side], partial(self._write, side, copy))
         # The step of a machine can end K3s with its copy.
         ends_k3s = bool(subject_id) and kinds.by_name(subject_id.partition("/")[0]).changes_machines
         password = self._credentials / PASSWORD
         if self._repository and password.is_file() and CLUSTERS["target"] not in self.places and (ends_k3s or not self.places):
-            with self._attempt(REPOSITORY) as is_due:
-                if is_due:
-                    self._snapshots.write(StoredCopy(lineage, position, copy.identity, copy_key.encrypt(packed, as_text=True)), password)
-                    self.places.append(REPOSITORY)
+            self._attempt(REPOSITORY, lambda: self._snapshots.write(replace(copy, content=copy_key.encrypt(packed, as_text=True)), password))
         if not self.places and self._failures:
             self._warn(". ".join(self.problems()))
         self._stored_position = position if self.places else ()
@@ -131,17 +124,19 @@ class JournalCopies:
         """Why places lack the latest copy."""
         return [f"{place} has not taken it ({why})" for place, (_, why) in self._failures.items()]
 
-    @contextmanager
-    def _attempt(self, place: str) -> Iterator[bool]:
-        """Gives whether the place is to be tried, and keeps its failure."""
-        is_due = place not in self._failures or self._clock.monotonic() - self._failures[place][0] > _PAUSE
+    def _attempt(self, place: str, write: Callable[[], None]) -> None:
+        if place in self._failures and self._clock.monotonic() - self._failures[place][0] <= _PAUSE:
+            return
         try:
-            yield is_due
+            write()
+            self.places.append(place)
+            self._failures.pop(place, None)
         except SendError as error:
             self._failures[place] = self._clock.monotonic(), str(error)
-        else:
-            if is_due:
-                self._failures.pop(place, None)
+
+    def _write(self, side: str, copy: StoredCopy) -> None:
+        self.before_change(side)
+        JournalSecrets(self._kubes[side]).write(copy)
 
     def close(self, renew_forecasts: Callable[[], None]) -> None:
         """At the end of a command: stores what it has changed, or deletes the copies of a migration that has ended."""

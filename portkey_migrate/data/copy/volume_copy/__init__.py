@@ -50,7 +50,6 @@ pass is the last. The line `done` can also have `kept`, `warnings` and `lost_acl
 
     {"phase": "listen", "port": 8474, "unfinished": false}
     {"phase": "restored", "kept": {"folder": "…", "files": 2, "bytes": 700}}
-    {"phase": "status", "unfinished": false, "mark": "…", "free": 9000}
 
 **The modules.** `sender` and `departures` are one side, `receiver`, `session` and `arrivals` the other. Both have an `index` of their `tree`, and
 compare its `ranges`. The receiver makes a `plan`, checks its `room`, sets the mark (`unfinished`), and makes the `changes`.

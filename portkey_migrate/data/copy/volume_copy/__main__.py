@@ -9,7 +9,7 @@ import sys
 import tempfile
 import traceback
 
-from . import disk, log, origin, unfinished
+from . import log
 from .connection import read_key
 from .errors import CopyError, explained
 from .receiver import Receiver
@@ -36,7 +36,6 @@ def _parser() -> argparse.ArgumentParser:
     undo = commands.add_parser("restore", help="undo an unfinished copy that keeps files")
     for command in (receiver, undo):
         command.add_argument("--keep-in", type=os.path.abspath, metavar="FOLDER", help="another place than the volume for what is kept")
-    commands.add_parser("status", help="say whether the volume is half-written")
     unpatch = commands.add_parser("unpatch", help="write saved blocks into a copy of the file from which they are")
     unpatch.add_argument("blocks", type=os.fsencode)
     unpatch.add_argument("file", type=os.fsencode)
@@ -45,9 +44,6 @@ def _parser() -> argparse.ArgumentParser:
 
 def _run(arguments: argparse.Namespace) -> None:
     os.chdir(arguments.folder)
-    if arguments.command == "status":
-        log.write(phase="status", unfinished=unfinished.is_marked(), mark=origin.read_mark(), free=disk.free_bytes())
-        return
     if arguments.command == "unpatch":
         os.stat(arguments.blocks)  # a file that is missing would count as one without blocks
         SavedBlocks(arguments.blocks).put_back(arguments.file, consume=False)

@@ -441,7 +441,12 @@ class Journal(Queries):
 
     def record_takeover(self, takeovers: int) -> None:
         """Makes this copy newer than all others that have had fewer takeovers."""
+        self._set_meta(f"attempts with {self.position().takeovers} takeovers", str(self.position().attempts))
         self._set_meta("takeovers", str(takeovers))
+
+    def has_missed(self, other: tuple[int, ...]) -> bool:
+        """Whether the copy at this position had come further than this one when a takeover outranked it."""
+        return other[0] < self.position().takeovers and other[1:2] > (int(self._meta_value(f"attempts with {other[0]} takeovers") or 0),)
 
     # ---- rollback runbooks ----
 

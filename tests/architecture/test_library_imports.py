@@ -18,7 +18,7 @@ PLACES: dict[str, tuple[str, ...]] = {
     "apprise": ("systems/message_sender.py", "commands/session/notifications.py"),
     "click": ("commands/cli/",),
     "cronsim": ("apps/storage/volsync.py", "lab/controllers/jobs.py"),
-    "cryptography": ("systems/kube/certificates.py", "systems/local/certificate_details.py"),
+    "cryptography": ("journal/encryption.py", "systems/kube/certificates.py", "systems/local/certificate_details.py"),
     "jinja2": ("commands/web/",),
     "kubernetes": ("systems/kube/",),
     "proxmoxer": ("systems/proxmox/",),

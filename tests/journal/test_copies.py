@@ -2,6 +2,7 @@
 
 import base64
 import json
+from contextlib import contextmanager
 from dataclasses import replace
 from itertools import count
 from pathlib import Path
@@ -13,7 +14,7 @@ import pytest
 from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
 from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.errors import CopyRefused, NewerSchema, NoReply, SendRefused, Usage
-from portkey_migrate.journal import archive, encryption, restoration
+from portkey_migrate.journal import archive, encryption, restoration, state_files
 from portkey_migrate.journal.archive import Archive, Manifest
 from portkey_migrate.journal.encryption import CopyKey
 from portkey_migrate.journal.writer import Journal
@@ -27,6 +28,10 @@ from tests.long.lost_computer import PASSPHRASE, lab_key
 FIXTURE = Path(__file__).parents[1] / "releases" / "copy_format_1"
 MANIFEST = Manifest("home", "a" * 32, "real", (0, 5, 2), {"source": "uid"}, "", "2026-01-01T00:00:00+00:00", "ada")
 KEY = lab_key()
+WITH_WORK_FACTOR_4 = base64.b64decode(
+    "YWdlLWVuY3J5cHRpb24ub3JnL3YxCi0+IHNjcnlwdCBrQlNOam9lV2pqY2Q5QXVxcXZvbWNBIDQKSnZTNDdmK1l0ZWNlanVwMytBN2gweDUvWk93YVYwMnJySVpXdUNw"
+    "VWhXdwotLS0gdEdXZmxUMlVBbTBITlJaVTRoTGV5THNqczBtMkRxa2pUdFd5WDk3MHEzMAq8hgZOqWE9UtJF84hnQJ34iL3EQJ+1mhrCzslskDxzYkWI/p4sWe4="
+)
 
 
 def opened(encrypted, passphrase=PASSPHRASE):
@@ -49,6 +54,28 @@ def test_copy_that_somebody_else_has_encrypted_is_refused():
     with pytest.raises(CopyRefused):
         opened(other.encrypt(b"journal"))
     assert KEY.recipient.encode() not in KEY.encrypt(b"journal") + KEY.identity.encode()
+
+
+def test_work_factor_of_a_faster_computer_is_not_left_to_age(monkeypatch):
+    """Age times scrypt, and refuses a factor that would take about 16 s. On this double of a starved processor, that is each one above 1."""
+    decrypt = pyrage.passphrase.decrypt
+
+    def starved(encrypted, passphrase):
+        if not encrypted.splitlines()[1].endswith(b" 1"):
+            raise pyrage.DecryptError("Excessive work parameter for passphrase")
+        return decrypt(encrypted, passphrase)
+
+    monkeypatch.setattr(pyrage.passphrase, "decrypt", starved)
+    assert encryption.decrypt_file(WITH_WORK_FACTOR_4, PASSPHRASE, Path("journal.age")) == b"journal"
+
+
+def test_backup_is_refused_with_any_changed_byte_or_a_work_factor_that_no_computer_chooses():
+    good = WITH_WORK_FACTOR_4
+    assert pyrage.passphrase.decrypt(good, PASSPHRASE) == b"journal"
+    changed = [good[:n] + bytes([good[n] ^ 1]) + good[n + 1 :] for n in range(len(good))]
+    for content in (*changed, good.replace(b" 4\n", b" 40\n"), good[:-1], b"", b"-----BEGIN AGE ENCRYPTED FILE-----\nY"):
+        with pytest.raises(CopyRefused):
+            encryption.decrypt_file(content, PASSPHRASE, Path("journal.age"))
 
 
 def test_short_passphrase_is_refused():
@@ -153,6 +180,42 @@ def test_command_without_copies_goes_on_with_one_warning(tmp_path, has_key, reme
         copies.use(({"source": Forbidden(), "target": Forbidden()}, {"source": (), "target": ()}))
         assert [copies.is_set_up() and copies.store() for _ in range(3)] == [False] * 3
     assert [(event["text"].startswith("Warning"), remedy in event["text"]) for event in events] == [(True, True)]
+
+
+@contextmanager
+def copies_in(server, settings, events):
+    plan = load_plan(Path(__file__).parents[1] / "plans" / "two-apps")
+    KEY.save(settings.credentials(plan.name))
+    connections = SimpleNamespace(plan=plan, settings=settings, ports=SimpleNamespace(clock=RealClock(), run=None))
+    with Journal.open(Path(settings.path).with_name("state"), world="real", clock=RealClock(), ids=RealIds()) as journal:
+        copies = JournalCopies(journal, connections, events.append, lambda _: None)
+        copies.use(({"source": server}, {"source": ()}))
+        yield copies
+
+
+@pytest.mark.parametrize(("passphrase", "warnings"), [(PASSPHRASE, 0), ("another passphrase", 1)])
+def test_command_that_has_stored_a_copy_warns_of_a_changed_passphrase(tmp_path, passphrase, warnings):
+    state_files.replace(tmp_path / "passphrase", passphrase.encode())
+    settings, events = Settings(str(tmp_path / "settings.yaml"), values={"passphrase": f"file:{tmp_path / 'passphrase'}"}), []
+    with copies_in(Secrets(), settings, events) as copies:
+        assert (copies.is_set_up(), copies.store(), events) == (True, True, [])
+        copies.close(lambda: None)
+    assert ["--new-passphrase" in event["text"] for event in events] == [True] * warnings
+
+
+@pytest.mark.parametrize(("attempts", "kept"), [(0, 0), (7, 1)], ids=["known", "newer"])
+def test_newer_copy_in_a_cluster_that_was_silent_at_the_takeover_is_kept_and_named_once(tmp_path, attempts, kept):
+    server, events = Secrets(), []
+    with copies_in(server, Settings(str(tmp_path / "settings.yaml")), events) as copies:
+        JournalSecrets(server).write(StoredCopy(copies.journal.lineage, (0, attempts, 1), KEY.identity.encode(), KEY.encrypt(b"journal")))
+        copies.journal.record_takeover(1)
+        copies.journal.record_takeover(2)
+        assert (copies.is_set_up(), copies.store(), copies.store()) == (True, True, True)
+    folders = [*tmp_path.glob("state/*.missed-*")]
+    assert (len(folders), JournalSecrets(server).read().position[0]) == (kept, 2)
+    for folder, event in zip(folders, events, strict=True):
+        assert str(folder) in event["text"]
+        assert encryption.decrypt((folder / "copy.age").read_bytes(), (folder / "key.age").read_bytes(), PASSPHRASE, "here") == b"journal"
 
 
 def test_copy_of_format_1_opens_with_the_original_values_of_its_downtime(tmp_path):

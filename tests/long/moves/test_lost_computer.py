@@ -303,6 +303,7 @@ def test_restore_that_was_declined_takes_the_newer_copy_when_it_is_repeated(team
     assert teammate.operator.states() == team.operator.states()
     teammate.run("rollback", *NOTES, "-y")
     team.assert_served_by("source")
+    assert not [*teammate.operator.state.glob("*.missed-*")]
 
 
 def test_copied_folder_does_not_take_over_from_a_newer_copy_that_the_lease_does_not_know(team):
@@ -360,6 +361,6 @@ def test_copy_that_an_earlier_release_has_encrypted_with_a_byte_order_mark_and_d
     earlier = pyrage.passphrase.encrypt(b"journal", in_file)
     for given in (typed, in_file):
         assert decrypt_file(earlier, given, Path("journal.age")) == b"journal"
-        CopyKey("", "", repository_password(in_file)).refuse_other_passphrase(given)
+        assert CopyKey("", "", repository_password(in_file)).has_passphrase(given)
     assert pyrage.passphrase.decrypt(encrypt_file(b"journal", in_file), typed) == b"journal"
     assert CopyKey.new(in_file).repository_password == repository_password(typed)

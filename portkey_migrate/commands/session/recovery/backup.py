@@ -42,8 +42,8 @@ def set_up(connections: Connections, reference: str, ask: AskPassphrase, file: P
     if key is not None and not (file or reference or connections.settings.values.get("passphrase")):
         return "", []
     passphrase = passphrase_of(connections, reference, ask, is_new=key is None)
-    if key is not None:
-        key.refuse_other_passphrase(passphrase)
+    if key is not None and not key.has_passphrase(passphrase):  # a typing error must not make a backup that nobody can open
+        raise CopyRefused("this is not the passphrase of the earlier copies", hint="migrate state backup --new-passphrase (replaces it)")
     if file is not None and file.exists():
         _refuse_to_replace(file, passphrase, state)
     if key is not None:

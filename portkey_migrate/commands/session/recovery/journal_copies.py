@@ -25,7 +25,7 @@ from portkey_migrate.journal.encryption import CopyKey
 from portkey_migrate.journal.rows import when
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine.waiting import holding
-from portkey_migrate.systems.kube.journal_secrets import JournalSecrets, StoredCopy
+from portkey_migrate.systems.kube.journal_secrets import JournalSecrets, StoredCopy, position_text
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.writer import Journal
@@ -136,7 +136,21 @@ class JournalCopies:
 
     def _write(self, side: str, copy: StoredCopy) -> None:
         self.before_change(side)
-        JournalSecrets(self._kubes[side]).write(copy)
+        self._secrets(self._kubes[side], side).write(copy)
+
+    def _secrets(self, kube: Kube, side: str) -> JournalSecrets:
+        """The Secrets, to replace or delete their copy. One that a takeover has missed, because its cluster was silent, is saved first."""
+        secrets = JournalSecrets(kube)
+        stored = secrets.read() if self.journal.position().takeovers else None
+        if stored is not None and stored.lineage == self.journal.lineage and self.journal.has_missed(stored.position):
+            folder = self.journal.state / f"{file.NAME}.missed-{position_text(stored.position)}"
+            with file.writing(folder):
+                state_files.make_folder(folder)
+                state_files.replace(folder / "key.age", stored.identity)
+                state_files.replace(folder / "copy.age", stored.content)
+            text = f"{CLUSTERS[side]} had a copy of the journal with steps that this one can lack. It is kept in {folder}"
+            self.say({"event": "note", "text": f"Warning: {text}. See docs/recovery.md#a-copy-that-was-missed"})
+        return secrets
 
     def close(self, renew_forecasts: Callable[[], None]) -> None:
         """At the end of a command: stores what it has changed, or deletes the copies of a migration that has ended."""
@@ -147,6 +161,10 @@ class JournalCopies:
             elif position.attempts and position not in (self._first_position, self._stored_position) and self.is_set_up():
                 renew_forecasts()
                 self.store()
+            # Only now, because a password manager can wait for its user, which no downtime may do.
+            if self.places and self._key and (given := self._settings.passphrase(self.connections.ports.run)) and not self._key.has_passphrase(given):
+                text = "the passphrase in the settings does not open the copies of the journal. To use it: migrate state backup --new-passphrase"
+                self.say({"event": "note", "text": f"Warning: {text}"})
 
     def _delete(self) -> None:
         """Also after an earlier command was killed before it came here."""
@@ -155,7 +173,7 @@ class JournalCopies:
             return
         for side, kube in (self._used or (kubes_of(self.connections.connect()) if has_key else {})).items():
             try:
-                JournalSecrets(kube).delete(self.journal.lineage)
+                self._secrets(kube, side).delete(self.journal.lineage)
             except SendError as error:
                 if has_key and (side in self._kubes or not self._used):  # K3s may have ended since it was used
                     secrets = f"the Secrets {OWN_NAMESPACE}/{JOURNAL_SECRET}* on {CLUSTERS[side]}"

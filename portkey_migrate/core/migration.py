@@ -75,6 +75,10 @@ class Migration(ABC):
         """The other apps whose moves need an object, or the step of that name on it (`moves/engine/shared_steps.py`)."""
         return ()
 
+    def as_script(self, name: str, command: str) -> str:
+        """A short command for the operator that runs a long one, or that one itself if it cannot be saved."""
+        return command
+
     def run_check(self, id_: str) -> CheckResult:
         """Runs a check once."""
         return unknown(f"{id_} cannot be run here")

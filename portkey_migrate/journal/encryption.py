@@ -29,6 +29,7 @@ from portkey_migrate.journal import state_files
 
 KEY_FILE: Final = "journal-key.json"  # in the folder of the credentials
 SHORTEST_PASSPHRASE: Final = 12  # characters; whoever can read Secrets can try passphrases without limit
+_UNOPENED: Final = "the copy of the journal {} cannot be opened"
 _ROUNDS: Final = 100_000  # restic runs scrypt on the result
 #: Of a file with a passphrase, up to the work factor 22, which needs 4 GiB.
 _HEADER: Final = re.compile(rb".{21}\n-> scrypt (?P<salt>[A-Za-z0-9+/]{22}) (?P<work>[1-9]|1\d|2[0-2])\n(?P<key>[A-Za-z0-9+/]{43})\n--- .{43}\n")
@@ -102,7 +103,7 @@ def opened_identity(identity: bytes, passphrase: str, place: str) -> Any:
     try:
         return pyrage.x25519.Identity.from_str(_open(identity, passphrase).decode(errors="replace").strip())
     except (pyrage.DecryptError, pyrage.IdentityError):
-        raise CopyRefused(_unopened(place), why="The passphrase is wrong, or its key was changed", hint="migrate state restore") from None
+        raise CopyRefused(_UNOPENED.format(place), why="The passphrase is wrong, or its key was changed", hint="migrate state restore") from None
 
 
 def decrypt(encrypted: bytes, identity: bytes, passphrase: str, place: str) -> bytes:
@@ -112,12 +113,8 @@ def decrypt(encrypted: bytes, identity: bytes, passphrase: str, place: str) -> b
         return bytes(pyrage.decrypt(encrypted, [opened]))
     except (pyrage.DecryptError, OSError):  # a damaged part after the header is an error of reading
         raise CopyRefused(
-            _unopened(place), why="It was changed after `migrate` stored it", hint="migrate state restore FILE (from a backup)"
+            _UNOPENED.format(place), why="It was changed after `migrate` stored it", hint="migrate state restore FILE (from a backup)"
         ) from None
-
-
-def _unopened(place: str) -> str:
-    return f"the copy of the journal {place} cannot be opened"
 
 
 @cache

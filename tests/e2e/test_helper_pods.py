@@ -3,7 +3,7 @@
 import json
 import os
 import re
-import shlex
+import subprocess
 
 import pytest
 
@@ -18,6 +18,10 @@ WITHOUT_PROVISIONER = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass"
 
 def helpers(cluster, namespace):
     return [pod["metadata"] for pod in cluster.get(f"/api/v1/namespaces/{namespace}/pods")["items"] if pod["metadata"]["name"].startswith("pm-copy-")]
+
+
+def delete_kept_files(case, said):
+    subprocess.run(re.search(r"with all its contents: (sh \S+)", said)[1].split(), env=case.environment, check=True)
 
 
 def change_access_mode(cluster, mode):
@@ -44,10 +48,11 @@ def test_claim_for_one_pod_and_app_that_allows_no_other_folder(case):
 
     assert "'socket' is a socket" in case.migrate("advance app queue --to protected -y")
     said = case.migrate("rollback app queue -y")
+    assert said.partition(" To remove what was prepared:")[0].endswith("K3s serves the users of queue.")
     assert case.served_by("http://queue.home.arpa/") == "attic"
     (kept,) = unpacked(on_k3s).iterdir()
     assert set() < set((kept / "ids").read_text().split()) < set((on_k3s / "ids").read_text().split())
-    case.source.kubectl(*shlex.split(re.search("-n queue run .* --attach", said)[0]))
+    delete_kept_files(case, said)
     assert sorted(path.name for path in on_k3s.iterdir()) == ["ids", "orders-0", "socket"]
 
     case.migrate("advance app ledger --to protected -y")
@@ -92,6 +97,6 @@ def test_sender_ends_with_the_pod_of_the_app_but_not_in_the_downtime(case):
     events = case.source.get("/api/v1/namespaces/ledger/events")["items"]
     assert len({event["involvedObject"]["uid"] for event in events if event["involvedObject"]["name"] == sender["name"]}) == 2
     said = case.migrate("rollback app ledger -y")
-    case.source.kubectl(*shlex.split(re.search("-n ledger run .* --attach", said)[0]))
+    delete_kept_files(case, said)
     assert "portkey" not in case.source.kubectl("-n", "ledger", "exec", "deployment/ledger", "--", "ls", "-A", "/data")
     assert case.faults() == []

@@ -290,7 +290,8 @@ class CopyVolume(_OfPass):
             return f"{text} on Talos", ""
         place = self._earlier_node(context) or self._beside_app(context)
         run = copy_pods.run_by_hand("pm-discard", claim, helper_image(context, COPY_IMAGE), copy_pods.deletion_of_kept(name), place)
-        return f"{text} on K3s", f"{kube_of(context, 'source').kubectl()} {shlex.join(['-n', self.namespace, *run, '--rm', '--attach'])}"
+        command = f"{kube_of(context, 'source').kubectl()} {shlex.join(['-n', self.namespace, *run, '--rm', '--attach'])}"
+        return f"{text} on K3s", context.migration.as_script(f"delete-{self.namespace}_{self.claim}-{context.key}", command)
 
     def _beside_app(self, context: Context) -> Fields:
         """The place of a Pod that starts when the app runs on K3s again, on a node that is not known yet."""

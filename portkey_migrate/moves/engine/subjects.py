@@ -19,6 +19,8 @@ from portkey_migrate.core.model import App, Entry, Inventory, Node, Plan, Ref, T
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import NOWHERE
 from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.text import shell_word
+from portkey_migrate.journal import state_files
 from portkey_migrate.journal.rows import Row, Subject, Transition, recorded_method
 from portkey_migrate.moves import kinds, methods, registry, stored_items
 from portkey_migrate.moves.engine.shared_steps import SharedSteps
@@ -333,6 +335,14 @@ class _MigrationOfSubject(_RecordedMigration):
 
     def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:
         return self._subjects.shared_steps.other_users(self._subject.id, ref, step)
+
+    def as_script(self, name: str, command: str) -> str:
+        script = state_files.page_of(self._subjects.journal.state, name).with_suffix(".sh").absolute()
+        try:
+            state_files.replace(script, f"{command}\n".encode())
+        except OSError:
+            return command
+        return f"sh {shell_word(script)}"
 
     def run_check(self, id_: str) -> CheckResult:
         return registry.check_by_id(id_).run(self._context.refresh())

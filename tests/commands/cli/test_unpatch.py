@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -16,7 +17,8 @@ from portkey_migrate.data.copy.volume_copy import disk
 from portkey_migrate.data.copy.volume_copy.blocks import BLOCK
 from portkey_migrate.data.copy.volume_copy.saved_blocks import SavedBlocks
 from tests.data.volume_copy.processes import WITHOUT_AMPLE_ROOM, Copy
-from tests.data.volume_copy.volumes import change, unpacked, write
+from tests.data.volume_copy.volumes import change, write
+from tests.support.lab_operator import REPO
 
 EARLIER = b"a" * BLOCK + bytes(BLOCK) + b"b" * 62 * BLOCK + b"the end"
 LATER = {
@@ -52,12 +54,23 @@ def test_files_that_a_copy_back_has_changed_are_rebuilt(migrate, tmp_path):
     back.receiver.prelude = WITHOUT_AMPLE_ROOM
     with back:
         back.send("last", keep="back")
-    kept = unpacked(k3s) / "back-blocks"
+    commands = "\n".join(re.findall(r"(?m)^    (.* /tmp/kept.*)", (REPO / "docs" / "rollback.md").read_text()))
+    subprocess.run(["sh", "-ec", commands.replace("MOVE", "back").replace("/tmp/kept", "../unpacked")], cwd=k3s, check=True)  # noqa: S108 (it is replaced)
+    kept = tmp_path / "unpacked" / ".portkey-migrate-kept" / "back-blocks"
 
     for name, content in LATER.items():
         assert migrate("unpatch", str(k3s / name), "--blocks", str(kept / name), "--to", name).status == 0
         assert Path(name).read_bytes() == EARLIER
         assert (k3s / name).read_bytes() == content
+
+
+@pytest.mark.world("subprocess")
+def test_both_commands_of_earlier_manuals_work_on_the_folder_of_an_earlier_release(migrate, folder, tmp_path):
+    blocks, copy = ".portkey-migrate-kept/MOVE-blocks/app.db", Path(shutil.copy("app.db", tmp_path))
+    os.renames("blocks", blocks)
+    assert migrate("unpatch", "app.db", "--blocks", blocks, "--to", "new.db").status == 0
+    subprocess.run([sys.executable, "-m", "portkey_migrate.volumes.volume_copy", "--folder", folder, "unpatch", blocks, copy], check=True)
+    assert Path("new.db").read_bytes() == copy.read_bytes() == EARLIER
 
 
 def test_only_a_private_new_file_is_written(migrate, folder):

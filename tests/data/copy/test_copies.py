@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -27,6 +28,7 @@ from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
 from portkey_migrate.data.volumes.claims import spec_of_copy
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves import registry
+from portkey_migrate.moves.engine.subjects import _MigrationOfSubject
 from tests.support.cluster_with_pods import APP, KEY, Cluster
 from tests.support.fake_clock import FakeClock
 from tests.support.inventories import make_inventory
@@ -323,6 +325,18 @@ def test_copy_back_reports_its_figures_and_leaves_the_kept_files_to_the_end(home
     _, command = OutcomePage("rollback", APP, "prepared", 0, [text]).blocks(wide=False)
     assert (type(command), command.text) == (Command, result.fix)  # it is never folded
     assert result.fix.startswith("kubectl --context source -n notes run pm-discard")
+
+
+def test_command_that_deletes_kept_files_is_a_script_unless_that_cannot_be_written(home: Home, tmp_path) -> None:
+    change, context = home.start(BACK), home.context()
+    home.answer("target", **DONE, kept={"folder": ".portkey-migrate-kept-move.tar", "files": 2, "bytes": 0})
+    subjects = Mock(journal=SimpleNamespace(state=tmp_path))
+    context.migration = _MigrationOfSubject(subjects, Mock(), home.app, context)
+    command = BACK.verify(change, context).fix
+    assert command.startswith("kubectl --context source -n notes run pm-discard")
+    (tmp_path / "undo").mkdir()
+    script = tmp_path / "undo" / f"delete-notes_notes-{KEY}.sh"
+    assert (BACK.verify(change, context).fix, script.read_text()) == (f"sh {script}", f"{command}\n")
 
 
 def test_reason_why_a_pod_does_not_start_is_shown(home: Home) -> None:

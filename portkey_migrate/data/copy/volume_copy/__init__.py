@@ -7,7 +7,6 @@ This package is the program that runs in both Pods. It needs Python 3.11 or newe
     python -m volume_copy --folder /volume --key FILE --state FOLDER receive [--port 8474] [--keep-in FOLDER]
     python -m volume_copy --folder /volume --key FILE --state FOLDER serve --request FILE [--idle SECONDS]
     python -m volume_copy --folder /volume --state FOLDER restore [--keep-in FOLDER]
-    python -m volume_copy --folder /volume status
     python -m volume_copy --folder /volume unpatch BLOCKS FILE
 
 The key has at least 32 random bytes, the same on both sides. Each direction of each move should have a key of its own, so that a Pod that was left

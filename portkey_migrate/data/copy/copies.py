@@ -188,15 +188,15 @@ class Copies(HelperPods):
         """Asks the Pods of an earlier pass for this one. False: they cannot make it."""
         pods = {side: self._own(copy.pod(side), move) for side in copy.sides()}
         sender, earlier = pods[copy.sender], _request_of(pods[copy.sender].object)
+        reminds = bool(sent.get("reminds"))
         if any(_loss(side, pod) for side, pod in pods.items()) or not copy_pods.fits(pods[copy.receiver].object or {}, sent):
-            return False
+            return reminds  # a reminder replaces no Pod: the next look reports the loss, and counts it
         if value_at(sender.object, "spec.containers")[0]["image"] != sent["image"]:
             return False
         if copy.name == AGAIN and self._app_has_started_since(copy, sender.object or {}):
             return False
         self.refuse_other_users(copy.pod(copy.receiver), copy.claim)
         # Any change of the Pod makes the kubelet write the file again. Another request would cancel a pass that has just begun.
-        reminds = bool(sent.get("reminds"))
         wanted: dict[str, Any] = {MARK_FIELD: token} if reminds else {REQUEST_FIELD: self._request(copy, move, sent, earlier["to"], token)}
         if value_at(sender.object, OWNERS) and not sent[copy.sender].get("owners"):
             wanted[OWNERS] = None

@@ -348,6 +348,19 @@ def test_reason_why_a_pod_does_not_start_is_shown(home: Home) -> None:
     assert home.verify(FORWARD, change).message == "the pass is starting; on the target: ImagePullBackOff: too many requests"
 
 
+def test_pod_that_is_lost_just_before_a_reminder_is_reported(home: Home) -> None:
+    change = home.start(FORWARD)
+    home.pod("source")["status"] = {"phase": "Running"}
+    home.verify(FORWARD, change)
+    home.clock.sleep(1)
+    assert home.verify(FORWARD, change).values[SEND_AGAIN]
+    del home.clusters["target"].objects[Pass(APP, APP, "source", "last").pod("target")]
+    home.start(FORWARD)
+    assert home.verify(FORWARD, change).message == "its Pod on the target was deleted"
+    home.start(FORWARD)
+    assert home.verify(FORWARD, change).verdict == "not-yet"
+
+
 def test_deleted_pod_ends_the_step(home: Home) -> None:
     """For example because its node was drained."""
     change = home.start(FORWARD)

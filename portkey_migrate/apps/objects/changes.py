@@ -95,6 +95,6 @@ def objects_are_as_prepared(context: Context) -> CheckResult:
     changes = changes_since_prepared(context)
     values = {"value": len(changes), "threshold": 0, "cluster": "both"}
     if changes:
-        again = f"prepare it again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
+        again = f"change it back, or prepare it again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
         return block(f"on K3s, since the app was prepared: {listed(changes)}", again, **values)
     return ok(f"{len(inventory.versions)} objects are as they were prepared", **values)

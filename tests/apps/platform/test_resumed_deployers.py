@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.apps.gitops.argocd.engine import ResumeSync
-from portkey_migrate.core.model import Observation
+from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.moves.registry import check_by_id
@@ -31,3 +31,17 @@ def test_commit_warns_if_flux_would_start_a_second_pod_on_a_volume(clusters, str
     clusters.target.put(make_object("Deployment", "speedtest", spec={"replicas": replicas, "strategy": {"type": strategy}, "template": template}))
     result = check_by_id("flux-can-resume").run(clusters.context())
     assert (result.verdict, "Deployment speedtest has a rolling update" in result.message) == (verdict, verdict == "warn")
+
+
+@pytest.mark.parametrize(
+    ("on_k3s", "on_talos", "verdict"),
+    [("app:1", "app:1", "ok"), ("app:1", "app:2", "block"), ("app:2", "app:2@sha256:0", "warn"), ("app:1", "", "block"), ("", "", "warn")],
+)
+def test_change_that_git_has_brought_to_both_clusters_does_not_block_a_second_commit(clusters, on_k3s, on_talos, verdict):
+    for cluster, image in ((clusters.source, on_k3s), (clusters.target, on_talos)):
+        if image:
+            cluster.put(make_object("Deployment", "worker", spec={"template": {"spec": {"containers": [{"image": image}]}}}))
+    copied = Change(Ref("target", "Deployment", "speedtest", "worker"), None, {}, {"spec.template.spec.containers": [{"image": "app:1"}]})
+    context = clusters.context()
+    context.changes = {"object:target/Deployment/worker": copied}
+    assert check_by_id("flux-can-resume").run(context).verdict == verdict

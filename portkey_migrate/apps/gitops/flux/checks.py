@@ -17,7 +17,7 @@ from portkey_migrate.apps.gitops.flux.objects import (
 from portkey_migrate.apps.gitops.flux.on_talos import PARENT_SUFFIX, read_kustomizations
 from portkey_migrate.apps.gitops.flux.steps import deployers_on_talos, follows_k3s
 from portkey_migrate.apps.images import updates_side_by_side
-from portkey_migrate.apps.objects.object_rules import cleaned
+from portkey_migrate.apps.objects.object_rules import cleaned, comparable
 from portkey_migrate.apps.platform.shared_deployers import objects_of, waiting_for
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -130,19 +130,35 @@ def flux_can_resume(context: Context) -> CheckResult:
             return block(f"Git suspends {kind} {short} on the target", f"commit: remove `suspend: true` from {kind} {short}", cluster="target")
     if not (needs := _needs_are_met(context)).passes:
         return needs
-    changed = []
+    changed: list[str] = []
+    changed_on_both: list[str] = []
     for step, change in context.changes.items():
         if step.startswith("object:target/") and (change.before is None or STAND_IN_FIELD in change.before):
             content = {path: value for path, value in change.sent_only.items() if path not in _NOT_COMPARED}
             found = context.get(change.ref).object
             if not contains(found, content) and not contains(found, _without_digests(content)):
-                changed.append(f"{change.ref.kind} {change.ref.name}")
+                (changed_on_both if _is_as_on_k3s(context, change.ref) else changed).append(f"{change.ref.kind} {change.ref.name}")
     values = {"value": len(changed), "threshold": 0, "cluster": "target"}
     if changed:
-        return block(f"Flux would change {', '.join(changed)}", "commit the wanted values, or undo the change on the target", **values)
-    if notes := list(_consequences(context, copied)):
+        fix = "undo the change on Talos. To keep it, commit it in Git and make it on K3s too"
+        return block(f"Flux would change {', '.join(changed)}", fix, **values)
+    notes = list(_consequences(context, copied))
+    if changed_on_both:
+        notes.append((f"both clusters have changed {listed(changed_on_both)}, and Flux applies what is in Git", "commit any change by hand first"))
+    if notes:
         return warn("; ".join(what for what, _ in notes), [fix for _, fix in notes], **values)
     return ok("no object differs from the one that was copied", **values)
+
+
+def _is_as_on_k3s(context: Context, ref: Ref) -> bool:
+    """A commit in Git reaches Talos, and after a rollback K3s. The recorded copy is older than both."""
+    if "source" not in context.sides:
+        return False
+    original, copy = (context.get(Ref(side, ref.kind, ref.namespace, ref.name)).object for side in ("source", "target"))
+    if original is None or copy is None:
+        return original is copy
+    on_k3s, on_talos = (_without_digests(comparable(ref.kind, cleaned(ref.kind, found))) for found in (original, copy))
+    return all(on_talos.get(path) == value for path, value in on_k3s.items() if path not in _NOT_COMPARED)
 
 
 def _without_digests(content: Fields) -> Fields:

@@ -145,7 +145,7 @@ class ReadOnlyJournal(Queries):
         """`state` may not exist yet, and is not created."""
         self._path = file.path_of(Path(state))
         meta = file.read_metadata(self._path, None) if self._path.exists() else {}
-        self.world, self.lineage = meta.get("world", ""), meta.get("lineage", "")
+        self.world, self.lineage, self.key_digest = meta.get("world", ""), meta.get("lineage", ""), meta.get("key", "")
         self._answers_without_file: dict[Question, Any] = {}
 
     def _answer(self, question: Question, query: Callable[[Connection], T]) -> T:

@@ -26,13 +26,13 @@ from portkey_migrate.commands.session.recovery.from_snapshots import FromSnapsho
 from portkey_migrate.commands.session.recovery.unrestored import mark_restored, refuse_unrestored
 from portkey_migrate.commands.session.viewer import PlannedJournal, Viewer
 from portkey_migrate.core.cluster.shared_context import sharing
-from portkey_migrate.core.errors import Locked, MigrateError, NoKubeconfig, Refused, Unreachable, Usage
+from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, NoKubeconfig, Refused, Unreachable, Usage
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, NOWHERE
 from portkey_migrate.core.ports import Clock
 from portkey_migrate.core.text import listed
-from portkey_migrate.journal import formats, outages, seal, state_files
+from portkey_migrate.journal import formats, hmac_keys, outages, seal, state_files
 from portkey_migrate.moves.earlier_releases.older_moves import add_rollback_recipes
 from portkey_migrate.moves.engine.clusters import Clusters, Connected
 from portkey_migrate.moves.engine.hooks import EventHandler
@@ -347,6 +347,8 @@ def view(folder: Path, state: Path, options: Options, other_migration: Callable[
     seal.refuse_untrusted(state, connections.name)  # names from the journal are used in calls to the clusters and in commands on the Ceph host
     journal: Any = PlannedJournal(plan, ReadOnlyJournal(state))
     connections.use(journal)
+    with suppress(JournalUnusable):  # without a journal or its key, Secrets can still be compared between the clusters
+        connections.reconnect(hmac_keys.load(state, journal.key_digest))
     connections.set_unverified(options, journal.pins())
     clusters = Clusters(plan, journal, connections.ports, connections.connect, lambda _: None, pins_clusters=False)
     subjects = Subjects(plan, journal, clusters, connections.ports, sharing(all_namespaces=False), stranded_apps=stranded_apps)

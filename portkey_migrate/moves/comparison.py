@@ -151,7 +151,7 @@ class _Comparison:
         if self._has_controller(key):
             obstacle, remedy = "a controller writes it", "Change it first where the controller on K3s reads it"
         elif deployers := key in assignment.objects and assignment.deployers.of(key):
-            obstacle, remedy = f"{deployers[0].kind} {deployers[0].name} would set it back", f"{SAME_ON_K3S}, and in what deploys it there"
+            obstacle, remedy = f"{deployers[0].kind} {deployers[0].name} deploys it", f"{SAME_ON_K3S}, and in Git or its values if they lack it"
         elif name in self.inventory.shared or any(key in app.used_by(app.others, key.kind) for app in self.apps):
             obstacle = "others read it too"
         elif then["source"].get(name) != then["target"].get(name):

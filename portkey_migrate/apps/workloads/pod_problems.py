@@ -135,12 +135,7 @@ def _newest_events(read: Callable[[], Sequence[Mapping[str, Any]]], workload: Re
 
 def _when(event: Mapping[str, Any]) -> str:
     """Events of the newer API have a series or an event time instead of a last timestamp."""
-    times = (
-        value_at(event, "series.lastObservedTime"),
-        event.get("lastTimestamp"),
-        event.get("eventTime"),
-        event["metadata"].get("creationTimestamp"),
-    )
+    times = (value_at(event, path) for path in ("series.lastObservedTime", "lastTimestamp", "eventTime", "metadata.creationTimestamp"))
     return str(next((time for time in times if time), ""))
 
 

@@ -8,6 +8,7 @@ from dataclasses import astuple, dataclass, replace
 from datetime import datetime
 
 from portkey_migrate.apps.objects.carrying import KeepSetting
+from portkey_migrate.apps.platform.platforms import clusters_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import identifying_fields
 from portkey_migrate.core.errors import Unreachable
@@ -22,6 +23,7 @@ from portkey_migrate.moves.rollback.without_talos import target_has_ended
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 
 _STAYS = "It does not go back: change it on K3s if its data needs that"
+_GIT = "After the start, GitOps on K3s applies what Git has today. Changes there can restart the app, and a claim with a new name is empty."
 
 
 @dataclass
@@ -60,7 +62,10 @@ class ChangedApp:
         for change in new:
             text = f"{change.text}, and goes back to K3s" if change.carry else f"Warning: {change.text}. {change.remedy}".removesuffix(". ")
             self.say({"event": "note", "text": f"{text}."})
-        loss = f"this deletes {name} on Talos, with" if self._deletes else f"{name} starts on K3s without"
+        has_gitops = context.inventory is not None and clusters_of(context.inventory.platforms)[0].gitops.pause(context.inventory)
+        if has_gitops and earlier is None and not self._deletes:  # also without a difference: Talos may not have applied Git either
+            self.say({"event": "note", "text": _GIT})
+        loss = f"this deletes {name} on Talos, with" if self._deletes else f"{name} {'at first ' if has_gitops else ''}starts on K3s without"
         asks = any(change.remedy and not change.lacks_permission for change in new)
         warning = f"Warning: {loss} the changes in the warnings above." if asks else ""
         return f"{self._update(new) if earlier is None and not self._deletes else ''} {warning}".strip()

@@ -201,7 +201,9 @@ def test_commit_of_flux_is_no_change_and_allows_a_second_move(tmp_path):
         move.operator.wait(3 * 86400)
         move.run("advance", "--to", "committed")
         move.operator.wait(120)
-        assert "Warning" not in move.without_the_name()
+        said = move.without_the_name()
+        assert "Warning" not in said
+        assert said.count("GitOps on K3s applies what Git has today") == 1
         move.run("advance", "--to", "protected")
         assert "Warning" not in move.without_the_name("--to", "planned")
 
@@ -215,3 +217,19 @@ def test_setting_that_changes_on_k3s_after_the_preparation_blocks_the_move(tmp_p
         owner.expect(0, "advance app notes --to prepared -y")
         owner.patch(K3S, kind, "own", data={"key": encoded("second")})
         assert f"{kind}/notes/own was changed" in owner.expect(DECLINED, "advance app notes -y --confirm attic")
+
+
+def test_guard_knows_on_which_cluster_a_secret_has_changed(tmp_path):
+    with moved(tmp_path, "notes", "add_settings") as move:
+        move.happen("change_settings second")
+        guard = move.operator.run_command("guard")
+        assert "cannot carry" not in guard.out + guard.err
+        assert "Secret/notes/own was changed on Talos" in move.read("status")
+
+
+def test_rollback_says_before_its_question_that_git_is_applied_afterwards(tmp_path):
+    with moved(tmp_path, "photos") as move:
+        move.happen("other_claim", 120)
+        said = move.without_the_name(code=DECLINED)
+        assert said.count("GitOps on K3s applies what Git has today") == 1
+        assert "notes-big is new on Talos" in said

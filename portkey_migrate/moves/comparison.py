@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
-from portkey_migrate.apps.assignment.objects import CLAIM, annotations_of
+from portkey_migrate.apps.assignment.objects import annotations_of
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.images import digest
 from portkey_migrate.apps.objects.carrying import CarrySetting
@@ -90,10 +90,9 @@ class _Comparison:
 
     def differences(self) -> Iterator[Difference]:
         inventory, then = self.inventory, self.record.states
-        known = {*inventory.owned, *inventory.shared, *(f"{CLAIM}/{volume.namespace}/{volume.claim}" for volume in inventory.volumes)}
-        new_claims = {*map(str, self.target.used_by(self.target.own, CLAIM))} - known
+        new_claims = self.target.new_claims()
         for name in sorted(new_claims):
-            remedy = "Move its files into a claim that the app had before and mount only that, or copy them to K3s yourself"
+            remedy = "Move its files into a claim that the app had before and mount only that, in Git too, or copy them to K3s yourself"
             yield Difference(f"{name} is new on Talos, and its data does not go back", ("target",), remedy)
         for name in sorted({*self.now["source"], *self.now["target"]} - new_claims):
             key = ObjectKey.parse(name)

@@ -257,3 +257,10 @@ def test_workload_that_moved_asleep_is_named_once_it_runs(home):
     assert home.move().found() == {}
     home.talos.spec["replicas"] = 1
     assert home.found() == {"Deployment/shop/shop was switched on after its move, and stays off on K3s until you start it there": "said"}
+
+
+def test_move_is_blocked_if_both_clusters_mount_a_claim_that_it_does_not_copy(home):
+    for cluster in (home.k3s, home.talos):
+        cluster.pods["volumes"][0]["persistentVolumeClaim"]["claimName"] = "big"
+    result = both_sides_are_recorded(home.context())
+    assert (result.verdict, "PersistentVolumeClaim/shop/big" in result.message) == ("block", True)

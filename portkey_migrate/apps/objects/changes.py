@@ -15,7 +15,7 @@ from portkey_migrate.apps.objects.object_rules import cleaned, comparable, rule_
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
-from portkey_migrate.core.cluster.workloads import REPLICAS, workload_kind
+from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, workload_kind
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.model import AppInventory, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -23,6 +23,9 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+
+#: It is not enough that Talos has these too: the move would not copy the data, or not stop the Pods on K3s.
+_NEED_STEPS = ("PersistentVolumeClaim", *BUILT_IN)
 
 
 def changes_since_prepared(context: Context) -> list[str]:
@@ -36,7 +39,7 @@ def changes_since_prepared(context: Context) -> list[str]:
     # All at once, the objects that are known by now are copied later, as K3s has them at its end.
     has_copies = inventory.strategy != ALL_AT_ONCE and context.has_target
     added = [key for key in (*assigned.owned, *assigned.shared) if str(key) not in known and _would_move(key)]
-    changes = [f"{key} was added" for key in added if not has_copies or _lacks(context, key)]
+    changes = [f"{key} was added" for key in added if not has_copies or key.kind in _NEED_STEPS or _lacks(context, key)]
     for key, version in ((ObjectKey.parse(name), version) for name, version in inventory.versions):
         manifest = assignment.objects.get(key)
         if manifest is None:

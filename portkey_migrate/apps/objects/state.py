@@ -76,6 +76,12 @@ class AppOnCluster:
             used |= {ObjectKey(kind, key.namespace, name) for kind, name in (*needs_of_pods(pod_spec(key.kind, found)), *claims) if name}
         return {key for key in used if key.kind in kinds}
 
+    def new_claims(self) -> set[str]:
+        """The claims that the app mounts and did not have when it was prepared. No step moves their data."""
+        inventory = self.inventory
+        known = {*inventory.owned, *inventory.shared, *(f"{CLAIM}/{volume.namespace}/{volume.claim}" for volume in inventory.volumes)}
+        return {*map(str, self.used_by(self.own, CLAIM))} - known
+
     def state(self, named: Collection[ObjectKey]) -> dict[str, str]:
         """By `KIND/namespace/name`, a text that changes with the object. `named`: objects that count although no workload here names them."""
         wanted = {*named, *self.used_by(self.own, CLAIM, *SETTINGS)}
@@ -111,12 +117,16 @@ class AppOnCluster:
 
 @check(real_case="test_days_later.py::test_apps_return_as_they_are_now", when="moving", sources="facts/kubernetes#copied-objects")
 def both_sides_are_recorded(context: Context) -> CheckResult:
-    """Talos mounts the claims that the move fills. The journal records the app on both clusters, so that a rollback knows what has changed."""
+    """Both clusters mount the claims that the move fills. The journal records the app on each, so that a rollback knows what has changed."""
     inventory, (source, target) = inventory_of(context), (AppOnCluster(context, side) for side in CLUSTERS)
     filled = {ObjectKey(CLAIM, volume.namespace, volume.claim) for volume in inventory.volumes}
     mounted = source.used_by({key: found for key, found in source.own.items() if key in target.own}, CLAIM)
+    again = f"prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
+    # The first releases recorded no claims of shares.
+    if (inventory.owned or not inventory.shares) and (new := sorted(source.new_claims())):
+        return block(f"K3s has got {listed(new)} since the app was prepared, and its data would not move", again, cluster="source")
     if unused := sorted(key.name for key in (mounted & filled) - target.used_by(target.own, CLAIM)):
-        fix = f"mount it there, or prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
+        fix = f"mount it there, or {again}"
         return block(f"the app on Talos does not mount claim {listed(unused)}, so it would start without the data of K3s", fix, cluster="target")
     keys = {*map(ObjectKey.parse, (*inventory.owned, *inventory.shared, *(f"Secret/{name}" for name in inventory.secrets)))}
     # What Talos gets later, such as the Secret for its own backups, differs on purpose. So do the records of Helm.

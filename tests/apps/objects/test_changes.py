@@ -125,3 +125,14 @@ def test_token_of_an_account_is_not_copied_with_its_value():
     assignment = read_assignment(context_of(source, None), APP)
     assert required_secrets(read_workloads(APP, assignment)[0], assignment) == set()
     assert ObjectKey("Secret", "shop", "key") in assignment.apps["shop"].owned
+
+
+@pytest.mark.parametrize("kind", ["PersistentVolumeClaim", "Deployment"])
+def test_new_claim_or_workload_is_found_although_talos_has_it_too(kind):
+    def add(*clusters):
+        for objects in clusters:
+            objects["more"] = named(kind, "more", spec=deepcopy(objects["shop"]["spec"]) if kind == "Deployment" else {})
+            if kind == "PersistentVolumeClaim":
+                objects["shop"]["spec"]["template"]["spec"]["volumes"].append({"name": "more", "persistentVolumeClaim": {"claimName": "more"}})
+
+    assert changes_after(add) == [f"{kind}/shop/more was added"]

@@ -189,7 +189,8 @@ def _running(context: Context) -> dict[str, str]:
 def images_are_equal(context: Context) -> CheckResult:
     """The target starts the same image digests that run on the source. For a workload that has no Pod there, both have the same reference."""
     running, different, fixes, same = _running(context), [], [], []
-    idle = {member.label for member in inventory_of(context).members if not member.replicas}
+    inventory = inventory_of(context)
+    idle = {member.label for member in inventory.members if not member.replicas}
     on_source = dict(containers(context, "source")) if idle else {}
     for name, container in containers(context, "target"):
         reference, runs = str(container.get("image", "")), running.get(name, "")
@@ -204,7 +205,8 @@ def images_are_equal(context: Context) -> CheckResult:
             continue
         on_target = f"has digest {digest(reference)[:19]}" if digest(reference) else "has no digest"
         different.append(f"{name}: the image on the target {on_target}, the source runs {runs[:19]}")
-        fixes.append(f"commit: image: {wanted}")
+        is_in_git = inventory.deployed_by or inventory.applications
+        fixes.append(f"{'commit' if is_in_git else f'set for {name} on Talos'}: image: {wanted}")
     values: dict[str, Any] = {"value": ", ".join(same) or "none", "threshold": ", ".join(sorted(set(running.values()))), "cluster": "both"}
     if not same and not different:
         return block("the target has no workload of the app: GitOps created none", cluster="target")

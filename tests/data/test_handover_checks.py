@@ -234,6 +234,8 @@ def test_image_without_a_digest_is_reported_with_the_line_to_commit(clusters: Cl
     result = check_by_id("images-are-equal").run(clusters.context())
     digest = clusters.source.get("Pod", "vaultwarden-1")["status"]["containerStatuses"][0]["imageID"].partition("@")[2]
     assert result.fix == f"commit: image: ghcr.io/dani-garcia/vaultwarden:1.34.3@{digest}"
+    clusters.inventory = replace(clusters.inventory, applications=())
+    assert " on Talos: image: " in check_by_id("images-are-equal").run(clusters.context()).fix
 
 
 def test_image_that_is_not_on_the_target_is_a_warning_with_its_size(clusters: Clusters) -> None:

@@ -70,7 +70,7 @@ class FluxHome(OwnClusters):
         def has_applied():
             for kustomization in cluster.get(API)["items"]:
                 status = kustomization.get("status", {})
-                if not kustomization["spec"].get("suspend") and not (is_ready(kustomization) and status["lastAppliedRevision"] == revision):
+                if not kustomization["spec"].get("suspend") and not (is_ready(kustomization) and status.get("lastAppliedRevision") == revision):
                     raise OSError(f"{kustomization['metadata']['name']}: {status.get('conditions')}")  # `wait_for` shows the last one
             return True
 

@@ -238,7 +238,9 @@ def _has_room(context: Context, namespace: str) -> CheckResult:
         adopt = f"if you have moved it by hand, stop it on K3s, and then: migrate adopt {context.subject.replace('/', ' ')}"
         return block(f"it runs on Talos already, and also on K3s: {', '.join(existing[:5])}", [adopt, "if that is another app, rename it"], **values)
     if existing:
-        return block(f"namespace {namespace} on the target already has {', '.join(existing[:5])}", "delete or rename these objects there", **values)
+        has_claim = any(name.startswith("PersistentVolumeClaim ") for name in existing)
+        fix = f"{'save what the claim holds, which K3s may lack. Then ' if has_claim else ''}delete or rename these objects there"
+        return block(f"namespace {namespace} on the target already has {', '.join(existing[:5])}", fix, **values)
     return ok(f"namespace {namespace} on the target has no object of the app", **values)
 
 

@@ -23,6 +23,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from benchmarks.measured import empty_folder, print_results
+from portkey_migrate.core.model.relays import DEFAULT_WAIT
 from portkey_migrate.systems.kube import certificates
 from portkey_migrate.traffic.relays import haproxy
 
@@ -121,7 +122,7 @@ def measure(work: Path) -> int:
         threading.Thread(target=server.serve_forever, daemon=True).start()
     authority = {"data": certificates.new_authority()}
     secret = certificates.issued(authority, {"server-name": haproxy.server_name("target", "*")}, "")
-    entrance = start_haproxy(work / "entrance", [], haproxy.ENTRANCE_COMMAND, haproxy.entrance_configuration("target"), secret)
+    entrance = start_haproxy(work / "entrance", [], haproxy.ENTRANCE_COMMAND, haproxy.entrance_configuration("target", DEFAULT_WAIT), secret)
     secret = certificates.issued(authority, {"side": "target", "namespace": "films", "service": "pm-to-films"}, "")
     configuration = haproxy.relay_configuration([PORT], "target", [APP], haproxy.ENTRANCE_PORT)
     relay = start_haproxy(work / "relay", at_client, haproxy.RELAY_COMMAND, configuration, secret)

@@ -338,7 +338,15 @@ def test_two_apps_with_one_selector_are_refused(home, selector, is_refused):
 
 
 def http_at(number):
-    return {"containers": [{"name": "shop", "image": "shop:1", "ports": [{"name": "http", "containerPort": number}]}]}
+    return {"containers": [{"name": "shop", "image": "shop:1", "ports": [{"name": "http", "containerPort": number}] if number else []}]}
+
+
+@pytest.mark.parametrize(("targets", "expected"), [(["http"], "http"), ([8080], 8080), ([8080, "http"], "http")])
+def test_pm_to_names_a_port_if_a_service_does(home, targets, expected):
+    services = (service(f"shop-{target}", ports=[{"port": 80, "targetPort": target}]) for target in targets)
+    home.source.put(workload(pods=http_at(8080)), *services)
+    ports = to_service(stand_in(home).relays[0], is_open=True)["spec"]["ports"]
+    assert {port["port"]: port["targetPort"] for port in ports} == {80: 80, 8080: expected}
 
 
 @pytest.mark.parametrize(
@@ -347,11 +355,12 @@ def http_at(number):
         (LABELS, 80, True, ""),
         ({"app": "store"}, 80, True, "no Pod in namespace shop of Talos would have the labels app=shop"),
         (LABELS, 8080, True, "port http in namespace shop is 80 on K3s and 8080 on Talos"),
+        (LABELS, None, True, "port http in namespace shop is 80 on K3s and missing on Talos"),
         (LABELS, 8080, False, ""),
     ],
 )
 def test_app_without_a_route_is_refused_if_its_callers_would_not_reach_it_on_talos(home, labels, port, called, problem):
-    home.source.put(workload(pods=http_at(80)))
+    home.source.put(workload(pods=http_at(80)), service(ports=[{"port": 80, "targetPort": "http"}]))
     (relay,) = stand_in(home).relays
     home.inventory = replace(home.inventory, hosts=(), members=(Member("Deployment", "shop", 1, "shop"),), relays=(relay,))
     for cluster in (home.source, home.target):
@@ -385,7 +394,7 @@ def test_relay_has_only_the_labels_that_services_and_policies_select(home):
     ("replicas", "spec", "expected"),
     [
         (2, {"clusterIP": "None"}, [("shop-0", "shop", "shop-0"), ("shop-1", "shop", "shop-1")]),
-        (1, {"clusterIP": "None"}, [("shop-0", "shop", None)]),
+        (1, {"clusterIP": "None"}, [("shop-0", "shop", "shop-0")]),
         (2, {"selector": {"statefulset.kubernetes.io/pod-name": "shop-1"}}, [("", "", "shop-1")]),
         (2, {}, [("", "", None)]),
     ],

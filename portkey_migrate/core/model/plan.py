@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
-from portkey_migrate.core.model.relays import DEFAULT_IMAGE
+from portkey_migrate.core.model.relays import DEFAULT_IMAGE, DEFAULT_WAIT
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING, STOPPED_NODE, Commands, Words
 from portkey_migrate.core.model.ways import VolumeSettings
 
@@ -247,6 +247,7 @@ class Plan:
     leave_behind: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # data that may be lost with K3s: `claims` and so on → names
     copy_kinds: tuple[str, ...] = ()  # unknown custom resources that moves may create and delete, as `Kind.group`
     relay_image: str = DEFAULT_IMAGE
+    connection_wait: float = DEFAULT_WAIT
     helper_images: Mapping[str, str] = field(default_factory=dict)  # by purpose, as in `core/cluster/own_pods.py`
 
     def subjects(self) -> list[str]:

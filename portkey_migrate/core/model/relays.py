@@ -12,6 +12,7 @@ BY_ROUTES, BY_RELAYS = "routes", "relays"
 #: A relay that is active has the labels of its workload's Pods. On standby it only runs.
 ACTIVE, STANDBY = "active", "standby"
 DEFAULT_IMAGE = "docker.io/library/haproxy:3.2-alpine"
+DEFAULT_WAIT = 30.0  # seconds for which a connection waits at an entrance for its app
 #: The labels with which Kubernetes tells the Pods of a StatefulSet apart.
 OF_ONE_POD = ("statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index")
 OTHER_SIDE: Mapping[str, Side] = {"source": "target", "target": "source"}
@@ -23,6 +24,7 @@ class RelayPort:
 
     number: int
     name: str = ""  # by which a Service or a policy can name it
+    is_target: bool = False  # a Service names it, and so leaves out the Pods that have no port of this name
 
 
 @dataclass(frozen=True)
@@ -51,6 +53,10 @@ class Relay:
     def port_numbers(self) -> list[int]:
         """Each number once. A port can have two names."""
         return sorted({port.number for port in self.ports})
+
+    def target_port(self, number: int) -> int | str:
+        """How the Services of the workload ask for this port."""
+        return next((port.name for port in self.ports if port.number == number and port.is_target), number)
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,7 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Fie
 
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.model.plan import PlatformNames
-from portkey_migrate.core.model.relays import DEFAULT_IMAGE
+from portkey_migrate.core.model.relays import DEFAULT_IMAGE, DEFAULT_WAIT
 from portkey_migrate.core.plan import times
 from portkey_migrate.core.plan.document import Undecided
 from portkey_migrate.core.plan.faults import did_you_mean
@@ -313,6 +313,12 @@ class HelperImagesEntry(Entry):
     storage_test: ImageName | None = Field(None, description="Tests the storage of Talos. It needs `sh`, `grep` and `sync`.")
 
 
+def _connection_wait(seconds: float) -> float:
+    if not 1 <= seconds <= times.seconds("10m"):
+        raise ValueError("should be between 1s and 10m")
+    return seconds
+
+
 class MigrationFile(Entry):
     """`phases/migration.yaml`: the two clusters and their nodes."""
 
@@ -339,6 +345,9 @@ class MigrationFile(Entry):
     )
     relay_image: Annotated[str, Field(pattern=r"^[A-Za-z0-9][\w.:/@-]*$")] = Field(
         DEFAULT_IMAGE, description="Image of relays and entrances. It needs `sh`, and `haproxy` 2.6 or newer with TLS."
+    )
+    connection_wait: Annotated[Duration, AfterValidator(_connection_wait)] = Field(
+        DEFAULT_WAIT, description="How long a new connection through a relay waits for an app that is down or busy: 1s to 10m. Default: 30s."
     )
     notify: dict[Name, Annotated[list[Annotated[Name, Field(json_schema_extra={"enum": list(MESSAGE_KINDS)})]], Field(min_length=1)]] = Field(
         default_factory=dict, description="Channels, each with the messages that it gets. Their addresses are in your own settings, not in the plan."

@@ -160,6 +160,7 @@ class _Loader:
             notify={channel: tuple(kinds) for channel, kinds in migration.notify.items()},
             all_at_once=self.strategy,
             relay_image=migration.relay_image,
+            connection_wait=migration.connection_wait,
             copy_kinds=tuple(migration.copy_kinds),
             leave_behind={key: tuple(names) for key, names in migration.leave_behind.model_dump(by_alias=True).items() if names},
         )

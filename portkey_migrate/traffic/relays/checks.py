@@ -65,8 +65,8 @@ def _why_unreached(context: Context, relay: Relay) -> str:
     declared = [port for pods in selected for container in containers_of(pods) for port in container.get("ports") or ()]
     for port in (port for port in relay.ports if port.name):
         numbers = [other["containerPort"] for other in declared if other.get("name") == port.name]
-        if numbers and port.number not in numbers:
-            return f"port {port.name} in namespace {relay.namespace} is {port.number} on K3s and {numbers[0]} on Talos"
+        if (numbers or port.is_target) and port.number not in numbers:
+            return f"port {port.name} in namespace {relay.namespace} is {port.number} on K3s and {numbers[0] if numbers else 'missing'} on Talos"
     return ""
 
 

@@ -98,7 +98,7 @@ def _relays_of(workload: Workload, selecting: _Selecting, assignment: Assignment
             # With any other label, an operator could take it for a member.
             labels={key: value for key, value in {**labels, **own}.items() if key in selected or selecting.is_in_a_policy(key)},
             # Other labels, such as a version, can change with an upgrade. Those of the Services keep a neighbour with similar labels out.
-            selector={**pod_labels(workload.kind, workload.object), **selected, **({_POD_NAME: pod} if len(pods) > 1 else {})},
+            selector={**pod_labels(workload.kind, workload.object), **selected, **({_POD_NAME: pod} if pod else {})},
             ports=ports,
             publishes_not_ready=all(service["spec"].get("publishNotReadyAddresses") for service in headless or services),
             replicas=1 if len(pods) > 1 or len(selecting.of_kind("Node")) == 1 else max(Relay.replicas, len(nodes)),
@@ -207,7 +207,7 @@ def _ports(pods: Mapping[str, Any], services: Sequence[Mapping[str, Any]]) -> tu
     named = {port["name"]: int(port["containerPort"]) for port in reversed(declared) if port.get("name")}  # the first of a name counts
     targets = [port.get("targetPort") or port["port"] for service in services for port in service["spec"].get("ports") or [] if _is_tcp(port)]
     numbers = {*(int(port["containerPort"]) for port in declared), *(target for target in targets if isinstance(target, int))}
-    ports = [*(RelayPort(number, name) for name, number in named.items()), *map(RelayPort, numbers - {*named.values()})]
+    ports = [*(RelayPort(number, name, name in targets) for name, number in named.items()), *map(RelayPort, numbers - {*named.values()})]
     return tuple(sorted(ports, key=lambda port: (port.number, port.name)))
 
 

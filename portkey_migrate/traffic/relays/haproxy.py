@@ -16,15 +16,20 @@ ENTRANCE_PORT, STATUS_PORT = 8475, 8476
 READY = "/ready"
 #: Seconds for which a Pod that is told to stop still accepts connections, because ingress controllers and kube-proxy learn of it later.
 GRACE = 3
+#: A connection may wait while a Pod of the entrance has fewer than these for its Service, and for all Services. That leaves half of `maxconn`.
+WAITING_FOR_ONE, WAITING_FOR_ALL = 500, 2000
+_ATTEMPTS_A_SECOND = 5
 
-RELAY_COMMAND = ("haproxy", "-db", "-f", f"{FOLDER}/{CONFIGURATION}")
+_START = f"exec haproxy -db -f {FOLDER}/{CONFIGURATION}"
+#: On a kernel without IPv6, HAProxy would not start with the address `::`. An empty one means all addresses of IPv4.
+RELAY_COMMAND = ("sh", "-c", f"[ -e /proc/net/if_inet6 ] && export ANY_ADDRESS=::; {_START}")
 #: HAProxy ignores the search list of the resolver. Its first entry, NAMESPACE.svc.DOMAIN, has the domain of the cluster.
 _FIND_DOMAIN = (
     "SERVICES=svc.cluster.local; "
     'while read -r key first rest; do case "$key $first" in "search "*.svc.*) SERVICES=${first#*.};; esac; done </etc/resolv.conf; '
     "export SERVICES; "
 )
-ENTRANCE_COMMAND = ("sh", "-c", f"{_FIND_DOMAIN}exec {' '.join(RELAY_COMMAND)}")
+ENTRANCE_COMMAND = ("sh", "-c", _FIND_DOMAIN + _START)
 
 _TLS = f"ssl crt {FOLDER}/{CERTIFICATE} ca-file {FOLDER}/{AUTHORITY} verify required ssl-min-ver TLSv1.3"
 _COMMON = f"""\
@@ -70,7 +75,7 @@ def status_port(taken: Sequence[int]) -> int:
 
 def relay_configuration(ports: Sequence[int], far_side: str, addresses: Sequence[str], node_port: int) -> str:
     """Carries each connection to an entrance of the other cluster. `addresses`: all machines that are nodes of it, or may become one."""
-    binds = "".join(f"  bind :{port:d}\n" for port in ports)
+    binds = "".join(f'  bind "$ANY_ADDRESS:{port:d}" v4v6\n' for port in ports)
     servers = "".join(f"  server entrance-{n} {IPv4Address(address)}:{node_port:d}\n" for n, address in enumerate(addresses, 1))
     backend = f"""\
   timeout connect 2s
@@ -99,15 +104,15 @@ backend entrances
 {servers}\
 frontend status
   mode http
-  bind :{status_port(ports)}
+  bind "$ANY_ADDRESS:{status_port(ports)}" v4v6
   timeout client 10s
   http-request return status 200 if {{ nbsrv(entrances) gt 0 }}
   http-request return status 503
 """
 
 
-def entrance_configuration(side: str) -> str:
-    """Connects a relay to the Service that its certificate names. It is the same for all apps, so no move restarts an entrance."""
+def entrance_configuration(side: str, wait: float) -> str:
+    """Connects a relay to the Service that its certificate names, within `wait` seconds. It is the same for all apps, so no move restarts it."""
     return f"""{_COMMON}\
 resolvers cluster
   parse-resolv-conf
@@ -115,15 +120,12 @@ resolvers cluster
   timeout retry 500ms
   resolve_retries 9
   hold valid 2s
-listen entrance
+frontend entrance
   bind :{ENTRANCE_PORT} {_TLS}
 {_log_failures("%[var(txn.namespace)]/%[var(txn.service)] at %[var(txn.address)]:%[dst_port]")}\
   # The checks of relays ask for port 0, or end during the handshake. They keep a level that is not logged.
   tcp-request content set-log-level notice unless {{ ssl_fc_sni,word(1,.) -m str 0 }}
   tcp-request content set-var(txn.service) ssl_c_s_dn(cn)
-  # A closed Service refuses connections. These short retries also bridge the moment in which kube-proxy opens it.
-  timeout connect 200ms
-  retries 5
   tcp-request inspect-delay 5s
   tcp-request content reject unless {{ ssl_c_s_dn(o) -m str {side} }}
   tcp-request content reject unless {{ ssl_fc_sni,word(1,.) -m int 1:65535 }}
@@ -132,6 +134,18 @@ listen entrance
   tcp-request content reject unless {{ var(txn.address) -m found }}
   tcp-request content set-dst var(txn.address)
   tcp-request content set-dst-port ssl_fc_sni,word(1,.)
+  use_backend crowded if {{ var(txn.address),table_conn_cur(waiting) ge {WAITING_FOR_ONE} }} || {{ be_conn(waiting) ge {WAITING_FOR_ALL} }}
+  default_backend waiting
+backend waiting
+  stick-table type ip size 10k expire 1m store conn_cur
+  tcp-request content track-sc0 var(txn.address)
+  # An attempt takes this long, whether the Service refuses it or is silent. No byte is sent twice (facts/haproxy#retries).
+  timeout connect {1000 // _ATTEMPTS_A_SECOND}ms
+  retries {round(wait * _ATTEMPTS_A_SECOND)}
+  server service 0.0.0.0
+backend crowded
+  timeout connect 200ms
+  retries 2
   server service 0.0.0.0
 frontend status
   mode http

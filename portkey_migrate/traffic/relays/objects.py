@@ -52,8 +52,8 @@ def authority_secret() -> Fields:
     return {"new-authority": True}
 
 
-def entrance_secret(side: str) -> Fields:
-    return _secret(haproxy.entrance_configuration(side), {"server-name": haproxy.server_name(side, "*")})
+def entrance_secret(side: str, wait: float) -> Fields:
+    return _secret(haproxy.entrance_configuration(side, wait), {"server-name": haproxy.server_name(side, "*")})
 
 
 def entrance_service(node_port: int) -> Fields:
@@ -65,13 +65,14 @@ def entrance_service(node_port: int) -> Fields:
 def entrance_deployment(image: str, key: str) -> Fields:
     labels, ports = {ENTRANCE_LABEL: "true"}, [{"name": "tls", "containerPort": haproxy.ENTRANCE_PORT, "protocol": "TCP"}]
     container = _container("entrance", image, haproxy.ENTRANCE_COMMAND, ports, haproxy.STATUS_PORT)
+    container["resources"] = {**RESOURCES, "limits": {"memory": "1Gi"}}  # for all connections that may wait (facts/haproxy#retries)
     template = {"metadata": {"labels": labels, "annotations": {MADE_BY: key}}, "spec": _pod(container, ENTRANCE, labels)}
     return {"spec": {"replicas": ENTRANCE_REPLICAS, "selector": {"matchLabels": labels}, "template": template}}
 
 
 def to_service(relay: Relay, *, is_open: bool) -> Fields:
     """The only Service to which an entrance connects this relay. A closed one asks for a label that no Pod has."""
-    ports = [{"name": f"port-{number}", "port": number, "targetPort": number, "protocol": "TCP"} for number in relay.port_numbers]
+    ports = [{"name": f"port-{number}", "port": number, "targetPort": relay.target_port(number), "protocol": "TCP"} for number in relay.port_numbers]
     selector = {**relay.selector, **({} if is_open else {CLOSED_LABEL: "true"})}
     spec = {"selector": selector, "ports": ports, **({"publishNotReadyAddresses": True} if relay.publishes_not_ready else {})}
     return {"metadata.labels": {RELAY_LABEL: relay.name}, "spec": spec}

@@ -36,7 +36,7 @@ def lead(operator, near, far, *, authority="YQ==", port_offset=0, key="pm-1a2b-1
     relay, node_port = relay_of(operator), objects.NODE_PORTS[far]
     addresses = [node["status"]["addresses"][0]["address"] for node in operator.world.store.list(far, "Node")]
     operator.create(far, {"kind": "Namespace", "metadata": {"name": ENTRANCE}})
-    create(operator, far, "Secret", ENTRANCE, ENTRANCE, secret(objects.entrance_secret(far)))
+    create(operator, far, "Secret", ENTRANCE, ENTRANCE, secret(objects.entrance_secret(far, 30)))
     create(operator, far, "Service", ENTRANCE, ENTRANCE, objects.entrance_service(node_port))
     create(operator, far, "Deployment", ENTRANCE, ENTRANCE, objects.entrance_deployment("haproxy", key))
     create(operator, far, "Service", APP, f"pm-to-{APP}", objects.to_service(relay, is_open=True))

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import base64
+import select
 import shutil
 import socket
 import socketserver
+import struct
 import subprocess
 import threading
 import time
 from contextlib import ExitStack, suppress
+from pathlib import Path
 
 import pytest
 
@@ -18,7 +21,7 @@ from portkey_migrate.traffic.relays import haproxy
 
 pytestmark = [pytest.mark.world("subprocess", "network", "sleep"), pytest.mark.skipif(not shutil.which("haproxy"), reason="needs haproxy")]
 
-RELAY, ENTRANCE, NOBODY, WEB, DATABASE = (f"127.0.7.{n}" for n in range(1, 6))
+RELAY, ENTRANCE, NOBODY, WEB, DATABASE, OTHER_RELAY = (f"127.0.7.{n}" for n in range(1, 7))
 NAMESPACE = "n" * 63
 RECORDS = {
     f"pm-to-web.{NAMESPACE}.svc.home.example": WEB,
@@ -73,7 +76,7 @@ class Site:
         self.stack.callback(server.shutdown)
         return server.server_address[1]
 
-    def start(self, address, command, configuration, data):
+    def start(self, address, command, configuration, data, changes=None):
         folder = self.folder / address
         folder.mkdir()
         (folder / "resolv.conf").write_text("nameserver 10.0.0.10\nsearch pm-entrance.svc.home.example svc.home.example home.example\n")
@@ -84,6 +87,8 @@ class Site:
             f"bind :{haproxy.ENTRANCE_PORT}": f"bind :{self.node_port}",
             f"bind :{haproxy.STATUS_PORT}": f"bind :{self.status}",
             "bind :": f"bind {address}:",
+            f"$ANY_ADDRESS:{haproxy.STATUS_PORT}": f"{address}:{self.status}",
+            **(changes or {"$ANY_ADDRESS": address}),
         }
         texts = [configuration, *command]
         for old, new in changes.items():
@@ -96,17 +101,17 @@ class Site:
         self.stack.callback(process.kill)
         self.wait_for_status(address, b"200", b"503")
 
-    def entrance(self, side="target"):
+    def entrance(self, side="target", wait=600):
         data = certificates.issued(self.authority, {"server-name": haproxy.server_name(side, "*")}, "")
-        self.start(ENTRANCE, haproxy.ENTRANCE_COMMAND, haproxy.entrance_configuration(side), data)
+        self.start(ENTRANCE, haproxy.ENTRANCE_COMMAND, haproxy.entrance_configuration(side, wait), data)
         self.wait_for_status(ENTRANCE, b"200")
 
-    def relay(self, service="pm-to-web", side="target", authority=None, addresses=(ENTRANCE,), next_check="2s"):
+    def relay(self, service="pm-to-web", side="target", authority=None, addresses=(ENTRANCE,), next_check="2s", at=RELAY, changes=None):
         data = certificates.issued(authority or self.authority, {"side": side, "namespace": NAMESPACE, "service": service}, "")
         configuration = haproxy.relay_configuration(self.ports, "target", addresses, self.node_port).replace(
             "downinter 2s", f"downinter {next_check}"
         )
-        self.start(RELAY, haproxy.RELAY_COMMAND, configuration, {**data, "ca.crt": self.authority["data"]["ca.crt"]})
+        self.start(at, haproxy.RELAY_COMMAND, configuration, {**data, "ca.crt": self.authority["data"]["ca.crt"]}, changes)
 
     def wait_for_status(self, address, *statuses):
         until = time.monotonic() + 120
@@ -125,14 +130,52 @@ class Site:
             time.sleep(0.02)
         return text.splitlines()[0]
 
-    def call(self, port, text=b""):
+    def call(self, port, text=b"", at=RELAY):
         received = b""
-        with suppress(ConnectionResetError), socket.create_connection((RELAY, port), 60) as connection, connection.makefile("rb") as reader:
+        with suppress(ConnectionResetError), socket.create_connection((at, port), 60) as connection, connection.makefile("rb") as reader:
             if received := reader.readline():
                 connection.sendall(text)
                 connection.shutdown(socket.SHUT_WR)
                 received += reader.read()
         return received
+
+    def send(self, port, text, at=RELAY):
+        """A whole request, whose answer is read later."""
+        connection = self.stack.enter_context(socket.create_connection((at, port), 60))
+        connection.sendall(text)
+        connection.shutdown(socket.SHUT_WR)
+        return connection
+
+    def listen(self, address, port, backlog=100):
+        listening = self.stack.enter_context(socket.create_server((address, port), backlog=backlog))
+        listening.settimeout(60)
+        return listening
+
+    def be_busy(self, address, port):
+        """Linux answers no further connection to a socket whose backlog is full."""
+        listening = self.listen(address, port, backlog=0)
+        self.send(port, b"first", at=address)
+        return listening
+
+
+def read(connection):
+    with suppress(ConnectionResetError), connection.makefile("rb") as reader:
+        return reader.read()
+    return b""
+
+
+def echo(listening, count):
+    """Answers so many connections with their own text, and returns the texts."""
+    texts = []
+    for _ in range(count):
+        with listening.accept()[0] as connection:
+            texts.append(read(connection))
+            connection.sendall(texts[-1])
+    return texts
+
+
+def readable(sockets, seconds):
+    return select.select(sockets, [], [], seconds)[0]
 
 
 @pytest.fixture
@@ -175,7 +218,7 @@ def test_a_connection_outlasts_lost_answers_of_dns(site):
 
 
 def test_an_entrance_logs_only_the_connections_that_fail(site):
-    site.entrance()
+    site.entrance(wait=1)
     site.relay("pm-to-database")
     assert site.call(site.ports[0])
     assert site.call(site.ports[1]) == b""
@@ -210,3 +253,78 @@ def test_a_relay_is_ready_only_while_it_reaches_an_entrance(site):
     site.entrance()
     site.wait_for_status(RELAY, b"200")
     assert site.call(site.ports[0], b"text").endswith(b"text")
+
+
+@pytest.mark.parametrize("has_ipv6", [True, False])
+def test_a_relay_listens_on_ipv6_only_if_the_kernel_has_it(site, has_ipv6):
+    addresses = Path("/proc/net/if_inet6")
+    if not addresses.exists() or " lo" not in addresses.read_text():
+        pytest.skip("needs IPv6 on the loopback interface")
+    site.entrance()
+    # The app has the same ports, so the relay gets a loopback address in place of all addresses.
+    changes = {"ANY_ADDRESS=::;": "ANY_ADDRESS=::1;", "$ANY_ADDRESS": f"${{ANY_ADDRESS-{RELAY}}}"}
+    site.relay(changes=changes if has_ipv6 else {**changes, str(addresses): str(site.folder / "missing")})
+    assert site.call(site.ports[0], b"text", at="::1" if has_ipv6 else RELAY).endswith(b"text")
+
+
+@pytest.mark.parametrize("is_busy", [False, True], ids=["closed", "busy"])
+def test_connections_wait_for_an_app_and_each_arrives_once(site, is_busy):
+    site.entrance()
+    site.relay("pm-to-database")
+    port, texts = site.ports[1], [b"write %d" % n for n in range(10)]
+    app = site.be_busy(DATABASE, port) if is_busy else None
+    callers = [site.send(port, text) for text in texts]
+    assert readable(callers, 1.5) == []
+    if is_busy:
+        app.listen(100)
+        assert echo(app, 1) == [b"first"]
+    else:
+        app = site.listen(DATABASE, port)
+    assert sorted(echo(app, len(texts))) == texts
+    assert list(map(read, callers)) == texts
+    assert readable([app], 0.3) == []
+
+
+@pytest.mark.parametrize("state", ["SC", "sC"], ids=["closed", "busy"])
+def test_a_connection_ends_at_the_limit_of_the_wait_and_not_before(site, state):
+    site.entrance(wait=0.6)
+    site.relay("pm-to-database")
+    if state == "sC":
+        site.be_busy(DATABASE, site.ports[1])
+    began = time.monotonic()
+    assert site.call(site.ports[1]) == b""
+    assert time.monotonic() - began >= 0.6
+    assert f"state {state} after 3 retries" in site.first_log_line(ENTRANCE)
+
+
+def test_a_request_is_not_repeated_if_the_app_dies_after_reading_it(site):
+    site.entrance()
+    site.relay("pm-to-database")
+    caller = site.send(site.ports[1], b"write")
+    assert readable([caller], 0.3) == []
+    app = site.listen(DATABASE, site.ports[1])
+    with app.accept()[0] as connection:
+        assert read(connection) == b"write"
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # it ends with a reset
+    assert read(caller) == b""
+    assert readable([app], 0.3) == []
+
+
+@pytest.mark.parametrize("limit", ["WAITING_FOR_ONE", "WAITING_FOR_ALL"])
+def test_waiting_connections_leave_room_for_other_apps(site, monkeypatch, limit):
+    monkeypatch.setattr(haproxy, limit, 3)
+    site.ports.append(closed := free_port())
+    site.entrance()
+    site.relay("pm-to-database")
+    site.relay(at=OTHER_RELAY)
+    waiting = {site.send(closed, b"write") for _ in range(8)}
+    while len(waiting) > 3:
+        ended = readable(waiting, 60)
+        assert ended, "too many connections wait"
+        waiting -= {*ended}
+    assert site.call(site.ports[0], b"text", at=OTHER_RELAY).endswith(b"text")
+    assert site.call(site.ports[0], b"text").endswith(b"text"), "a crowded Service still gets what it accepts"
+    if limit == "WAITING_FOR_ONE":
+        assert readable([site.send(closed, b"another app waits too", at=OTHER_RELAY)], 0.8) == []
+    echo(site.listen(DATABASE, closed), 3)
+    assert list(map(read, waiting)) == [b"write"] * 3

@@ -182,18 +182,18 @@ def relay_files(cluster, namespace, workload):
     return {name: base64.b64decode(content).decode() for name, content in data.items()}
 
 
-def through_entrance(address, port, server_name, certificate):
+def through_entrance(address, port, server_name, certificate, patience):
     """What an HTTP request gets that enters as a relay's does: the app's answer, or None."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     if certificate:
         context.load_cert_chain(certificate)
-    with socket.create_connection((address, port), PATIENCE) as plain:
+    with socket.create_connection((address, port), patience) as plain:
         try:
             with context.wrap_socket(plain, server_hostname=server_name) as connection, connection.makefile("rb") as incoming:
                 connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
                 body = incoming.read().partition(b"\r\n\r\n")[2]
-        except (ssl.SSLError, ConnectionError):
+        except (ssl.SSLError, ConnectionError, TimeoutError):
             return None
     return json.loads(body) if body else None
 
@@ -206,13 +206,14 @@ def test_entrance_leads_to_an_app_only_with_the_certificate_of_its_relay(journey
     own = relay_files(other, "stock", "stock")
     server_name = haproxy.server_name("source" if serving is journey.case.source else "target", "8080")
 
-    def says(certificate):
+    def says(certificate, patience=3):
+        """A certificate for another Service lets the request wait for that one."""
         file = tmp_path / "certificate.pem"
         file.write_text(certificate)
-        answer = guest.call(through_entrance, serving.machine.address, port, server_name, file if certificate else None)
+        answer = guest.call(through_entrance, serving.machine.address, port, server_name, file if certificate else None, patience)
         return answer and answer["says"]
 
-    assert says(own["tls.pem"]) == "in stock"
+    assert says(own["tls.pem"], PATIENCE) == "in stock"
     subject = run("openssl", "x509", "-noout", "-subject", "-nameopt", "compat", input=own["tls.pem"]).strip().removeprefix("subject=")
     forged = run("openssl", "req", "-x509", *NEW_KEY, "-subj", subject, "-keyout", "-")
     certificates = {

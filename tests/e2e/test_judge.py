@@ -21,7 +21,10 @@ def test_judge_notices_each_fault(case):
 
     with closing(sqlite3.connect(source.volume_folder("notes", "notes") / "notes.db", timeout=60)) as database, database:
         database.execute("delete from ids where id = ?", (min(judge.users[url].saved_ids()),))
-    assert "lacks 1 of" in next(judge.lost_writes())
+    assert "lacks 1 of" in next(judge.faulty_writes())
+    for _ in range(2):
+        ask("POST", url, headers={"Request-Id": "repeated"})
+    assert "saved 1 of its requests more than once" in list(judge.faulty_writes())[1]
 
     target.kubectl("apply", f"--filename={CASES / 'notes.yaml'}")
     wait_for("two copies", lambda: any("on attic" in fault and "on cellar" in fault for fault in judge.two_writers()))
@@ -32,7 +35,8 @@ def test_judge_notices_each_fault(case):
     assert "now answers (404" in wait_for("another answer", lambda: list(judge.changed_answers()))[0]
     source.kubectl("create", "quota", "full", "--namespace=notes", "--hard=pods=0")
     wait_for("the quota", lambda: list(judge.blocked_pods(source)))
-    assert {fault.partition(":")[0] for fault in case.faults()} == {"lost writes", "two writers", "failed requests", "changed answer", "blocked Pods"}
+    kinds = {"lost writes", "doubled writes", "two writers", "failed requests", "changed answer", "blocked Pods"}
+    assert {fault.partition(":")[0] for fault in case.faults()} == kinds
     assert list(judge.failed_requests({"notes": [(0, math.inf)]})) == []
     assert list(judge.failed_requests({"notes": [(0, 1)], "another": [(0, math.inf)]})) != []
 

@@ -63,11 +63,9 @@ class Judge:
         for user in self.users.values():
             wait_for(f"answers of {user.url}", lambda user=user: sum(answer.sent > since for answer in list(user.answers)) >= count)
 
-    def lost_writes(self):
-        for url, user in self.users.items():
-            saved = user.saved_ids()
-            if saved and (lost := saved - set(ask("GET", f"{url.rstrip('/')}/ids").content.get("ids", ()))):
-                yield f"lost writes: {url} lacks {len(lost)} of {len(saved)} acknowledged writes"
+    def faulty_writes(self):
+        for user in self.users.values():
+            yield from user.faulty_writes()
 
     def two_writers(self):
         for first, second in sorted(self._witness.conflicts):
@@ -107,7 +105,7 @@ class Judge:
         """Everything that was wrong so far, one sentence each. The words before the colon name the kind of fault."""
         self.wait_for_requests()
         blocked = [fault for cluster in clusters if cluster.runs for fault in self.blocked_pods(cluster)]
-        return [*self.lost_writes(), *self.two_writers(), *self.failed_requests(downtimes, lag), *self.changed_answers(), *blocked]
+        return [*self.faulty_writes(), *self.two_writers(), *self.failed_requests(downtimes, lag), *self.changed_answers(), *blocked]
 
     def stop(self):
         self.has_stopped = True

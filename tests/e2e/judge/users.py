@@ -6,6 +6,8 @@ import socket
 import ssl
 import threading
 import time
+import uuid
+from collections import Counter
 from contextlib import closing
 from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException
@@ -55,20 +57,32 @@ def ask(method, url, *, at=None, headers=None, body=None, patience=PATIENCE):
 class User:
     """Sends a POST to an address again and again, and does not wait for one answer before the next request."""
 
-    def __init__(self, url):
-        self.url = url
+    def __init__(self, url, at=None, rate=5):
+        """`at`: the address to connect to, whatever the name leads to. `rate`: requests a second."""
+        self.url, self.at = url, at
         self.answers = []
         self._requests = []
-        self._sender = Repeated(self._send, 0.2)
+        self._sender = Repeated(self._send, 1 / rate)
 
     def _send(self):
-        request = threading.Thread(target=lambda: self.answers.append(ask("POST", self.url)), daemon=True)
+        headers = {"Request-Id": uuid.uuid4().hex}
+        request = threading.Thread(target=lambda: self.answers.append(ask("POST", self.url, at=self.at, headers=headers)), daemon=True)
         request.start()
         self._requests = [*(earlier for earlier in self._requests if earlier.is_alive()), request]
 
     def saved_ids(self):
         """The writes that the app has acknowledged."""
         return {answer.content["id"] for answer in list(self.answers) if answer.status == 200 and "id" in answer.content}
+
+    def faulty_writes(self):
+        """A sentence if the app has lost acknowledged writes, and one if it has got a request twice."""
+        saved = self.saved_ids()
+        stored = ask("GET", f"{self.url.rstrip('/')}/ids", at=self.at).content.get("ids", ()) if saved else ()
+        if lost := saved - set(stored):
+            yield f"lost writes: {self.url} lacks {len(lost)} of {len(saved)} acknowledged writes"
+        arrivals = Counter(key.partition(".")[0] for key in stored)
+        if doubled := [request for request, count in arrivals.items() if request and count > 1]:
+            yield f"doubled writes: {self.url} has saved {len(doubled)} of its requests more than once"
 
     def wait_for_answers(self):
         """Returns when each request that was sent so far has ended."""

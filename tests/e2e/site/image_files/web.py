@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """The app of all cases, on port 8080. Its environment says what it is.
 
-    POST /...      saves a new id, and answers with it once it is on the disk: in $FILE, in $SQLITE, or in PostgreSQL at $DATABASE_URL
+    POST /...      saves a new id, and answers with it once it is on the disk: in $FILE, in $SQLITE, or in PostgreSQL at $DATABASE_URL.
+                   The id begins with the header Request-Id, so a request that arrives twice leaves two ids with one beginning
     GET /ids       lists the saved ids
     GET /healthz   answers 200; with READY=db only while the database answers
     GET /call      asks the address in $CALL; /call?to=URL&patience=SECONDS asks another one, or only connects to tcp://HOST:PORT
@@ -69,7 +70,7 @@ class Postgres:
     def run(self, statement, *values):
         import psycopg2
 
-        with closing(psycopg2.connect(self.url, connect_timeout=10)) as connection, connection, connection.cursor() as cursor:
+        with closing(psycopg2.connect(self.url, connect_timeout=30)) as connection, connection, connection.cursor() as cursor:
             cursor.execute("create table if not exists ids (id text primary key)")
             cursor.execute(statement, values)
             return [key for (key,) in cursor]
@@ -86,7 +87,7 @@ store = next((kind(setting(variable)) for variable, kind in STORES.items() if se
 store_lock = threading.Lock()
 
 
-def call(to=None, patience=20):
+def call(to=None, patience=30):
     url = urlsplit(to or setting("CALL"))
     if url.scheme == "tcp":
         socket.create_connection((url.hostname, url.port), float(patience)).close()
@@ -98,7 +99,7 @@ def call(to=None, patience=20):
 class Handler(BaseHTTPRequestHandler):
     def answer(self):
         if store and self.command == "POST":
-            key = uuid.uuid4().hex
+            key = f"{self.headers.get('Request-Id', '')}.{uuid.uuid4().hex}"
             with store_lock:
                 store.save(key)
             return {"id": key}

@@ -52,7 +52,8 @@ class Step(_Dataclass):
     repeats_after_failure: ClassVar[bool] = False  # an attempt that failed may have done a part, which the object does not show
     one_way: ClassVar[bool] = False  # it has no undo, for example a removed etcd member: after its first attempt the subject can only continue
     starts_together: ClassVar[bool] = False  # it starts Pods without waiting for those of the steps directly before it
-    fills_wait_for_stop: ClassVar[bool] = False  # directly after the stop of a workload on K3s, it is sent while the Pods still end
+    ends_waiting: ClassVar[bool] = False  # after a start, it takes a relay out of the app's Services. It is sent earlier if that start is slow
+    spares_target: ClassVar[bool] = False  # it passes if Talos does not answer, so no rollback is refused for it
     renews_sent_only: ClassVar[bool] = False  # each attempt computes `sent_only` again, so that it follows the plan and the nodes
     stays: ClassVar[bool] = False  # a rollback leaves its result in place, and says so. A repeated move finds it done
     exclusive: ClassVar[bool] = False  # parallel moves run it one after the other on one object, as they do a shared step

@@ -1,7 +1,7 @@
 """How the users and callers of an app follow it to the other cluster, and back (docs/traffic.md).
 
-Each method of `Traffic` returns the items for one place of a recipe. After each step, at most one side has its `pm-to` open, and no side has an open
-`pm-to` beside an active relay.
+Each method of `Traffic` returns the items for one place of a recipe. A connection waits at an entrance while the `pm-to` there is closed. A `pm-to`
+leads to a relay only while the other one leads to the app alone, so no connection can circle.
 """
 
 from __future__ import annotations
@@ -10,8 +10,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar, TypeVar
 
+from portkey_migrate.apps.workloads.scaling import Scale, Suspend
 from portkey_migrate.core.items import Check, Item, Undo, undo
 from portkey_migrate.core.model import AppInventory, Side
+from portkey_migrate.core.model.relays import OTHER_SIDE, Relay
 from portkey_migrate.core.steps import Step
 from portkey_migrate.traffic.earlier_releases.recipe import Rerouting
 from portkey_migrate.traffic.relays.beside_apps import BridgeToRelay, EndBridge
@@ -19,17 +21,21 @@ from portkey_migrate.traffic.relays.policies import admit_relay, guard_standby
 from portkey_migrate.traffic.relays.steps import (
     ActivateRelay,
     CloseTo,
-    OfRelay,
+    EndLeadBack,
+    LeadBack,
     OpenTo,
     RestoreSelector,
     SelectOnlyRelays,
+    Settle,
     StandByRelay,
     lead_to_source,
     prepare_way_to_target,
 )
 
-#: Seconds after which kube-proxy and an ingress controller have followed a change. Traefik reloads at most every 2 s (facts/traefik).
-_SETTLE = 3.0
+#: Seconds after which kube-proxy and an ingress controller have followed a change. Traefik can take 2 s, and ingress-nginx 4.3 s (docs/facts).
+_SETTLE, _SETTLE_OF_NGINX = 3.0, 5.0
+#: The part of these seconds that a stop does without, because connections wait meanwhile.
+_RESERVE = 0.5
 #: Seconds for which a caller may keep an address that the DNS of its cluster has given it (facts/kubernetes#names-of-headless-services).
 _TIME_TO_LIVE = {"source": 5.0, "target": 30.0}
 #: kube-proxy writes its rules at most once in these seconds, so callers reach a Pod later than an ingress controller can.
@@ -46,12 +52,12 @@ class Traffic:
 
     def prepare(self, *, stops: bool) -> list[Item]:
         """After the objects of the app exist on Talos. Its routes and Services there lead to K3s from then on."""
-        steps = [*guard_standby(self.inventory, stops=stops), *self._objects()]
+        steps = [*guard_standby(self.inventory), *self._objects()]
         return [*steps, Check("relays-are-ready")] if steps else []
 
     def remove(self, *, stops: bool) -> list[Item]:
         """Undoes `prepare`."""
-        return undo([*guard_standby(self.inventory, stops=stops), *self._objects()])
+        return undo([*guard_standby(self.inventory), *self._objects()])
 
     def _objects(self) -> list[Step]:
         """`before_objects` has created the entrances."""
@@ -63,40 +69,80 @@ class Traffic:
 
     # ---- an app that stops ----
 
-    def after_stop(self) -> list[Item]:
-        """As early as possible, so that the ingress controller of K3s knows the relays long before the switchover."""
-        return [*self._close_source(), *self._activate_source(undo_effect="routes:source")]
+    def stop(self, side: Side, stop: Sequence[Item]) -> list[Item]:
+        """`stop`, with new connections led to the relays first. Users go first, because what they have begun can need the other workloads."""
+        waiting = [relay for relay in self.inventory.relays if relay.services]
+        others = [relay for relay in self.inventory.relays if not relay.services]
+        items = [*self._close(side, others), *self._divert(side, [*filter(self._has_route, waiting)], self._settle(side) - _RESERVE)]
+        for item in stop:
+            inner = [relay for relay in waiting if _stops(item, relay) and not self._has_route(relay)]
+            items += [*self._divert(side, inner, _RULES_OF_NODES), item]
+        restored = (RestoreSelector(side, step.namespace, step.service) for step in items if isinstance(step, SelectOnlyRelays))
+        items += [*self._activate(side, others), *restored, *undo(self._bridges(side, self._holding) if side == "target" else [])]
+        return [item for n, item in enumerate(items) if item.name not in (earlier.name for earlier in items[:n])]  # workloads can share a Service
 
-    def before_start(self) -> list[Item]:
-        return [*self._stand_by_target()]
+    def _divert(self, side: Side, relays: Sequence[Relay], settle: float) -> list[Item]:
+        services = {(relay.namespace, service) for relay in relays for service in relay.services}
+        selections = [step for step in self._select_only_relays(side) if (step.namespace, step.service) in services]
+        return [*self._close(side, relays), *self._activate(side, relays), *selections, *_pause(side, "stop", relays, settle)]
+
+    def before_start(self, side: Side) -> list[Item]:
+        """A move that has failed in `stop` has left Services that select only relays."""
+        leaving = [relay for relay in self.inventory.relays if relay.bridged_services or relay not in self._holding]
+        return [*(self.beside_source() if side == "source" else []), *self._bridges(side, self._holding), *self._stand_by(side, leaving)]
+
+    def after_start(self, side: Side) -> list[Item]:
+        """A Service lists a ready Pod a moment later, and must not be empty meanwhile."""
+        ends = [EndBridge(side, bridge.relay, bridge.service) for bridge in self._bridges(side, self._holding)]
+        leaving = [relay for relay in self._holding if not relay.bridged_services]
+        return [*self._stand_by(side, leaving), *_pause(side, "end-bridge", [end.relay for end in ends], _RULES_OF_NODES), *ends]
 
     def switch_over(self) -> list[Item]:
         """The check of a public app passes through the relay and `pm-to`, which shows that callers reach it too."""
-        relays, settle = self.inventory.relays, 0.0 if self.inventory.is_public else _RULES_OF_NODES
-        return [OpenTo("target", relay, settle if relay == relays[-1] else 0.0, "routes:target", "routes:nobody") for relay in relays]
-
-    def close(self) -> list[Item]:
-        """In a rollback, before the app stops on Talos."""
-        return undo(self.switch_over())
-
-    def before_start_on_source(self) -> list[Item]:
-        return undo(self._activate_source(undo_effect="routes:source"))
+        return [*map(_switchover, self.inventory.relays), *self._lead_back("source", waits=not self.inventory.is_public)]
 
     def switch_back(self) -> list[Item]:
-        """For users and callers on Talos. Those on K3s reach the app since its start, even if Talos stops answering now."""
+        """For users and callers on Talos, and those who wait. New ones on K3s reach the app already, even if Talos stops answering now."""
         # The downtime is not over before callers reach the app. An address that moves next must not wait for them, and takes that long itself.
-        settle = 0.0 if any(port.moves for port in self.inventory.open_ports) else _RULES_OF_NODES
-        relays = [StandByRelay("target", relay, 0.0 if number else settle) for number, relay in enumerate(self.inventory.relays)]
-        return [*undo([*relays, *self._close_source()]), *([Check("source-answers")] if self.inventory.hosts else [])]
+        lead_back = self._lead_back("target", waits=not any(port.moves for port in self.inventory.open_ports))
+        return [*undo(self._close_source()), *lead_back, *([Check("source-answers")] if self.inventory.hosts else [])]
+
+    def _lead_back(self, side: Side, *, waits: bool) -> list[Item]:
+        relays = self.inventory.relays
+        return [*(LeadBack(side, relay) for relay in relays), *_pause("source", "served", relays if waits else (), _RULES_OF_NODES)]
+
+    def after_downtime(self, side: Side) -> list[Item]:
+        """When nobody uses the relays any more that have left the Services on `side`, where the app runs."""
+        pause = _pause("source", "end-lead-back", self.inventory.relays, self._settle(side, self._holding))
+        return [*pause, *(EndLeadBack(OTHER_SIDE[side], relay) for relay in self.inventory.relays)]
+
+    @property
+    def _holding(self) -> list[Relay]:
+        """The relays that stay in their Services until the app is ready. A Pod of the app that calls one while it starts would wait for itself."""
+        relays, pods = self.inventory.relays, [member.replicas for member in self.inventory.members if member.replicas]
+        is_alone = pods == [1] or len(pods) == len(relays) == 1
+        return [relay for relay in relays if relay.services and (is_alone or self._has_route(relay))]
+
+    def _has_route(self, relay: Relay) -> bool:
+        return any(host.service in relay.services and host.service_ref("source").namespace == relay.namespace for host in self.inventory.hosts)
+
+    def _close(self, side: Side, relays: Sequence[Relay]) -> list[Item]:
+        if side == "source":
+            return [CloseTo(side, relay) for relay in relays]
+        return undo([*map(_switchover, relays), *(LeadBack("source", relay) for relay in relays)])
+
+    def _activate(self, side: Side, relays: Sequence[Relay]) -> list[Item]:
+        return [ActivateRelay(side, relay, undo_effect="routes:source") if side == "source" else Undo(StandByRelay(side, relay)) for relay in relays]
+
+    def _stand_by(self, side: Side, relays: Sequence[Relay]) -> list[Item]:
+        return undo(self._activate(side, relays)) if side == "source" else [StandByRelay(side, relay) for relay in relays]
 
     # ---- an app that runs on both clusters meanwhile ----
 
-    def make_room_on_target(self) -> list[Item]:
+    def make_room(self, side: Side) -> list[Item]:
         """Before an app starts that the scheduler keeps away from its own labels. A bridge leads its Services to the relays meanwhile."""
-        return [*self._bridges("target"), *_bridged(self._stand_by_target())]
-
-    def make_room_on_source(self) -> list[Item]:
-        return [*self._bridges("source"), *undo(_bridged(self._activate_source(effect="routes:target", undo_effect="routes:source")))]
+        bridged = [relay for relay in self.inventory.relays if relay.bridged_services]
+        return [*self._bridges(side, bridged), *self._stand_by(side, bridged)]
 
     def beside_target(self) -> list[Item]:
         """After the app has started on Talos, which then serves its own users and callers."""
@@ -105,8 +151,8 @@ class Traffic:
 
     def hand_over(self) -> list[Item]:
         """Each cluster serves itself while no relay is active, so both can be closed for a moment."""
-        activate = self._activate_source(settle=_SETTLE, effect="routes:target", undo_effect="routes:source")
-        return [*self._close_source(settle=_SETTLE), *self._open_target(settle=_SETTLE), *activate]
+        activate = self._each(ActivateRelay, "source", self._settle("source"), "routes:target", "routes:source")
+        return [*self._close_source(_SETTLE), *self._each(OpenTo, "target", _SETTLE), *activate]
 
     def beside_source(self) -> list[Item]:
         """After the app has started on K3s again. A move that has stopped in `around_stop` has left Services that select only relays."""
@@ -118,20 +164,25 @@ class Traffic:
         return [
             *self._end_bridges("source"),
             *map(Undo, self._until_forgotten(activations)),
-            *undo([*self._close_source(settle=_SETTLE), *self._open_target(settle=_SETTLE)]),
-            *undo([*self._bridges("target"), *self._stand_by_target(settle=_SETTLE)]),
+            *undo([*self._close_source(_SETTLE), *self._each(OpenTo, "target", _SETTLE)]),
+            *undo([*self._bridges("target", self.inventory.relays), *self._each(StandByRelay, "target", self._settle("target"))]),
         ]
 
-    def _bridges(self, side: Side) -> list[BridgeToRelay]:
-        return [BridgeToRelay(side, relay, service) for relay in self.inventory.relays for service in relay.bridged_services]
+    def _bridges(self, side: Side, relays: Sequence[Relay]) -> list[BridgeToRelay]:
+        return [BridgeToRelay(side, relay, service) for relay in relays for service in relay.bridged_services]
 
     def _end_bridges(self, side: Side) -> list[EndBridge]:
-        return self._until_forgotten([EndBridge(side, bridge.relay, bridge.service) for bridge in self._bridges(side)])
+        return self._until_forgotten([EndBridge(side, bridge.relay, bridge.service) for bridge in self._bridges(side, self.inventory.relays)])
 
     def _until_forgotten(self, steps: Sequence[_Leaving]) -> list[_Leaving]:
         """`steps` take Pods out of their Services. The last one waits until no caller uses these Pods, which stop answering soon after."""
-        in_dns: bool = any(relay.is_headless or relay.subdomain for relay in self.inventory.relays)
-        return [replace(step, settle=_SETTLE + (_TIME_TO_LIVE[step.side] if in_dns else 0.0)) if step is steps[-1] else step for step in steps]
+        return [replace(step, settle=self._settle(step.side, self.inventory.relays)) if step is steps[-1] else step for step in steps]
+
+    def _settle(self, side: Side, cached: Sequence[Relay] = ()) -> float:
+        """`cached`: the relays for whose addresses DNS caches count too."""
+        has_nginx = self.inventory.hosts and self.inventory.platforms.get(side, {}).get("ingress") == "ingress-nginx"
+        in_dns = any(relay.is_headless or relay.subdomain for relay in cached)
+        return (_SETTLE_OF_NGINX if has_nginx else _SETTLE) + (_TIME_TO_LIVE[side] if in_dns else 0.0)
 
     def around_stop(self, side: Side, stop: Sequence[Item]) -> list[Item]:
         """`stop`, which ends the Pods on this side, without a request that fails."""
@@ -147,25 +198,25 @@ class Traffic:
     # ---- one step for each relay ----
 
     def _close_source(self, settle: float = 0.0) -> list[Step]:
-        return self._each(CloseTo, "source", settle, "", "")
+        return self._each(CloseTo, "source", settle)
 
-    def _activate_source(self, settle: float = 0.0, effect: str = "", undo_effect: str = "") -> list[Step]:
-        return self._each(ActivateRelay, "source", settle, effect, undo_effect)
-
-    def _stand_by_target(self, settle: float = 0.0) -> list[Step]:
-        return self._each(StandByRelay, "target", settle, "", "")
-
-    def _open_target(self, settle: float) -> list[Step]:
-        return self._each(OpenTo, "target", settle, "", "")
-
-    def _each(self, step: type[OpenTo | ActivateRelay], side: Side, settle: float, effect: str, undo_effect: str) -> list[Step]:
+    def _each(self, step: type[OpenTo | ActivateRelay], side: Side, settle: float, effect: str = "", undo_effect: str = "") -> list[Step]:
         """Only the last step waits, and the first one, whose undo is the last."""
         relays = self.inventory.relays
         return [step(side, relay, settle if relay in (relays[0], relays[-1]) else 0.0, effect, undo_effect) for relay in relays]
 
 
-def _bridged(steps: Sequence[Step]) -> list[Step]:
-    return [step for step in steps if isinstance(step, OfRelay) and step.relay.bridged_services]
+def _switchover(relay: Relay) -> OpenTo:
+    return OpenTo("target", relay, 0.0, "routes:target", "routes:nobody")
+
+
+def _pause(side: Side, before: str, relays: Sequence[Relay], seconds: float) -> list[Item]:
+    return [Settle(side, relay, seconds, before) for relay in relays[:1]]
+
+
+def _stops(item: Item, relay: Relay) -> bool:
+    step = item.step if isinstance(item, Undo) else item
+    return isinstance(step, (Scale, Suspend)) and (step.namespace, step.member) == (relay.namespace, relay.workload)
 
 
 def traffic_of(inventory: AppInventory) -> Traffic | Rerouting:

@@ -48,6 +48,8 @@ class Relay:
     bridged_services: tuple[str, ...] = ()  # its Services, if the scheduler keeps the app away from its labels; else ()
     source_nodes: tuple[str, ...] = ()  # that run the workload on K3s, if clients must use these (`externalTrafficPolicy: Local`)
     is_headless: bool = False  # a Service without a cluster IP selects it, so callers get the addresses of its Pods from DNS
+    workload: str = ""  # its name
+    services: tuple[str, ...] = ()  # that lead to the relay before the workload stops. (): its connections fail in a downtime
 
     @property
     def port_numbers(self) -> list[int]:

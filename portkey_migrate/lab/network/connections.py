@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 #: The name of an entrance's namespace, Deployment and Service.
 ENTRANCE = "pm-entrance"
-#: Parts of the simulation: the settings of each Pod by its uid, and the Services that have led from an entrance to a relay.
+#: Parts of the simulation: the settings of each Pod by its uid, and the Services that have led to a relay on both clusters.
 _LOADED, CIRCLES = "relay-settings", "relay-circles"
 OTHER = {"source": "target", "target": "source"}
 _TO = "pm-to-"
@@ -78,6 +78,12 @@ def far_backends(world: Simulation, cluster: str, relay: Object, port: int) -> t
     return service_backends(world, OTHER[cluster], metadata["namespace"], _TO + metadata["labels"][RELAY], {"number": port})
 
 
+def _leads_to_relay(world: Simulation, cluster: str, namespace: str, name: str) -> bool:
+    service = world.store.get(cluster, "Service", namespace, name) if cluster in world.store.objects else None
+    relays = (pod for pod in world.store.list(cluster, "Pod", namespace) if is_relay(pod) and is_active(pod)) if service else ()
+    return any(service and service["spec"]["selector"].items() <= pod["metadata"]["labels"].items() for pod in relays)
+
+
 class RelayWatcher(Controller):
     """Probes the relays of the other cluster when the way into this one changes, and records each Service that lets connections circle."""
 
@@ -87,13 +93,11 @@ class RelayWatcher(Controller):
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         metadata = new_or_old(old, new)["metadata"]
-        if kind == "Node" or metadata["namespace"] == ENTRANCE:
-            if self.get(world, "Namespace", "", ENTRANCE) is not None:
-                yield (), world.latency("relay-probe", self.cluster)
-        elif new is not None and (service := metadata.get("labels", {}).get(SERVICE, "")).startswith(_TO):
-            pods = (self.get(world, "Pod", metadata["namespace"], endpoint["targetRef"]["name"]) for endpoint in new["endpoints"])
-            if any(pod is not None and is_relay(pod) and is_active(pod) for pod in pods):
-                world.parts.setdefault(CIRCLES, set()).add(f"{self.cluster}/{metadata['namespace']}/{service}")
+        if (kind == "Node" or metadata["namespace"] == ENTRANCE) and self.get(world, "Namespace", "", ENTRANCE) is not None:
+            yield (), world.latency("relay-probe", self.cluster)
+        service = metadata.get("labels", {}).get(SERVICE, "")
+        if service.startswith(_TO) and all(_leads_to_relay(world, cluster, metadata["namespace"], service) for cluster in OTHER):
+            world.parts.setdefault(CIRCLES, set()).add(f"{metadata['namespace']}/{service}")
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         near = OTHER[self.cluster]

@@ -67,7 +67,7 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
         f"unexpected difference: {one['object']} {one['field']}".rstrip() for one in request.get("differences") or () if not one["allowed_by"]
     ]
     reasons += cluster_audit.neighbour_reasons(world)
-    reasons += [f"connections could circle: {service} has led to a relay" for service in sorted(world.parts.get(CIRCLES, ()))]
+    reasons += [f"connections could circle: {service} has led to both relays" for service in sorted(world.parts.get(CIRCLES, ()))]
     reasons += cluster_audit.control_plane_reasons(world)
     reasons += data_audit.lost_data(world, request.get("leave_behind") or {})
     reasons += data_audit.destroyed_volumes(world)

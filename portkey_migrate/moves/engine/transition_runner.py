@@ -58,7 +58,6 @@ SERVER_TIMEOUT = 60.0
 REPORT_INTERVAL = 0.5
 #: How often one command sends a change again whose work was lost.
 REPEATS = 2
-_STOP = "stops:source"
 
 
 class AppliedChange(NamedTuple):
@@ -180,7 +179,7 @@ class TransitionRunner:
             for_pods = seconds_for_pods(self.context) if step.waits_for_pods else 0.0
             timeout = max(step.timeout if isinstance(item, Step) else step.send_timeout or step.timeout, for_pods)
             self._sent_ahead[row.n] = applied
-            result = applied.kept or self._wait_for(row, partial(self._verify_batch, row.n, item), timeout)
+            result = applied.kept or self._wait_until_verified(row, item, timeout)
             applied = self._sent_ahead.pop(row.n)
             row, change = applied.row, applied.change
             self.context.results = {**self.context.results, row.name: result}
@@ -229,6 +228,18 @@ class TransitionRunner:
         if stored_items.effect_of(item).startswith("serves:"):
             self._record_outage_end()
 
+    def _wait_until_verified(self, row: Row, item: Step | Undo, timeout: float) -> CheckResult:
+        """A start that outlasts the wait of connections goes on without the relays, because its own Pods can be among those who wait."""
+        verify, (what, _, side) = partial(self._verify_batch, row.n, item), stored_items.effect_of(item).partition(":")
+        if what == "starts" and (limit := self._connection_wait):
+            if (result := self._wait_for(row, verify, min(limit, timeout / 2))).verdict != "not-yet":
+                return result
+            for later in self.journal.rows(row.transition)[row.n :]:
+                other = stored_items.from_data(later.item)
+                if isinstance(other, (Step, Undo)) and step_of(other).ends_waiting and step_of(other).ref(self.context).system == side:
+                    self._sent_ahead[later.n] = self._apply(later, other)
+        return self._wait_for(row, verify, timeout)
+
     def _verify_batch(self, n: int, item: Step | Undo) -> CheckResult:
         """The result of a row. While it waits, a failure of a later row of its batch ends it too: that one must not stay unreported for hours."""
         result = self._verify(n, item)
@@ -262,6 +273,12 @@ class TransitionRunner:
 
     # ---- whether users are served ----
 
+    @property
+    def _connection_wait(self) -> float:
+        """The limit for connections that wait during the downtime. 0: they fail, or there is none."""
+        plan, relays = self.context.plan, self.context.inventory.relays if self.context.inventory is not None else ()
+        return plan.connection_wait if plan is not None and self.hooks.has_outage and any(relay.services for relay in relays) else 0.0
+
     def _record_outage_start(self, item: Step | Undo) -> None:
         """Records the start of an outage: the first attempt after the operator's confirmation, or the one that takes the app down in a rollback."""
         effect, forward = stored_items.effect_of(item), self.transition.direction == "forward"
@@ -280,7 +297,7 @@ class TransitionRunner:
             if transition.down_from and not transition.down_to:
                 self.journal.record_outage_end(transition.id, now)
         if (since := outages.down_since(transitions)) is not None:
-            self.say({"event": "up", "subject": self.transition.subject, "for": (now - since).total_seconds()})
+            self.say({"event": "up", "subject": self.transition.subject, "for": (now - since).total_seconds(), "wait": self._connection_wait})
 
     def _wait_for(self, row: Row, check_once: Callable[[], CheckResult], timeout: float) -> CheckResult:
         reported_at, reported_reason = -REPORT_INTERVAL, ""
@@ -328,7 +345,7 @@ class TransitionRunner:
         self._remember(item, applied)
         for later in self.journal.rows(row.transition)[row.n :]:
             other = stored_items.from_data(later.item)
-            if is_postponed(later) or not isinstance(other, (Step, Undo)) or not _joins(other, batch):
+            if is_postponed(later) or not isinstance(other, (Step, Undo)) or _batch_of(other) != batch:
                 break
             if later.done_at is None and later.n not in self._sent_ahead and (step_of(other).starts_together or not batch.startswith("starts:")):
                 with log.bound(step=later.name, attempt=later.attempt):
@@ -534,12 +551,7 @@ class TransitionRunner:
 
 def _batch_of(item: Step | Undo) -> str:
     effect = stored_items.effect_of(item)
-    return effect if effect.startswith("starts:") or effect == _STOP else item.batch if isinstance(item, Step) else ""
-
-
-def _joins(item: Step | Undo, batch: str) -> bool:
-    """Workloads stop one after the other, so a stop is joined only by steps that may fill its wait."""
-    return isinstance(item, Step) and item.fills_wait_for_stop if batch == _STOP else _batch_of(item) == batch
+    return effect if effect.startswith("starts:") else item.batch if isinstance(item, Step) else ""
 
 
 def _must_repeat(row: Row, item: Step | Undo) -> bool:

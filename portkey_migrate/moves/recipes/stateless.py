@@ -40,7 +40,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "started": [
             Check("both-sides-are-recorded"),
             *open_fence("target", always_fenced(inventory)),
-            *traffic.make_room_on_target(),
+            *traffic.make_room("target"),
             *scale("target", serving, up=True),
             *traffic.beside_target(),
             *([Check("app-answers-on-target")] if inventory.hosts else []),
@@ -81,7 +81,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *target.gitops.check_paused(),
             *undo(release_fence(inventory)),
             *callers.before_rollback(inventory),
-            *traffic.make_room_on_source(),
+            *traffic.make_room("source"),
             *undo(scale("source", serving, up=False)),
             *traffic.beside_source(),
             *([Check("source-answers")] if inventory.hosts else []),

@@ -1,6 +1,6 @@
 """Stops an app on K3s, then starts it on Talos: it never runs on both clusters. `handover`, `shared`, `database`, `singleton` and `copy` use it.
 
-Users are down from the stop on the source until traffic is routed to the target. The order of the items matters: each one relies on the ones
+Connections wait from the stop on the source until traffic is routed to the target. The order of the items matters: each one relies on the ones
 above it. Items that an app does not need, such as those for backups or an Ingress, are left out.
 """
 
@@ -90,8 +90,6 @@ def _confirm_downtime(app: App, inventory: AppInventory, note: str) -> Confirm:
 def forward(app: App, inventory: AppInventory) -> Recipe:
     (source, target), traffic = platforms.clusters_of(inventory.platforms), traffic_of(inventory)
     is_counted = bool(inventory.databases or app.count)
-    # A copy waits for no Lease and no detachment, so each step counts. The relays of K3s are switched while the last Pods end.
-    switches_early = bool(inventory.copied) and inventory.has_relays
     return {
         "prepared": [
             *prepare_namespaces(inventory),
@@ -132,21 +130,20 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *replication.check_replicas(inventory),
             *volumes.keep_senders(inventory),
             *close_fence("source", inventory),
-            *replication.around_stop(inventory, "source", scale("source", inventory, up=False)),
-            *(traffic.after_stop() if switches_early else []),
+            *replication.around_stop(inventory, "source", traffic.stop("source", scale("source", inventory, up=False))),
             Check("source-is-quiet"),
-            *([] if switches_early else traffic.after_stop()),
             Check("node-is-responsive"),
             *volumes.block_writer(inventory),
         ],
         "transferred": [*volumes.hand_over(inventory, "source"), *snapshot_of_files(app, inventory), *by_hand(app, "talos")],
         "started": [
             *(Check(check) for check in volumes.no_writer(inventory, "source")),
-            *traffic.before_start(),
+            *traffic.before_start("target"),
             *arrival.carry_last_runs("target", inventory),
             *open_fence("target", inventory),
             *replication.promote(inventory, "target"),
             *replication.around_start(_start_target(inventory)),
+            *traffic.after_start("target"),
             *volumes.check_one_writer(inventory, "target"),
             *([Check("database-is-complete")] if is_counted else []),
             *([Check("app-answers-on-target")] if inventory.hosts else []),
@@ -161,6 +158,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *volumes.end_copies(inventory, "last"),
             *callers.after_move(inventory),
             *arrival.give_to_helm(inventory),
+            *traffic.after_downtime("target"),
             *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
             *arrival.say_where_names_lead(inventory),
         ],
@@ -178,6 +176,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
 
 def back(app: App, inventory: AppInventory) -> Recipe:
     (source, target), traffic = platforms.clusters_of(inventory.platforms), traffic_of(inventory)
+    stop = [*undo(open_fence("target", inventory)), *undo(_start_target(inventory), required_checks=keeps_claims(inventory))]
     return {
         "prepared": [
             *([] if inventory.installed else _pause_target_again(inventory)),
@@ -185,9 +184,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *callers.before_rollback(inventory),
             *replication.follow(inventory, "source"),
             *volumes.copy(inventory, "target", "again"),
-            *traffic.close(),
-            *undo(open_fence("target", inventory)),
-            *replication.around_stop(inventory, "target", undo(_start_target(inventory), required_checks=keeps_claims(inventory))),
+            *replication.around_stop(inventory, "target", traffic.stop("target", stop)),
             *(Check(check) for check in volumes.no_writer(inventory, "target")),
             *volumes.hand_over(inventory, "target"),
             *volumes.stop_copies(inventory, "again", "last"),
@@ -195,9 +192,10 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(close_fence("source", inventory), required_checks=SOURCE_HAS_ENDED),
             *by_hand(app, "k3s"),
             *arrival.carry_last_runs("source", inventory),
-            *traffic.before_start_on_source(),
+            *traffic.before_start("source"),
             *replication.promote(inventory, "source"),
             *start_source(inventory),
+            *traffic.after_start("source"),
             *volumes.check_one_writer(inventory, "source"),
             *traffic.switch_back(),
             *addresses.to_source(inventory),
@@ -207,6 +205,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(_backups(inventory)),
             # Sync stays paused on the target, where the app remains prepared for the next move.
             *undo(source.gitops.pause(inventory)),
+            *traffic.after_downtime("source"),
             *volumes.end_copies(inventory, "again", "last"),  # last, because it needs Talos
             *volumes.end_copies(inventory, "last", sender="target"),
             *volumes.of_replicas(ReleaseCopy, inventory),

@@ -125,7 +125,7 @@ def container_port(service: Mapping[str, Any], pod: Pod, number: int) -> int:
 # ---- requests ----
 
 TIMEOUT = 5.0  # seconds for one request
-#: Seconds for which a TCP port is watched outside of a downtime. A relay that reaches no app closes the connection after about one.
+#: Seconds for which a TCP port is watched outside of a downtime.
 LISTEN = 2.0
 _HTTP, _HTTPS = 80, 443
 #: The whole text of the 404 of Traefik, of the default backend of ingress-nginx, and of Envoy.
@@ -150,18 +150,18 @@ class PodAnswer(NamedTuple):
         return str(self.status) if self.status else f"no answer ({self.error})"
 
 
-def ask(context: Context, place: Place, address: str, listen: float) -> Answer:
+def ask(context: Context, place: Place, address: str, listen: float, timeout: float = TIMEOUT) -> Answer:
     """One request to a place, at the address of one cluster."""
     name = place.host.asked_name if place.host is not None else ""
     uses_tls = place.host is not None and place.host.uses_tls
     if not place.path:
         # An ingress controller waits for the request, whatever is behind it.
         seconds = 0.0 if place.host is not None and place.host.protocol == HTTP else listen
-        port = context.try_port(address, place.port, name if uses_tls else "", TIMEOUT, seconds)
+        port = context.try_port(address, place.port, name if uses_tls else "", timeout, seconds)
         return Answer(connection=port.connection, error=port.error, **_of_certificate(context, port.certificate_details, name))
     usual = _HTTPS if uses_tls else _HTTP
     with_port = address if place.port == usual else f"[{address}]:{place.port}" if ":" in address else f"{address}:{place.port}"
-    reply = context.fetch(with_port, name, place.path, TIMEOUT, usual)
+    reply = context.fetch(with_port, name, place.path, timeout, usual)
     context.observations[f"certificate of {place.key} at {address}"] = reply.certificate
     return Answer(
         status=reply.status,

@@ -31,6 +31,8 @@ _SHOWN = 3
 _SHORTEST_PAUSE, _PAUSE = 0.025, 0.5
 #: Seconds within which an ingress controller has followed a change. A longer wait is a fault, for which the short pause would only add load.
 _USUAL_WAIT = 10.0
+#: For the first seconds after a start, a request can still be sent to the relay, where it waits for the switchover. So it is given up early.
+_RELAY_IS_LISTED, _SHORT_TIMEOUT = 4.5, 0.25
 
 
 @check(scenario="host-not-answering", reads=("source",), sources="facts/kubernetes#requests-through-the-api-server")
@@ -102,6 +104,8 @@ def app_answers_on_target(context: Context) -> CheckResult:
     if probe_checks.is_used(context):
         return probe_checks.app_answers_on_target(context)
     comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
+    if comparison.inventory.relays and (waited := comparison.waited("app-answers-on-target")) < _RELAY_IS_LISTED:
+        comparison.timeout = max(_SHORT_TIMEOUT, waited / 2)
     # While the app still runs on K3s, a relay may be what answers through the routes of Talos.
     places = comparison.backends if _runs_on_k3s(comparison) else comparison.hidden
     requests = [*comparison.at_addresses("target", comparison.places, serves=False), *comparison.at_services("target", places, own=True)]

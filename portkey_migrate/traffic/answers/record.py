@@ -266,6 +266,7 @@ class Comparison:
     #: Users may be waiting. So no port is watched for a while, and none is asked that did not answer before, because that can take the timeout.
     in_downtime: bool = False
     addresses_as_now: bool = False
+    timeout: float = asking.TIMEOUT
 
     @cached_property
     def record(self) -> Record | None:
@@ -305,13 +306,21 @@ class Comparison:
 
     def at_address(self, place: Place, side: Side, address: str) -> Request:
         before = self.before(place)
-        listen = asking.TIMEOUT if before is not None and before.connection == GREETS else 0.0 if self.in_downtime else asking.LISTEN
+        listen = self.timeout if before is not None and before.connection == GREETS else 0.0 if self.in_downtime else asking.LISTEN
         has_https = any(other.path and other.url == place.url.replace("http:", "https:", 1) != place.url for other in self.places)
 
         def send() -> list[Difference]:
-            return list(differences(place, side, before, asking.ask(self.context, place, address, listen), has_https=has_https))
+            now = asking.ask(self.context, place, address, listen, self.timeout)
+            is_unused = before is not None and (before.connection, now.connection) == (CLOSED, WAITS) and self._waits_in_vain(place, address)
+            return [] if is_unused else list(differences(place, side, before, now, has_https=has_https))
 
         return Request(f"{side} {place.key}", place.label, send)
+
+    def _waits_in_vain(self, place: Place, address: str) -> bool:
+        """Whether it is only a relay that holds the connection, for a port on which the app does not listen. It then ends at the limit."""
+        clock, limit = self.context.clock, self.context.plan.connection_wait if self.context.plan is not None and self.inventory.relays else 0.0
+        end = clock.monotonic() + limit
+        return bool(limit) and asking.ask(self.context, place, address, 1.2 * limit + self.timeout).connection == CLOSED and clock.monotonic() >= end
 
     @cached_property
     def hidden(self) -> list[Place]:

@@ -57,40 +57,29 @@ class Rerouting:
         routes = self.prepare(stops=stops)[len(calls) :]
         return [*undo(routes), *end_leading_to_source(self.inventory), *undo(step for step in calls if not isinstance(step, MakeNamespace))]
 
-    def after_stop(self) -> list[Item]:
-        return []
+    def stop(self, side: Side, stop: Sequence[Item]) -> list[Item]:
+        if side == "source":
+            return [*stop]
+        closed = [close for _, close in self._routes()]
+        return [*closed, *([Check("route-is-closed")] if closed else []), *undo(lead_to_target(self.inventory)), *stop]
 
-    def before_start(self) -> list[Item]:
-        return [*stop_leading_to_source(self.inventory)]
+    def before_start(self, side: Side) -> list[Item]:
+        return [*stop_leading_to_source(self.inventory)] if side == "target" else []
 
     def switch_over(self) -> list[Item]:
         return [*(switch for switch, _ in self._routes()), *lead_to_target(self.inventory)]
-
-    def close(self) -> list[Item]:
-        closed = [close for _, close in self._routes()]
-        return [*closed, *([Check("route-is-closed")] if closed else []), *undo(lead_to_target(self.inventory))]
-
-    def before_start_on_source(self) -> list[Item]:
-        return []
 
     def switch_back(self) -> list[Item]:
         answers = [Check("source-answers")] if self.inventory.hosts else []
         return [*self._lead_callers_back(), *answers, *(Undo(switch, over=close) for switch, close in self._routes())]
 
-    def make_room_on_target(self) -> list[Item]:
+    def _only_for_relays(self, side: Side | None = None) -> list[Item]:
         return []
 
-    def make_room_on_source(self) -> list[Item]:
-        return []
-
-    def beside_target(self) -> list[Item]:
-        return []
+    after_start = after_downtime = make_room = beside_target = beside_source = _only_for_relays
 
     def hand_over(self) -> list[Item]:
         return [*(switch for switch, _ in self._routes()), *stop_leading_to_source(self.inventory), *lead_to_target(self.inventory)]
-
-    def beside_source(self) -> list[Item]:
-        return []
 
     def hand_back(self) -> list[Item]:
         return [*(Undo(switch) for switch, _ in self._routes()), *undo(lead_to_target(self.inventory)), *self._lead_callers_back()]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
@@ -89,8 +88,9 @@ class BridgeToRelay(OfRelay):
         return f"{super().name}/{self.service}"
 
     def ref(self, context: Context) -> Ref:
-        digest = hashlib.sha256(self.service.encode()).hexdigest()[:8]
-        return Ref(self.side, "EndpointSlice", self.relay.namespace, f"pm-bridge-{self.relay.name}-{digest}")
+        """ingress-nginx reads only slices whose name begins with that of the Service. An earlier release can have made one with another name."""
+        made = context.changes.get(BridgeToRelay(self.side, self.relay, self.service).name)
+        return made.ref if made else Ref(self.side, "EndpointSlice", self.relay.namespace, f"{self.service}-pm-bridge-{self.relay.name}")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is not None:
@@ -127,6 +127,7 @@ class EndBridge(BridgeToRelay):
 
     kind = "end-bridge"
     undoes_nothing = True
+    ends_waiting = True
     settle: float = 0.0  # seconds that it waits afterwards, as a switch does
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
@@ -136,6 +137,4 @@ class EndBridge(BridgeToRelay):
         return {}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        result = super().verify(change, context)
-        left = self._seconds_left(self.settle, change, context) if result.passes else 0.0
-        return result if left <= 0 else not_yet("the slice is deleted", None, "nodes and ingress controllers to follow", **{RETRY_AFTER: left})
+        return self._settled(self.settle, change, context, super().verify(change, context))

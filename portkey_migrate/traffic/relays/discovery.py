@@ -27,9 +27,8 @@ _POLICY, _WORKLOAD = "NetworkPolicy", "workload"
 def read_relays(workloads: Sequence[Workload], assignment: Assignment) -> tuple[Relay, ...]:
     """In start order."""
     selecting = _SELECTING.get(assignment) or _SELECTING.setdefault(assignment, _Selecting(assignment))
-    return tuple(
-        _beside_app(relay, workloads, selecting, assignment) for workload in workloads for relay in _relays_of(workload, selecting, assignment)
-    )
+    relays = ((relay, workload) for workload in workloads for relay in _relays_of(workload, selecting, assignment))
+    return tuple(_beside_app(relay, workload, workloads, selecting, assignment) for relay, workload in relays)
 
 
 def twin_of(relay: Relay, app: str, assignment: Assignment) -> ObjectKey | None:
@@ -163,7 +162,7 @@ def service_selects(service: Mapping[str, Any], labels: Mapping[str, str]) -> bo
     return bool(selector and selector.items() <= labels.items())
 
 
-def _beside_app(relay: Relay, workloads: Sequence[Workload], selecting: _Selecting, assignment: Assignment) -> Relay:
+def _beside_app(relay: Relay, own: Workload, workloads: Sequence[Workload], selecting: _Selecting, assignment: Assignment) -> Relay:
     """The relay with the budgets and the rules for the scheduler that take it for its app. A budget of several apps stays as it is."""
     budgets = (
         budget for budget in selecting.of_kind("PodDisruptionBudget", relay.namespace) if assignment.places[ObjectKey.of(budget)].assignment == "app"
@@ -172,11 +171,14 @@ def _beside_app(relay: Relay, workloads: Sequence[Workload], selecting: _Selecti
     avoided = {is_required for spec in specs for term, is_required in _avoided(spec) if _matches(term, relay.labels)}
     # Policies do not know a relay on standby, so a mere preference is not worth the calls that they would refuse.
     is_bridged = True in avoided or (bool(avoided) and not any(map(selecting.is_in_a_policy, relay.labels)) and not relay.has_policies)
-    services = (service for service in selecting.of_kind("Service", relay.namespace) if is_bridged and service_selects(service, relay.labels))
+    services = tuple(found["metadata"]["name"] for found in selecting.of_kind("Service", relay.namespace) if service_selects(found, relay.labels))
     return replace(
         relay,
         budgets=tuple(budget["metadata"]["name"] for budget in budgets if selects_labels(value_at(budget, "spec.selector"), relay.labels)),
-        bridged_services=tuple(service["metadata"]["name"] for service in services),
+        bridged_services=services if is_bridged else (),
+        workload=own.name,
+        # Pods that find each other in DNS would take a relay for one of them.
+        services=() if (relay.is_headless or relay.subdomain) and own.member.replicas > 1 else services,
     )
 
 

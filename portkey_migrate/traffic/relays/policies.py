@@ -33,9 +33,16 @@ class _Policy(OfRelay, MakeOnce):
         of_apps = (policy for policy in policies if RELAY_LABEL not in (value_at(policy, "metadata.labels") or {}))
         return [policy for policy in of_apps if restricts_callers([policy], self.relay.labels)]
 
+    def _from_entrance(self) -> list[Manifest]:
+        entrance = {
+            "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": ENTRANCE}},
+            "podSelector": {"matchLabels": {ENTRANCE_LABEL: "true"}},
+        }
+        return [{"from": [entrance], "ports": [{"protocol": "TCP", "port": number} for number in self.relay.port_numbers]}]
+
 
 class MakeRelayPolicy(_Policy):
-    """Lets a relay reach the other entrance. The relay of a guarded app admits only whom another policy names."""
+    """Lets a relay reach the other entrance. The relay of a guarded app admits only the entrance, and whom another policy names."""
 
     kind = "relay-policy"
 
@@ -49,6 +56,7 @@ class MakeRelayPolicy(_Policy):
             "metadata.labels": {RELAY_LABEL: self.relay.name},
             "spec.podSelector": {"matchLabels": {RELAY_LABEL: self.relay.name}},
             "spec.policyTypes": ["Ingress", "Egress"] if self._guards(context) else ["Egress"],
+            **({"spec.ingress": self._from_entrance()} if self._guards(context) else {}),
             "spec.egress": [{"to": nodes, "ports": [{"protocol": "TCP", "port": node_port_of(context, far_side)}]}],
         }
 
@@ -65,15 +73,11 @@ class MakeToPolicy(_Policy):
         return super().desired(observed, context) if observed.object is not None or self._guards(context) else None
 
     def sent_only(self, context: Context) -> Fields:
-        entrance = {
-            "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": ENTRANCE}},
-            "podSelector": {"matchLabels": {ENTRANCE_LABEL: "true"}},
-        }
         return {
             "metadata.labels": {RELAY_LABEL: self.relay.name},
             "spec.podSelector": {"matchLabels": {**self.relay.labels, **self.relay.selector}, "matchExpressions": [NOT_A_RELAY]},
             "spec.policyTypes": ["Ingress"],
-            "spec.ingress": [{"from": [entrance], "ports": [{"protocol": "TCP", "port": number} for number in self.relay.port_numbers]}],
+            "spec.ingress": self._from_entrance(),
         }
 
 
@@ -164,9 +168,9 @@ def _guarded_copies(inventory: AppInventory) -> list[str]:
     return sorted({namespace for _, namespace, _ in policies_of(inventory)} & {volume.namespace for volume in inventory.copied})
 
 
-def guard_standby(inventory: AppInventory, *, stops: bool) -> list[MakeStandbyPolicy]:
-    """Nobody needs the relay of an app that stops while it is on standby, so `MakeRelayPolicy` is enough against NetworkPolicies."""
-    relays = (relay for relay in inventory.relays if (relay.has_policies and not stops) or _of_plugins(inventory, relay))
+def guard_standby(inventory: AppInventory) -> list[MakeStandbyPolicy]:
+    """Cilium also takes an active relay for one on standby, for 5 s after its labels have changed."""
+    relays = (relay for relay in inventory.relays if relay.has_policies or _of_plugins(inventory, relay))
     return [MakeStandbyPolicy(side, relay) for relay in relays for side in SIDES]
 
 

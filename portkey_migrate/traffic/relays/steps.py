@@ -12,8 +12,8 @@ from datetime import datetime
 from typing import Any, ClassVar
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
-from portkey_migrate.core.cluster.names import RELAY_PRIORITY, RELAY_STATE_LABEL, relay_name, to_name
-from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.cluster.names import RELAY_LABEL, RELAY_PRIORITY, RELAY_STATE_LABEL, relay_name, to_name
+from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.inventory import BY_QUOTA
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, STANDBY, Relay
@@ -43,6 +43,10 @@ class OfRelay(Step):
         """Of a time that begins when the change is first verified."""
         now = context.clock.monotonic()
         return float(seconds - (now - context.observations.setdefault(f"{self.name} {change.after} {context.key}", now)))
+
+    def _settled(self, seconds: float, change: Change, context: Context, result: CheckResult) -> CheckResult:
+        left = self._seconds_left(seconds, change, context) if result.passes else 0.0
+        return result if left <= 0 else not_yet(result.message, None, "all nodes and ingress controllers to follow", **{RETRY_AFTER: left})
 
 
 # ---- while the app is prepared ----
@@ -132,7 +136,6 @@ class MakeRelay(OfRelay, MakeOnce):
 
 
 class _Switch(OfRelay):
-    fills_wait_for_stop = True
     stays_if_changed = True  # only a deleted object stays, see `undoes_any_value`
     #: Seconds that it waits afterwards. No object shows when each kube-proxy and ingress controller has followed a change.
     settle: float = 0.0
@@ -148,10 +151,6 @@ class _Switch(OfRelay):
         if observed.object is None and not context.rolling_back:
             raise Blocked(f"{ref} was deleted", hint=f"migrate rollback {context.subject.replace('/', ' ')} --to planned")
         return observed
-
-    def _settled(self, change: Change, context: Context, result: CheckResult) -> CheckResult:
-        left = self._seconds_left(self.settle, change, context)
-        return result if left <= 0 else not_yet(result.message, None, "all nodes and ingress controllers to follow", **{RETRY_AFTER: left})
 
 
 class OpenTo(_Switch):
@@ -174,11 +173,11 @@ class OpenTo(_Switch):
         result = super().verify(change, context)
         if not result.passes:
             return result
-        return ok("closed") if (change.after or {}).get(CLOSED_FIELD) else self._settled(change, context, ok("open"))
+        return ok("closed") if (change.after or {}).get(CLOSED_FIELD) else self._settled(self.settle, change, context, ok("open"))
 
 
 class CloseTo(OpenTo):
-    """Refuses new connections of the other cluster's relays. Its undo waits for Talos, whose own `pm-to` has to be closed first."""
+    """Lets new connections of the other cluster's relays wait. Its undo waits for Talos, whose own `pm-to` has to be closed first."""
 
     kind = "close-to"
     closed: ClassVar[str | None] = "true"
@@ -191,6 +190,7 @@ class ActivateRelay(_Switch):
 
     kind = "activate-relay"
     repeats = True
+    ends_waiting = True
     states: ClassVar[tuple[str, str]] = (STANDBY, ACTIVE)
 
     def ref(self, context: Context) -> Ref:
@@ -214,9 +214,9 @@ class ActivateRelay(_Switch):
         if change.compare(context.get(change.ref)) != "after":
             return not_yet(f"not all Pods of the relay are {state}", watch, "the relay")
         if state == STANDBY:
-            return self._settled(change, context, ok("on standby"))
+            return self._settled(self.settle, change, context, ok("on standby"))
         if ready := sum(map(is_ready, relay_pods(context, self.side, self.relay))):
-            return self._settled(change, context, ok(f"active, with {ready} of its Pods ready"))
+            return self._settled(self.settle, change, context, ok(f"active, with {ready} of its Pods ready"))
         problem = "active, but no Pod of the relay is ready"
         if context.rolling_back:
             return warn(f"{problem}: users and callers on Talos do not reach the app", f"kubectl get pods -n {shell_word(self.relay.namespace)}")
@@ -230,6 +230,82 @@ class StandByRelay(ActivateRelay):
     states: ClassVar[tuple[str, str]] = (ACTIVE, STANDBY)
 
 
+class Settle(OfRelay):
+    """Changes nothing, and waits until the switches before it are followed. It stands for all of them, with the first relay."""
+
+    kind = "settle"
+    name_format = "{kind}-before-{before}:{side}/{relay.namespace}/{relay.name}"
+    verbs: ClassVar[tuple[str, ...]] = ("get",)
+    seconds: float
+    before: str
+
+    def ref(self, context: Context) -> Ref:
+        return self.object_ref("Service")
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return _has_switched(self.side, recorded_changes)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None if observed.object is None else {}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return self._settled(self.seconds, change, context, ok("switched"))
+
+
+class LeadBack(OfRelay):
+    """Lets a closed `pm-to` select the relay beside it, which carries the connections that wait there back to the cluster from which they came."""
+
+    kind = "lead-back"
+    stays_if_changed = True
+    spares_target = True
+
+    def ref(self, context: Context) -> Ref:
+        return self.object_ref("Service")
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return ActivateRelay("source", self.relay).name in recorded_changes
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """An app that has not started on Talos returns without it. But a way back that was opened has to be closed."""
+        try:
+            return context.get(ref)
+        except Unreachable:
+            opened = context.changes.get(LeadBack(self.side, self.relay).name)
+            if attempted or self.side == "source" or (opened is not None and not opened.is_noop):
+                raise
+            return Observation(None)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None if observed.object is None else self._change().after
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return super().verify(change, context) if change.after else warn(f"{change.ref} cannot be read, so connections that wait for it fail")
+
+    def _change(self) -> Change:
+        closed = {**{f"spec.selector.{escape_key(key)}": value for key, value in self.relay.selector.items()}, CLOSED_FIELD: "true"}
+        to_relay = {f"spec.selector.{escape_key(RELAY_LABEL)}": self.relay.name, _ONLY_RELAYS: ACTIVE}
+        return Change(self.object_ref("Service"), dict.fromkeys(to_relay) | closed, dict.fromkeys(closed) | to_relay)
+
+
+class EndLeadBack(LeadBack):
+    """Closes that `pm-to` again, so that a relay on standby leads nowhere."""
+
+    kind = "end-lead-back"
+    undoes_nothing = True
+
+    def _change(self) -> Change:
+        return super()._change().inverse
+
+    def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change:
+        return self._change()
+
+
+def _has_switched(side: Side, recorded_changes: Mapping[str, Change]) -> bool:
+    """Whether a move may have led the Services of a side elsewhere: those of K3s to a relay, or those of Talos to the app."""
+    steps = ("activate-relay",) if side == "source" else ("stand-by-relay", "scale-up", "unsuspend")
+    return any(name.startswith(f"{step}:{side}/") for name in recorded_changes for step in steps)
+
+
 def lead_to_source(relay: Relay) -> list[Step]:
     """Lets users and callers on Talos reach a workload that runs on K3s."""
     return [MakeToService("source", relay), MakeRelaySecret("target", relay), MakeRelay("target", relay)]
@@ -240,10 +316,9 @@ def prepare_way_to_target(relay: Relay) -> list[Step]:
     return [MakeToService("target", relay), MakeRelaySecret("source", relay), MakeRelay("source", relay)]
 
 
-# ---- while the Pods of an app without data end ----
+# ---- while the Pods of an app end ----
 # Kubernetes signals a Pod at the moment at which it takes it out of its Services, and an ingress controller learns of that later. Many apps stop
-# answering at once. So a Service first selects only the relays, which serve beside the app, and gets its own selector back after the Pods have
-# ended.
+# answering at once. So a Service first selects only the relays, and gets its own selector back after the Pods have ended.
 
 _ONLY_RELAYS = f"spec.selector.{escape_key(RELAY_STATE_LABEL)}"
 
@@ -264,7 +339,7 @@ class SelectOnlyRelays(Step):
         return Ref(self.side, "Service", self.namespace, self.service)
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return any(name.startswith(f"stand-by-relay:{self.side}/") for name in recorded_changes)
+        return _has_switched(self.side, recorded_changes)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is None:

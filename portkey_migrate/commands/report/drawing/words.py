@@ -14,6 +14,13 @@ def outage(seconds: float, limit: float) -> str:
     return f"{duration(seconds)} (limit {duration(limit)})" if limit else duration(seconds)
 
 
+def waited(seconds: float, limit: float) -> str:
+    """What new connections felt of a downtime. Nothing measures them, but none has begun to wait before it."""
+    if seconds > limit:
+        return f"New connections failed after waiting {duration(limit)} (connection-wait)"
+    return f"New connections waited up to {outage(seconds, limit)}"
+
+
 def down_since(since: datetime, now: datetime, tz: tzinfo | None, seconds: float, limit: float) -> str:
     """`has been down since 14:01:29 (38s, limit 3m)`."""
     within = f", limit {duration(limit)}" if limit else ""

@@ -149,7 +149,10 @@ class Progress:
 
     def _on_up(self, event: Mapping[str, Any]) -> list[str]:
         seconds = event.get("for", event.get("seconds"))
-        return [f"  ▏ Was down {words.outage(float(seconds), self._limit)}. Up again." if isinstance(seconds, int | float) else "  ▏ Up again."]
+        if not isinstance(seconds, int | float):
+            return ["  ▏ Up again."]
+        waited = [f"  ▏ {words.waited(seconds, event['wait'])}."] if event.get("wait") else []
+        return [f"  ▏ Was down {words.outage(float(seconds), self._limit)}. Up again.", *waited]
 
     def _on_method(self, event: Mapping[str, Any]) -> list[str]:
         return [f"  ! {words.changed_method(event['subject'], event['in_plan'], event['recorded'])}"]

@@ -144,7 +144,8 @@ class ShortProgress:
 
     def _on_up(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
         subject.down = ""
-        return [*self._finished(subject), f"▏ {subject.name}  is up again after {words.outage(float(event['for']), subject.limit)}"]
+        waited = [f"▏ {subject.name}  {words.waited(float(event['for']), event['wait'])}"] if event.get("wait") else []
+        return [*self._finished(subject), f"▏ {subject.name}  is up again after {words.outage(float(event['for']), subject.limit)}", *waited]
 
     # ---- lines ----
 

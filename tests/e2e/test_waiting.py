@@ -1,0 +1,145 @@
+"""No request fails in a move, a rollback or an automatic rollback. Each user and caller of each cluster opens ten connections a second."""
+
+import socket
+import struct
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from functools import partial
+
+import pytest
+
+from tests.e2e.case import CASES
+from tests.e2e.judge.outsiders import Outsider
+from tests.e2e.judge.users import PATIENCE, Answer, User, ask
+from tests.e2e.site.waiting import Repeated, wait_for
+
+RATE = 10
+CALLER, OUTSIDER, POSTGRES = 30090, 30091, 30432
+ADMISSION = "/apis/admissionregistration.k8s.io/v1"
+APART = """\
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution: [{labelSelector: {matchLabels: {app: wiki}}, topologyKey: kubernetes.io/hostname}]
+      containers:"""
+
+
+class Reader:
+    """Like a user, for an attempt that writes nothing."""
+
+    def __init__(self, attempt):
+        self.answers, self._threads = [], ThreadPoolExecutor(RATE * PATIENCE)
+        self._sender = Repeated(lambda: self._threads.submit(lambda: self.answers.append(attempt())), 1 / RATE)
+
+    def faulty_writes(self):
+        return []
+
+    def stop(self):
+        self._sender.stop()
+        self._threads.shutdown()
+
+
+def greet_postgres(address):
+    """Asks whether the server speaks TLS, as each client does first."""
+    sent = time.time()
+    try:
+        with socket.create_connection((address, POSTGRES), PATIENCE) as connection:
+            connection.sendall(struct.pack("!IHH", 8, 1234, 5679))
+            reply = connection.recv(1).decode()
+    except OSError as error:
+        reply = repr(error)
+    return Answer(sent, time.time(), 200 if reply in ("N", "S") else 0, {"reply": reply})
+
+
+def call(address, port, url, patience=PATIENCE):
+    return ask("GET", f"http://{address}:{port}/call?to={url}&patience={patience}")
+
+
+def intrude(cluster):
+    """A relay accepts a connection at once, so an outsider that may wait is seen too. It also tries `pm-to`, and the relay's own address."""
+    relays = cluster.get("/api/v1/namespaces/notes/pods?labelSelector=portkey-migrate.io/relay")["items"]
+    places = ["notes.notes:80", "pm-to-notes.notes:8080", *(f"{pod['status']['podIP']}:8080" for pod in relays)]
+    return [place for place in places if call(cluster.machine.address, OUTSIDER, f"tcp://{place}", 0.2).status == 200]
+
+
+def fail_to_move(case, app):
+    """Talos refuses to put the relay on standby, which is the step after the start, or for a bridged relay the one before."""
+    rule = {"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["replicasets"]}
+    validation = {"expression": f"object.metadata.name != 'pm-relay-{app}'"}
+    specs = {
+        "validatingadmissionpolicies": {"matchConstraints": {"resourceRules": [rule]}, "validations": [validation]},
+        "validatingadmissionpolicybindings": {"policyName": "broken", "validationActions": ["Deny"]},
+    }
+    for resource, spec in specs.items():
+        case.target.request("POST", f"{ADMISSION}/{resource}", {"metadata": {"name": "broken"}, "spec": spec}).raise_for_status()
+    output = case.migrate(f"advance app {app} --to protected -y", status=None)
+    assert "was rolled back" in output
+    for resource in specs:
+        case.target.request("DELETE", f"{ADMISSION}/{resource}/broken").raise_for_status()
+    return output
+
+
+def move_with_a_kill(case, app):
+    case.kill_in_downtime(f"advance app {app} --to protected -y", "source-is-quiet")
+    return case.migrate(f"advance app {app} --to protected -y")
+
+
+def roll_back(case, app):
+    return case.migrate(f"rollback app {app} -y")
+
+
+def faults(case, app, clients):
+    """`clients`: by name, a function that starts one at the address of a cluster."""
+    for action in (fail_to_move, move_with_a_kill, roll_back):
+        with ExitStack() as stack:
+            users = {f"{name} on {cluster.name}": start(cluster.machine.address) for name, start in clients.items() for cluster in case.clusters}
+            for user in users.values():
+                stack.callback(user.stop)
+            output = action(case, app)
+        if "New connections waited up to" not in output:
+            yield f"{action.__name__} of {app} does not say that connections waited"
+        for name, user in users.items():
+            who, longest = f"{action.__name__} of {app}, {name}", max(answer.ended - answer.sent for answer in user.answers)
+            failed = [answer for answer in user.answers if answer.status != 200]
+            print(f"{who}: {len(failed)} of {len(user.answers)} failed, longest wait {longest:.1f} s", failed[:1])  # noqa: T201 - pytest shows it
+            yield from (f"{who}: {fault}" for fault in (*failed[:1], *failed[1:][-1:], *user.faulty_writes()))
+
+
+def prepare(case, *apps):
+    """The callers are not in the plan, so that each cluster keeps its own."""
+    case.source.wait_for_workloads(*apps)
+    case.site.set_addresses([f"{app}.home.arpa" for app in apps], case.source.machine.address)
+    case.init()
+    for cluster in case.clusters:
+        cluster.kubectl("apply", f"--filename={CASES / 'callers.yaml'}")
+    for app in apps:
+        case.migrate(f"advance app {app} --to prepared -y")
+
+
+@pytest.mark.usefixtures("enforced_policies")
+def test_users_and_callers_of_sqlite_and_postgres_only_wait(case):
+    case.source.kubectl("apply", f"--filename={CASES / 'notes.yaml'}", f"--filename={CASES / 'waiting.yaml'}")
+    prepare(case, "notes", "postgres")
+    for address in (cluster.machine.address for cluster in case.clusters):
+        wait_for("a write of the caller", lambda address=address: ask("POST", f"http://{address}:{CALLER}/").status == 200)
+        wait_for("a call of the outsider", lambda address=address: call(address, OUTSIDER, "tcp://postgres.postgres:5432").status == 200)
+    of_notes = {
+        "user": lambda address: User("http://notes.home.arpa/", address, RATE),
+        "caller": lambda address: Reader(partial(call, address, CALLER, "http://notes.notes/")),
+    }
+    of_postgres = {
+        "user": lambda address: Reader(partial(greet_postgres, address)),
+        "caller": lambda address: User(f"http://{address}:{CALLER}/", rate=RATE),
+    }
+    with ExitStack() as stack:
+        outsiders = [Outsider(partial(intrude, cluster)) for cluster in case.clusters]
+        for outsider in outsiders:
+            stack.callback(outsider.stop)
+        found = [*faults(case, "notes", of_notes), *(f"admitted to {place}" for outsider in outsiders for place in outsider.admissions())]
+    assert [*found, *faults(case, "postgres", of_postgres)] == []
+
+
+def test_users_only_wait_for_an_app_that_needs_its_database_and_avoids_its_own_labels(case):
+    case.source.kubectl("apply", "--filename=-", stdin=(CASES / "wiki.yaml").read_text().replace("      containers:", APART, 1))
+    prepare(case, "wiki")
+    assert [*faults(case, "wiki", {"user": lambda address: User("http://wiki.home.arpa/", address, RATE)})] == []

@@ -152,7 +152,7 @@ def assert_that_talos_follows_git(home):
     assert from_git >= {("Application", "talos-root"), ("Application", "vaultwarden"), ("ApplicationSet", "apps"), ("AppProject", "home")}
     assert ask("GET", "http://wiki.home.arpa/").content["says"] == sha256(INLINE_VALUE.encode()).hexdigest()
     assert clients_of_the_image(home) == [home.target.machine.address]
-    assert list(home.judge.lost_writes()) == []
+    assert list(home.judge.faulty_writes()) == []
 
 
 def assert_that_a_file_alone_cannot_sync(home):

@@ -123,7 +123,7 @@ def assert_that_talos_follows_git(home):
     for name, kustomization in kustomizations.items():
         assert not kustomization["spec"].get("suspend"), name
         assert kustomization["metadata"]["labels"]["kustomize.toolkit.fluxcd.io/name"] == "talos-root", name
-    assert [*home.judge.lost_writes(), *home.judge.two_writers()] == []
+    assert [*home.judge.faulty_writes(), *home.judge.two_writers()] == []
 
 
 def files_with_secrets(home):

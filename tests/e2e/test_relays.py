@@ -5,7 +5,7 @@ import subprocess
 from tests.e2e.judge.users import ask
 from tests.e2e.site.waiting import wait_for
 
-NOTES, BLOG = "http://notes.home.arpa/", "http://blog.home.arpa/"
+NOTES, BLOG, BOARD = (f"http://{app}.home.arpa/" for app in ("notes", "blog", "board"))
 RELAYS = "--selector=portkey-migrate.io/relay"
 
 
@@ -50,3 +50,24 @@ def test_apps_are_reached_through_both_clusters_in_each_state(case):
         wait_for(
             "the end of all relays", lambda cluster=cluster: "/pm-" not in cluster.kubectl("get", "all,secrets,namespaces", "-A", "--output=name")
         )
+
+
+def test_relay_reaches_only_the_pods_for_which_it_stands(case):
+    def pods_behind(path, cluster):
+        return {ask("GET", f"{BOARD}{path}", at=cluster.machine.address).content.get("says") for _ in range(30)}
+
+    case.deploy("board.yaml")
+    case.stop_users()  # the judge would take the name of a new Pod for a changed answer
+    case.init()
+    case.migrate("advance app board --to prepared -y")
+    (web,) = pods_behind("", case.source)
+    assert web.startswith("web-")
+    assert pods_behind("", case.target) == {web}
+
+    case.source.kubectl("--namespace=board", "scale", "statefulset/db", "--replicas=2")
+    wait_for("the second Pod", lambda: pods_behind("db", case.source) == {"db-0", "db-1"})
+    assert pods_behind("db", case.target) == {"db-0"}
+
+    (relay,) = case.target.kubectl("--namespace=board", "get", "pods", f"{RELAYS}=web", "--output=name").split()
+    sockets = case.target.kubectl("--namespace=board", "exec", relay, "--", "cat", "/proc/net/tcp6")
+    assert f"{0:032}:{8080:X}" in sockets, "it listens on all addresses of IPv6"

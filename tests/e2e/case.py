@@ -6,7 +6,8 @@ from pathlib import Path
 
 import yaml
 
-from tests.e2e.judge import Judge, announced_downtimes, announced_restarts
+from portkey_migrate.core.plan import times
+from tests.e2e.judge import Judge, Outage, announced_downtimes, announced_restarts
 from tests.e2e.judge.reports import Reports
 from tests.e2e.judge.users import ask
 from tests.e2e.operating import PLAN_NAME, Operator
@@ -50,7 +51,7 @@ class Case(Operator):
         return addresses
 
     def start_users(self, addresses=None):
-        """Waits for the apps of this case, and starts a user for each URL of `addresses`, which names the app in whose downtime it may fail.
+        """Waits for the apps of this case, and starts a user for each URL of `addresses`, which names the app that it needs.
 
         Without it, each path of each Ingress gets a user. The label of the Ingress, or else its namespace, names the app.
         """
@@ -89,18 +90,26 @@ class Case(Operator):
             self.judge.wait_until_served({app})
             self._restarts[app, start] = time.time()
 
+    @property
+    def connection_wait(self):
+        """In seconds. If everything moves at once, there are no relays."""
+        plan = yaml.safe_load((self.folder / "phases" / "migration.yaml").read_text())
+        return 0.0 if "all-at-once" in plan else times.seconds(plan.get("connection-wait", "30s"))
+
     def faults(self, lag=None):
         """What the judge has seen go wrong since the users began. A right run has none.
 
-        `lag`: the seconds after a downtime in which a URL may still fail.
+        `lag`: the URLs whose connections cannot wait (docs/traffic.md). Each may fail in any downtime of its app, and for so many seconds after it.
         """
         has_journal = (self.folder / "state" / "journal.db").exists()
         self.judge.wait_for_requests()
-        announced = announced_downtimes(self.json("history")) if has_journal else {}
-        for (app, start), end in self._restarts.items():
-            announced.setdefault(app, []).append((start, end))
-        downtimes = {app: [*announced.get(app, ()), *self.excused_outages] for app in self.judge.apps}
-        return [*self.judge.faults(downtimes, self.clusters, lag), *self.reports.faults]
+        downtimes, lag, outages = announced_downtimes(self.json("history")) if has_journal else {}, lag or {}, {}
+        for url, app in self.judge.addresses.items():
+            restarts = [(start, end) for (restarted, start), end in self._restarts.items() if restarted == app]
+            outages[url] = [Outage(start, end) for start, end in (*restarts, *self.excused_outages)]
+            for start, end in downtimes.get(app, ()):
+                outages[url].append(Outage(start, end + lag[url]) if url in lag else Outage(start, end, self.connection_wait))
+        return [*self.judge.faults(outages, self.clusters), *self.reports.faults]
 
     def stop_users(self):
         if self.judge is not None:

@@ -4,8 +4,8 @@ import time
 
 import pytest
 
-from tests.e2e.judge import announced_downtimes
-from tests.e2e.judge.users import ask
+from tests.e2e.judge import Outage, announced_downtimes, unexcused
+from tests.e2e.judge.users import PATIENCE, ask
 from tests.e2e.site.waiting import Repeated, wait_for
 
 APPS = ("desk", "pair", "safe")
@@ -19,7 +19,7 @@ CALLS = (
 )
 
 
-def call(caller, address, patience=20):
+def call(caller, address, patience=PATIENCE):
     return ask("GET", f"http://{caller}.home.arpa/call?to={address}&patience={patience}")
 
 
@@ -34,12 +34,12 @@ class Calls:
         for sender in self._senders:
             sender.stop()
 
-    def failures(self, downtimes):
-        """A call can only be made while the caller runs."""
+    def failures(self, case):
+        """A call needs both apps."""
+        downtimes = announced_downtimes(case.json("history"))
         for (caller, called, address), answers in self.answers.items():
-            down = [*downtimes.get(caller, ()), *downtimes.get(called, ())]
-            failed = [answer for answer in list(answers) if answer.status != 200]
-            if outside := [answer for answer in failed if not any(answer.sent <= end and start <= answer.ended for start, end in down)]:
+            outages = [Outage(start, end, case.connection_wait) for app in (caller, called) for start, end in downtimes.get(app, ())]
+            if outside := unexcused(list(answers), outages):
                 yield f"{caller} failed {len(outside)} of {len(answers)} times to call {address}: {outside[0]} to {outside[-1]}"
 
 
@@ -111,6 +111,6 @@ def test_calls_follow_each_move_and_rollback(case, calls, first, second, third):
     for app in (second, third):
         case.migrate(f"rollback app {app} --to planned -y")
     expect(case)
-    assert [*case.faults(), *calls.failures(announced_downtimes(case.json("history")))] == []
+    assert [*case.faults(), *calls.failures(case)] == []
     wait_for("the end of all relays", lambda: not objects_of_migrate(case.source) and not objects_of_migrate(case.target))
     wait_for("the end of the namespaces", lambda: not {*APPS} & {item["metadata"]["name"] for item in case.target.get("/api/v1/namespaces")["items"]})

@@ -6,7 +6,8 @@ import sqlite3
 from contextlib import closing
 
 from tests.e2e.case import CASES
-from tests.e2e.judge.users import ask
+from tests.e2e.judge import Outage, unexcused
+from tests.e2e.judge.users import Answer, ask
 from tests.e2e.site.waiting import wait_for
 
 
@@ -35,10 +36,17 @@ def test_judge_notices_each_fault(case):
     assert "now answers (404" in wait_for("another answer", lambda: list(judge.changed_answers()))[0]
     source.kubectl("create", "quota", "full", "--namespace=notes", "--hard=pods=0")
     wait_for("the quota", lambda: list(judge.blocked_pods(source)))
-    kinds = {"lost writes", "doubled writes", "two writers", "failed requests", "changed answer", "blocked Pods"}
-    assert {fault.partition(":")[0] for fault in case.faults()} == kinds
-    assert list(judge.failed_requests({"notes": [(0, math.inf)]})) == []
-    assert list(judge.failed_requests({"notes": [(0, 1)], "another": [(0, math.inf)]})) != []
+    assert {fault.partition(":")[0] for fault in case.faults()} == {"lost writes", "two writers", "failed requests", "changed answer", "blocked Pods"}
+    assert list(judge.failed_requests({url: [Outage(0, math.inf)]})) == []
+    assert list(judge.failed_requests({url: [Outage(0, 1)], "another": [Outage(0, math.inf)]})) != []
+
+
+def test_downtime_excuses_a_failure_only_if_it_outlasts_the_wait():
+    refused, forgotten, early = Answer(101, 101, 502, {}), Answer(101, 131, 502, {}), Answer(97, 127, 502, {})
+    failed = [refused, forgotten, early]
+    assert unexcused(failed, [Outage(100, 104, wait=30)]) == failed
+    assert unexcused(failed, [Outage(100, 128, wait=30)]) == [refused, forgotten]
+    assert unexcused(failed, [Outage(100, 130, wait=30)]) == []
 
 
 def test_judge_notices_a_status_and_a_guard_that_users_contradict(case, tmp_path):

@@ -249,6 +249,11 @@ CASES: Mapping[str, tuple[str, str | bytes | None, str]] = {
         TOP.replace("Berlin", "Berlinn") + CLUSTERS,
         "phases/migration.yaml:3:11: timezone: unknown time zone, did you mean Europe/Berlin? (got 'Europe/Berlinn')",
     ),
+    "a wait that is too long": (
+        "migration.yaml",
+        TOP + CLUSTERS + "connection-wait: 30m\n",
+        "phases/migration.yaml:6:18: connection-wait: should be between 1s and 10m (got '30m')",
+    ),
     "a source that is Talos": (
         "migration.yaml",
         TOP + "source: {kind: talos}\ntarget: {kind: talos}\n",

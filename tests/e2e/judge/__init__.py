@@ -7,10 +7,26 @@ import json
 import math
 import time
 from datetime import datetime
+from typing import NamedTuple
 
 from tests.e2e.judge.users import User, ask
 from tests.e2e.judge.witness import Witness
 from tests.e2e.site.waiting import wait_for
+
+
+class Outage(NamedTuple):
+    start: float
+    end: float
+    wait: float = 0.0  # seconds for which connections wait meanwhile
+
+    def excuses(self, answer):
+        """A request can begin to wait before the app stops."""
+        return answer.sent <= self.end and self.start <= answer.ended and self.end - min(self.start, answer.sent) >= self.wait
+
+
+def unexcused(answers, outages):
+    """The failed requests that should have been answered."""
+    return [answer for answer in answers if answer.status != 200 and not any(outage.excuses(answer) for outage in outages)]
 
 
 def announced_downtimes(history):
@@ -71,14 +87,12 @@ class Judge:
         for first, second in sorted(self._witness.conflicts):
             yield f"two writers: {first.pod} on {first.machine} and {second.pod} on {second.machine} could both write to {first.claim}"
 
-    def failed_requests(self, downtimes, lag=None):
+    def failed_requests(self, outages):
+        """`outages`: those of each URL."""
         for url, user in self.users.items():
             user.wait_for_answers()
-            announced = [(start, end + (lag or {}).get(url, 0)) for start, end in downtimes.get(self.addresses[url], ())]
-            failed = [answer for answer in list(user.answers) if answer.status != 200]
-            unannounced = [answer for answer in failed if not any(answer.sent <= end and start <= answer.ended for start, end in announced)]
-            if unannounced:
-                yield f"failed requests: {url} failed {len(unannounced)} times outside {announced}, from {unannounced[0]} to {unannounced[-1]}"
+            if failed := unexcused(list(user.answers), outages.get(url, ())):
+                yield f"failed requests: {url} failed {len(failed)} times, from {failed[0]} to {failed[-1]}. Announced: {outages.get(url)}"
 
     def changed_answers(self):
         for url, before in self._before.items():
@@ -101,11 +115,11 @@ class Judge:
                 if not response.ok:
                     yield f"blocked Pods: {namespace}/{name} gets no Pod on {cluster.name}: {json.loads(response.text)['message']}"
 
-    def faults(self, downtimes, clusters, lag=None):
+    def faults(self, outages, clusters):
         """Everything that was wrong so far, one sentence each. The words before the colon name the kind of fault."""
         self.wait_for_requests()
         blocked = [fault for cluster in clusters if cluster.runs for fault in self.blocked_pods(cluster)]
-        return [*self.faulty_writes(), *self.two_writers(), *self.failed_requests(downtimes, lag), *self.changed_answers(), *blocked]
+        return [*self.faulty_writes(), *self.two_writers(), *self.failed_requests(outages), *self.changed_answers(), *blocked]
 
     def stop(self):
         self.has_stopped = True

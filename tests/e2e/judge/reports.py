@@ -5,9 +5,10 @@ import re
 import subprocess
 from urllib.parse import urlsplit
 
-from tests.e2e.judge.users import ask
+from tests.e2e.judge.users import PATIENCE, ask
 
 NOBODY, UNKNOWN = "none", "unknown"
+GLANCE = 5  # seconds after which an answer counts as unknown
 #: The states between the stop of an app and its switchover.
 BETWEEN_CLUSTERS = ("quiesced", "transferred", "started")
 
@@ -49,17 +50,21 @@ class Reports:
         guard = self._guard() if has_work and situation != self._guarded else None
         self._guarded = situation
         for name, app in apps.items():
-            if (faults := list(_disagreements(name, app, seen[name], guard))) and self._sides(name) == seen[name]:
+            patience = GLANCE
+            if seen[name] == {UNKNOWN} and guard and guard[0] == 0:  # behind a relay, a dead app looks slow until the wait is over
+                patience = self._case.connection_wait + PATIENCE
+                seen[name] = self._sides(name, patience)
+            if (faults := list(_disagreements(name, app, seen[name], guard))) and self._sides(name, patience) == seen[name]:
                 self._case.judge.wait_for_requests()
-                self.faults += [f"{fault}, after `migrate {command}`" for fault in faults if self._sides(name) == seen[name]]
+                self.faults += [f"{fault}, after `migrate {command}`" for fault in faults if self._sides(name, patience) == seen[name]]
 
-    def _sides(self, app):
+    def _sides(self, app, patience=GLANCE):
         """An address belongs to an app if it fails with it, or has its name. A slow answer shows nothing, because the computer can be busy."""
         case = self._case
         clusters = {"source": case.source, "target": case.target}
         side_of = {node.machine.name: side for side, cluster in clusters.items() if cluster for node in cluster.nodes if node.runs}
         urls = (url for url, owner in case.judge.addresses.items() if app in (owner, urlsplit(url).hostname.partition(".")[0]))
-        answers = (ask("GET", url, patience=5) for url in urls)
+        answers = (ask("GET", url, patience=patience) for url in urls)
         return {
             side_of.get(answer.node, UNKNOWN) if answer.status == 200 or answer.content.get("error") == "TimeoutError" else NOBODY
             for answer in answers

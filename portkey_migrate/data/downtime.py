@@ -37,6 +37,7 @@ STOP_AND_ROUTE = 4.0
 PROMOTION = 20.0
 #: A Pod that became ready later than this after its start may have been ready before: Kubernetes only keeps the time of the latest change.
 _LONGEST_START = 900.0
+_DIVERSION = 3.0  # seconds before the first stop, in which new connections are led to the relays
 
 
 def seconds_until_rollback(limit: float, rollback_seconds: float) -> float:
@@ -123,6 +124,7 @@ def downtime_fits_the_limit(context: Context) -> CheckResult:
     stops = max(sum(bool(member.replicas) for member in inventory.members) - len(inventory.replicated), 1)
     total, measured = stops * STOP_AND_ROUTE + max(passes, default=0.0), [f"a pass took {duration(max(passes))}"] if passes else []
     measured += [f"{stops} workloads stop one after the other"] if stops > 1 else []
+    total += _DIVERSION if any(relay.services for relay in inventory.relays) else 0.0
     pods = pods_of(context, "source")
     for cluster in inventory.replicated:  # each starts before the next one, and all before the app
         instances = context.pods(cluster.ref("source"))

@@ -51,21 +51,16 @@ class Traffic:
     note: ClassVar[str] = ""  # for the question before the switchover
 
     def prepare(self, *, stops: bool) -> list[Item]:
-        """After the objects of the app exist on Talos. Its routes and Services there lead to K3s from then on."""
-        steps = [*guard_standby(self.inventory), *self._objects()]
-        return [*steps, Check("relays-are-ready")] if steps else []
-
-    def remove(self, *, stops: bool) -> list[Item]:
-        """Undoes `prepare`."""
-        return undo([*guard_standby(self.inventory), *self._objects()])
-
-    def _objects(self) -> list[Step]:
-        """`before_objects` has created the entrances."""
-        return [
+        """After the entrances and the objects of the app exist on Talos. Its routes and Services there lead to K3s from then on."""
+        relays = (
             step
             for relay in self.inventory.relays
             for step in (*admit_relay("source", relay), *prepare_way_to_target(relay), *admit_relay("target", relay), *lead_to_source(relay))
-        ]
+        )
+        return [*guard_standby(self.inventory), *relays, Check("relays-are-ready")] if self.inventory.relays else []
+
+    def remove(self, *, stops: bool) -> list[Item]:
+        return undo(self.prepare(stops=stops))
 
     # ---- an app that stops ----
 
@@ -105,7 +100,7 @@ class Traffic:
         """For users and callers on Talos, and those who wait. New ones on K3s reach the app already, even if Talos stops answering now."""
         # The downtime is not over before callers reach the app. An address that moves next must not wait for them, and takes that long itself.
         lead_back = self._lead_back("target", waits=not any(port.moves for port in self.inventory.open_ports))
-        return [*undo(self._close_source()), *lead_back, *([Check("source-answers")] if self.inventory.hosts else [])]
+        return [*undo(self._close("source", self.inventory.relays)), *lead_back, *([Check("source-answers")] if self.inventory.hosts else [])]
 
     def _lead_back(self, side: Side, *, waits: bool) -> list[Item]:
         relays = self.inventory.relays
@@ -152,7 +147,7 @@ class Traffic:
     def hand_over(self) -> list[Item]:
         """Each cluster serves itself while no relay is active, so both can be closed for a moment."""
         activate = self._each(ActivateRelay, "source", self._settle("source"), "routes:target", "routes:source")
-        return [*self._close_source(_SETTLE), *self._each(OpenTo, "target", _SETTLE), *activate]
+        return [*self._each(CloseTo, "source", _SETTLE), *self._each(OpenTo, "target", _SETTLE), *activate]
 
     def beside_source(self) -> list[Item]:
         """After the app has started on K3s again. A move that has stopped in `around_stop` has left Services that select only relays."""
@@ -164,7 +159,7 @@ class Traffic:
         return [
             *self._end_bridges("source"),
             *map(Undo, self._until_forgotten(activations)),
-            *undo([*self._close_source(_SETTLE), *self._each(OpenTo, "target", _SETTLE)]),
+            *undo([*self._each(CloseTo, "source", _SETTLE), *self._each(OpenTo, "target", _SETTLE)]),
             *undo([*self._bridges("target", self.inventory.relays), *self._each(StandByRelay, "target", self._settle("target"))]),
         ]
 
@@ -196,9 +191,6 @@ class Traffic:
         return [SelectOnlyRelays(side, *place) for place in places]
 
     # ---- one step for each relay ----
-
-    def _close_source(self, settle: float = 0.0) -> list[Step]:
-        return self._each(CloseTo, "source", settle)
 
     def _each(self, step: type[OpenTo | ActivateRelay], side: Side, settle: float, effect: str = "", undo_effect: str = "") -> list[Step]:
         """Only the last step waits, and the first one, whose undo is the last."""

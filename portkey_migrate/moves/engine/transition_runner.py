@@ -179,7 +179,7 @@ class TransitionRunner:
             for_pods = seconds_for_pods(self.context) if step.waits_for_pods else 0.0
             timeout = max(step.timeout if isinstance(item, Step) else step.send_timeout or step.timeout, for_pods)
             self._sent_ahead[row.n] = applied
-            result = applied.kept or self._wait_until_verified(row, item, timeout)
+            result = applied.kept or self._wait_for(row, partial(self._verify_batch, row.n, item), timeout)
             applied = self._sent_ahead.pop(row.n)
             row, change = applied.row, applied.change
             self.context.results = {**self.context.results, row.name: result}
@@ -228,20 +228,19 @@ class TransitionRunner:
         if stored_items.effect_of(item).startswith("serves:"):
             self._record_outage_end()
 
-    def _wait_until_verified(self, row: Row, item: Step | Undo, timeout: float) -> CheckResult:
+    def _end_waiting_if_slow(self, n: int, item: Step | Undo) -> None:
         """A start that outlasts the wait of connections goes on without the relays, because its own Pods can be among those who wait."""
-        verify, (what, _, side) = partial(self._verify_batch, row.n, item), stored_items.effect_of(item).partition(":")
-        if what == "starts" and (limit := self._connection_wait):
-            if (result := self._wait_for(row, verify, min(limit, timeout / 2))).verdict != "not-yet":
-                return result
-            for later in self.journal.rows(row.transition)[row.n :]:
+        now, (what, _, side) = self.context.clock.monotonic(), stored_items.effect_of(item).partition(":")
+        limit = min(self._connection_wait, step_of(item).timeout / 2)
+        if what == "starts" and limit and now - self.context.observations.setdefault(f"start of {self.transition.key}", now) >= limit:
+            for later in (row for row in self.journal.rows(self.transition.id)[n:] if row.n not in self._sent_ahead):
                 other = stored_items.from_data(later.item)
                 if isinstance(other, (Step, Undo)) and step_of(other).ends_waiting and step_of(other).ref(self.context).system == side:
                     self._sent_ahead[later.n] = self._apply(later, other)
-        return self._wait_for(row, verify, timeout)
 
     def _verify_batch(self, n: int, item: Step | Undo) -> CheckResult:
         """The result of a row. While it waits, a failure of a later row of its batch ends it too: that one must not stay unreported for hours."""
+        self._end_waiting_if_slow(n, item)
         result = self._verify(n, item)
         if result.verdict != "not-yet" or not (isinstance(item, Step) and item.batch):
             return result

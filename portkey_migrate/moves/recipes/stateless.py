@@ -6,7 +6,6 @@ Its CronJobs are handed over last, in both directions, and are never active on b
 from __future__ import annotations
 
 from portkey_migrate.apps.fence import open_fence, release_fence
-from portkey_migrate.apps.objects.namespace import copy_secrets
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.items import Check, Confirm, Recipe, undo
@@ -14,7 +13,7 @@ from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.recipes import APP_NEXT, Guarantee, Method
 from portkey_migrate.moves.earlier_releases.namespace_fence import always_fenced
 from portkey_migrate.moves.recipes import arrival
-from portkey_migrate.moves.recipes.stop_and_start import delete_namespaces, prepare_namespaces
+from portkey_migrate.moves.recipes.stop_and_start import pause_target_again, prepare, remove
 from portkey_migrate.traffic import callers
 from portkey_migrate.traffic.addresses import steps as addresses
 from portkey_migrate.traffic.recipe import traffic_of
@@ -24,19 +23,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
     source, target = platforms.clusters_of(inventory.platforms)
     (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), traffic_of(inventory)
     return {
-        "prepared": [
-            *prepare_namespaces(inventory),
-            *callers.before_objects(inventory),
-            *copy_secrets(inventory),
-            *target.gitops.create_app(inventory),
-            *scale("target", inventory, up=False),
-            *addresses.prepare(inventory),
-            Check("node-selectors-match"),
-            Check("target-admits-the-pods"),
-            *traffic.prepare(stops=False),
-            *callers.after_relays(inventory),
-            *([Check("target-ingress-answers")] if inventory.is_public else []),
-        ],
+        "prepared": prepare(app, inventory, stops=False),
         "started": [
             Check("both-sides-are-recorded"),
             *open_fence("target", always_fenced(inventory)),
@@ -72,13 +59,11 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
 
 
 def back(app: App, inventory: AppInventory) -> Recipe:
-    source, target = platforms.clusters_of(inventory.platforms)
+    source, _ = platforms.clusters_of(inventory.platforms)
     (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), traffic_of(inventory)
     return {
         "prepared": [
-            *undo(target.gitops.resume(inventory)),
-            *target.gitops.pause(inventory),
-            *target.gitops.check_paused(),
+            *pause_target_again(inventory),
             *undo(release_fence(inventory)),
             *callers.before_rollback(inventory),
             *traffic.make_room("source"),
@@ -95,16 +80,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(source.gitops.pause(inventory)),
             *arrival.say_where_names_lead(inventory),
         ],
-        "planned": [
-            *undo(callers.after_relays(inventory)),
-            *traffic.remove(stops=False),
-            *addresses.remove(inventory),
-            # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
-            *undo(target.gitops.create_app(inventory)),
-            *undo(copy_secrets(inventory)),
-            *callers.after_objects(inventory),
-            *delete_namespaces(inventory),
-        ],
+        "planned": remove(app, inventory, stops=False),
     }
 
 

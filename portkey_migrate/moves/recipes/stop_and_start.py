@@ -91,23 +91,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
     (source, target), traffic = platforms.clusters_of(inventory.platforms), traffic_of(inventory)
     is_counted = bool(inventory.databases or app.count)
     return {
-        "prepared": [
-            *prepare_namespaces(inventory),
-            *prepare_fence("source", inventory, closed=False),  # now, so that the downtime needs only a patch to close it
-            *callers.before_objects(inventory),
-            *([*volumes.prepare_source(inventory), *volumes.create_missing_claims(inventory)] if inventory.installed else _create(inventory)),
-            *scale("target", inventory, up=False),
-            *addresses.prepare(inventory),
-            Check("node-selectors-match"),
-            Check("target-admits-the-pods"),
-            *(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
-            *replication.links(inventory),
-            *traffic.prepare(stops=True),
-            *callers.after_relays(inventory),
-            *([Check("target-ingress-answers")] if inventory.is_public else []),
-            *volumes.copy(inventory, "source", "first"),
-            *volumes.protect_copies(inventory),
-        ],
+        "prepared": prepare(app, inventory, stops=True),
         "quiesced": [
             *source.gitops.pause(inventory),
             *([] if inventory.installed else target.gitops.pause(inventory)),
@@ -179,7 +163,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
     stop = [*undo(open_fence("target", inventory)), *undo(_start_target(inventory), required_checks=keeps_claims(inventory))]
     return {
         "prepared": [
-            *([] if inventory.installed else _pause_target_again(inventory)),
+            *([] if inventory.installed else pause_target_again(inventory)),
             *undo(release_fence(inventory)),
             *callers.before_rollback(inventory),
             *replication.follow(inventory, "source"),
@@ -211,28 +195,14 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *volumes.of_replicas(ReleaseCopy, inventory),
             *arrival.say_where_names_lead(inventory),
         ],
-        "planned": [
-            *volumes.stop_copies(inventory, "first"),  # also if Talos has ended
-            *volumes.end_copies(inventory, "first"),
-            *undo(callers.after_relays(inventory)),
-            *traffic.remove(stops=True),
-            *replication.remove(inventory),
-            *addresses.remove(inventory),
-            *undo(MapUsbDevice(*place) for place in ([app.usb] if app.usb else [])),
-            # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
-            *([*volumes.delete_claims(inventory), *volumes.release_source(inventory)] if inventory.installed else _delete(inventory)),
-            *undo(prepare_fence("source", inventory, closed=False)),
-            *([] if inventory.installed else undo(target.gitops.pause(inventory))),
-            *callers.after_objects(inventory),
-            *delete_namespaces(inventory),
-        ],
+        "planned": remove(app, inventory, stops=True),
     }
 
 
-def _create(inventory: AppInventory) -> list[Item]:
-    """Creates the objects of the app on the target."""
+def prepare(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
+    """Gives Talos the app behind a closed fence. The method `stateless` does so too, but never `stops` its app."""
     _, target = platforms.clusters_of(inventory.platforms)
-    return [
+    objects = [
         *copy_secrets(inventory),
         *volumes.prepare_source(inventory),
         *volumes.create_claims(inventory),
@@ -241,22 +211,52 @@ def _create(inventory: AppInventory) -> list[Item]:
         *arrival.pin_images(inventory),
         *arrival.compare_images(inventory),
     ]
+    return [
+        *(MakeNamespace(namespace) for namespace in (*inventory.namespaces, *inventory.route_namespaces) if not inventory.installed),
+        *prepare_fence("target", inventory, closed=True),
+        *(prepare_fence("source", inventory, closed=False) if stops else []),  # now, so that the downtime needs only a patch to close it
+        *callers.before_objects(inventory),
+        *([*volumes.prepare_source(inventory), *volumes.create_missing_claims(inventory)] if inventory.installed and stops else objects),
+        *scale("target", inventory, up=False),
+        *addresses.prepare(inventory),
+        Check("node-selectors-match"),
+        Check("target-admits-the-pods"),
+        *([MapUsbDevice(*app.usb)] if app.usb and stops else []),
+        *replication.links(inventory),
+        *traffic_of(inventory).prepare(stops=stops),
+        *callers.after_relays(inventory),
+        *([Check("target-ingress-answers")] if inventory.is_public else []),
+        *volumes.copy(inventory, "source", "first"),
+        *volumes.protect_copies(inventory),
+    ]
 
 
-def _pause_target_again(inventory: AppInventory) -> list[Item]:
+def remove(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
+    """Undoes `prepare`. It deletes each namespace that a move has created on Talos, unless somebody else uses it."""
+    _, target = platforms.clusters_of(inventory.platforms)
+    claims = [*volumes.delete_claims(inventory), *volumes.release_source(inventory)]
+    fence = undo(prepare_fence("target", inventory, closed=True))
+    namespaces = [item for namespace in reversed(inventory.target_namespaces) for item in delete_namespace(namespace)]
+    return [
+        *volumes.stop_copies(inventory, "first"),  # also if Talos has ended
+        *volumes.end_copies(inventory, "first"),
+        *undo(callers.after_relays(inventory)),
+        *traffic_of(inventory).remove(stops=stops),
+        *replication.remove(inventory),
+        *addresses.remove(inventory),
+        *undo([MapUsbDevice(*app.usb)] if app.usb else []),
+        # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
+        *(claims if inventory.installed and stops else [*undo(target.gitops.create_app(inventory)), *claims, *undo(copy_secrets(inventory))]),
+        *undo(prepare_fence("source", inventory, closed=False) if stops else []),
+        *undo(target.gitops.pause(inventory) if stops and not inventory.installed else []),
+        *callers.after_objects(inventory),
+        *([*namespaces, *fence] if inventory.has_namespace_fence else [*fence, *namespaces]),  # a quota keeps a namespace closed while it is deleted
+    ]
+
+
+def pause_target_again(inventory: AppInventory) -> list[Item]:
     _, target = platforms.clusters_of(inventory.platforms)
     return [*undo(target.gitops.resume(inventory)), *target.gitops.pause(inventory), *target.gitops.check_paused()]
-
-
-def _delete(inventory: AppInventory) -> list[Item]:
-    """Undoes `_create`."""
-    _, target = platforms.clusters_of(inventory.platforms)
-    return [
-        *undo(target.gitops.create_app(inventory)),
-        *volumes.delete_claims(inventory),
-        *volumes.release_source(inventory),
-        *undo(copy_secrets(inventory)),
-    ]
 
 
 def snapshot_of_files(app: App, inventory: AppInventory) -> list[Item]:
@@ -267,23 +267,6 @@ def snapshot_of_files(app: App, inventory: AppInventory) -> list[Item]:
 def by_hand(app: App, where: str) -> list[Item]:
     """What a person has to do before the app starts there, such as carrying a USB device."""
     return [Question(app.while_stopped[where])] if where in app.while_stopped else []
-
-
-def prepare_namespaces(inventory: AppInventory) -> list[Item]:
-    """Creates the namespaces of the app on the target, with a closed fence."""
-    return [
-        *(MakeNamespace(namespace) for namespace in (*inventory.namespaces, *inventory.route_namespaces) if not inventory.installed),
-        *prepare_fence("target", inventory, closed=True),
-    ]
-
-
-def delete_namespaces(inventory: AppInventory) -> list[Item]:
-    """Deletes the fence on the target, and each namespace that a move has created there, unless somebody else uses it."""
-    fence, namespaces = undo(prepare_fence("target", inventory, closed=True)), reversed(inventory.target_namespaces)
-    deletions = [item for namespace in namespaces for item in delete_namespace(namespace)]
-    if inventory.has_namespace_fence:  # that quota also keeps the namespace closed while it is deleted
-        return [*deletions, *fence]
-    return [*fence, *deletions]
 
 
 # ---- methods ----

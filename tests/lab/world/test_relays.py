@@ -95,7 +95,7 @@ def test_circle_fails_the_requests_and_is_reported(moved):
     moved.scale("target", APP, 0)
     assert serves(moved) == "none"
     assert [reason for reason in verdict(moved.world, {})["reasons"] if "circle" in reason] == [
-        f"connections could circle: {cluster}/{APP}/pm-to-{APP} has led to a relay" for cluster in ("source", "target")
+        f"connections could circle: {APP}/pm-to-{APP} has led to both relays"
     ]
 
 

@@ -9,8 +9,12 @@ from tests.long.mutation.mutation import DOWN, Metric, Mutation, change_recipe, 
 CAN_CIRCLE = Metric("circles", "Services", lambda result: len(result.world.parts.get(CIRCLES, ())))
 
 MUTATIONS = [
-    Mutation("K3s left open beside its relay", change_recipe(without("close-to:source")), LabRun(to="protected"), CAN_CIRCLE),
-    Mutation("Talos left open in a rollback", change_rollback(without("undo-open-to:target")), LabRun(rollback_at="routed"), CAN_CIRCLE),
+    Mutation(
+        "Talos opened beside its relay", change_recipe(without("stand-by-relay:target", "app-answers-on-target")), LabRun(to="protected"), CAN_CIRCLE
+    ),
+    Mutation(
+        "K3s left leading back in a rollback", change_rollback(without("undo-lead-back", "undo-open-to")), LabRun(rollback_at="routed"), CAN_CIRCLE
+    ),
     Mutation(
         "app without data stopped without relay",
         change_recipe(without("activate-relay:source"), "stateless"),

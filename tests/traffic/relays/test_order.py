@@ -18,22 +18,43 @@ from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.moves import methods, stored_items
 from portkey_migrate.moves.rollback.without_talos import needs_talos, waits_for_talos
 from portkey_migrate.traffic.relays.beside_apps import EndBridge
-from portkey_migrate.traffic.relays.steps import ActivateRelay, CloseTo, OpenTo, StandByRelay
+from portkey_migrate.traffic.relays.steps import (
+    ActivateRelay,
+    CloseTo,
+    EndLeadBack,
+    LeadBack,
+    OpenTo,
+    RestoreSelector,
+    SelectOnlyRelays,
+    Settle,
+    StandByRelay,
+)
 from tests.support.inventories import make_inventory
 
-RELAYS = tuple(Relay("shop", name, {"app": name}, {"app": name}, (RelayPort(8080, "http"),)) for name in ("web", "api", "cache"))
+RELAYS = tuple(
+    Relay("shop", name, {"app": name}, {"app": name}, (RelayPort(8080, "http"),), workload=name, services=(name,)) for name in ("web", "api", "cache")
+)
+SIDES = (("source", "target"), ("target", "source"))
 METHODS = {"stateless": (), "copy": (Volume("shop", "shop", "pvc-1", "1Gi", "local-path", way=COPY),)}
 PREPARED = frozenset(
     {*(("open", "source", relay.name) for relay in RELAYS), *(("active", "target", relay.name) for relay in RELAYS), ("runs", "source")}
 )
 
 
-def recipe(method, relays=RELAYS):
-    """The items from `prepared` on, and those of the rollback to it."""
+def recipe(method, relays=RELAYS, ingress="traefik"):
+    """The items from `prepared` on, and those of the rollback to it. Only web has a route."""
     inventory, app = (
         replace(make_inventory("shop", *METHODS[method]), traffic=BY_RELAYS, relays=relays, owned=("Service/shop/web",)),
         App("shop", method, (), 60.0, 0.0),
     )
+    inventory = replace(
+        inventory,
+        hosts=tuple(replace(host, service="web") for host in inventory.hosts),
+        platforms={side: {"gitops": "none", "ingress": ingress} for side, _ in SIDES},
+    )
+    if method == "copy":
+        members = tuple(replace(inventory.members[0], name=relay.name) for relay in reversed(relays))
+        inventory = replace(inventory, members=members, owned=tuple(f"Service/shop/{relay.name}" for relay in relays))
     forward, back = (part(app, inventory) for part in (methods.METHODS[method].forward, methods.METHODS[method].back))
     return list(chain.from_iterable(part for state, part in forward.items() if state != "prepared")), back["prepared"]
 
@@ -46,6 +67,10 @@ def states(sequence, state=PREPARED):
         if isinstance(step, (OpenTo, ActivateRelay)):
             fact = "open" if isinstance(step, OpenTo) else "active", step.side, step.relay.name
             holds = isinstance(step, (CloseTo, StandByRelay)) == isinstance(item, Undo)
+        elif isinstance(step, LeadBack):
+            fact, holds = ("leads back", step.side, step.relay.name), not isinstance(item, (Undo, EndLeadBack))
+        elif isinstance(step, SelectOnlyRelays):
+            fact, holds = ("only relays", step.side, step.service), not isinstance(item, (Undo, RestoreSelector))
         elif what in ("starts", "stops"):
             fact, holds = ("runs", where), what == "starts"
         else:
@@ -75,6 +100,7 @@ def assert_no_circle(state):
     for name in (relay.name for relay in RELAYS):
         assert not {("open", "source", name), ("open", "target", name)} <= state
         assert not any({("open", side, name), ("active", side, name)} <= state for side in ("source", "target"))
+        assert all(("open", other, name) in state for side, other in SIDES if ("leads back", side, name) in state)
 
 
 @pytest.mark.parametrize("method", METHODS)
@@ -107,11 +133,11 @@ def test_a_rollback_without_talos_serves_on_k3s_and_does_not_circle_when_talos_r
 
 def test_an_app_that_has_not_started_on_talos_returns_without_it():
     """Talos may stop answering while the app is down. The operator must not have to state that it is off."""
-    stopped = {("active", "source", RELAYS[-1].name), ("active", "target", RELAYS[0].name)}
+    stopped = {("active", side, relay.name) for side, _ in SIDES for relay in RELAYS}
     backs = [back for start, back in rollbacks("copy") if stopped <= start]
-    switches = [item for back in backs for item in back if isinstance(item, Undo) and isinstance(item.step, (OpenTo, ActivateRelay))]
+    switches = [item for back in backs for item in back if isinstance(step_of(item), (OpenTo, ActivateRelay, LeadBack, SelectOnlyRelays, Settle))]
     assert switches
-    assert not any(needs_talos(row_of(item), None) for item in switches)
+    assert all(step_of(item).spares_target for item in switches if needs_talos(row_of(item), None))
 
 
 def test_both_clusters_serve_an_app_without_data_after_any_step():
@@ -168,17 +194,57 @@ def test_an_address_from_a_headless_service_answers_until_dns_caches_have_expire
     assert 3 <= min(usual) <= max(usual) <= 6
 
 
-def test_a_downtime_waits_only_after_its_last_switch_and_only_for_kube_proxy():
-    """Callers would be refused after the announced end. No user waits for it."""
-    forward, back = recipe("copy", tuple(replace(relay, is_headless=True) for relay in RELAYS))
-    switches = [item for item in (*forward, *back) if isinstance(item, (Step, Undo)) and isinstance(step_of(item), (OpenTo, ActivateRelay))]
-    assert [(item.name, step_of(item).settle) for item in switches if step_of(item).settle] == [(switches[-1].name, 1.0)]
+@pytest.mark.parametrize(("ingress", "lag"), [("traefik", 2.0), ("ingress-nginx", 4.3)])
+def test_each_workload_stops_after_its_new_connections_are_led_to_the_relay(ingress, lag):
+    """A workload without a route serves the others until it is its own turn."""
+    for sequence, side in zip(recipe("copy", ingress=ingress), ("source", "target"), strict=True):
+        found = [
+            item.seconds if isinstance(item, Settle) else item.name.rpartition("/")[2] + (" waits" if "select-only" in item.name else " stops")
+            for item in sequence
+            if item.name.startswith(("select-only-relays:", "settle-before-stop:")) or stored_items.effect_of(item) == f"stops:{side}"
+        ]
+        assert lag < found.pop(1) <= lag + 0.5
+        assert found == ["web waits", "web stops", "api waits", 1.0, "api stops", "cache waits", 1.0, "cache stops"]
 
 
-def test_an_app_with_data_never_runs_beside_a_relay_with_its_labels():
-    """Otherwise its anti-affinity could keep it from starting, and half of its users would get an error."""
+def test_the_service_of_a_route_is_never_empty():
     for state in all_states("copy"):
-        assert not any({("runs", side), ("active", side, relay.name)} <= state for side in ("source", "target") for relay in RELAYS)
+        for side, _ in SIDES:
+            assert ("active", side, "web") in state or (("runs", side) in state and ("only relays", side, "web") not in state)
+
+
+def test_connections_that_wait_on_the_wrong_cluster_are_led_back():
+    assert any(("leads back", "source", "web") in state for state in states(recipe("copy")[0]))
+    for start, back in rollbacks("copy"):
+        for name in (relay.name for relay in RELAYS if ("active", "source", relay.name) in start):
+            assert any({("leads back", "target", name), ("active", "target", name), ("runs", "source")} <= state for state in states(back, start))
+
+
+@pytest.mark.parametrize(
+    ("relays", "beside"),
+    [
+        (RELAYS, ["web"]),
+        (RELAYS[1:2], ["api"]),
+        ((replace(RELAYS[0], bridged_services=("web",)),), []),
+        ((replace(RELAYS[0], services=()),), []),
+    ],
+    ids=["several workloads", "one workload", "anti-affinity", "peers, or prepared by an earlier release"],
+)
+def test_an_app_starts_only_beside_relays_that_do_not_hinder_it(relays, beside):
+    state = PREPARED
+    for sequence, side in zip(recipe("copy", relays), ("target", "source"), strict=True):
+        found = states(sequence, state)
+        at_start, state = next(state for state in found if ("runs", side) in state), found[-1]
+        assert [relay.name for relay in relays if ("active", side, relay.name) in at_start] == beside
+    assert state == PREPARED
+
+
+def test_a_downtime_does_not_wait_for_dns_caches_but_the_way_back_does():
+    for sequence, time_to_live in zip(recipe("copy", (replace(RELAYS[0], is_headless=True),)), (30, 5), strict=True):
+        end = next(n for n, item in enumerate(sequence) if stored_items.effect_of(item).startswith("serves:"))
+        within, after = (sum(item.seconds for item in part if isinstance(item, Settle)) for part in (sequence[:end], sequence[end:]))
+        assert within <= 3.5
+        assert after == 3 + time_to_live
 
 
 @pytest.mark.parametrize("method", METHODS)

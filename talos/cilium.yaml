@@ -4,6 +4,7 @@ ipam: { mode: kubernetes }
 kubeProxyReplacement: true
 k8sServiceHost: localhost
 k8sServicePort: 7445
+policyCIDRMatchMode: nodes # an ipBlock of a NetworkPolicy also matches nodes and the API server, as on K3s
 l2announcements: { enabled: true }
 operator: { replicas: 1 } # there is one node when it is installed
 cgroup:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS_TASK
 from portkey_migrate.apps.gitops.takeover import TAKEOVER_TASK
 from portkey_migrate.apps.platform.installation import DOWNLOAD_CHARTS_TASK
 from portkey_migrate.apps.platform.seed import SEED_TASKS
-from portkey_migrate.core.model.tasks import ALL_AT_ONCE
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE, REFRESH
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.volumes.storage_test import STORAGE_TEST_TASKS
 from portkey_migrate.machines.etcd_snapshots import ETCD_SNAPSHOT_TASKS
@@ -44,8 +46,9 @@ _OF_TASKS = (
 )
 #: The methods that a plan can name. Those for apps have the rolling strategy.
 METHODS = {method.name: method for method in sorted((*_OF_APPS, *_OF_NODES, *_OF_TASKS), key=lambda method: method.name)}
+_REFRESH = replace(FINISH_TASK, name=REFRESH, forward=lambda *_: {"done": []}, words={"moves": "updates the relays", "back": "not needed"})
 #: The methods that a command records, and that no plan can name.
-_OF_COMMANDS = {method.name: method for method in (ADOPTION, FINISH_TASK)}
+_OF_COMMANDS = {method.name: method for method in (ADOPTION, FINISH_TASK, _REFRESH)}
 
 
 def method_for(name: str, strategy: str) -> Method | None:

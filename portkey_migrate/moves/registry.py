@@ -53,6 +53,7 @@ from portkey_migrate.traffic.addresses import steps as addresses_steps
 from portkey_migrate.traffic.answers import checks as answers_checks
 from portkey_migrate.traffic.earlier_releases import calls, ingress_nginx, traefik
 from portkey_migrate.traffic.earlier_releases import checks as earlier_releases_checks
+from portkey_migrate.traffic.refresh import steps as refresh_steps
 from portkey_migrate.traffic.relays import beside_apps, entrance, policies
 from portkey_migrate.traffic.relays import checks as relays_checks
 from portkey_migrate.traffic.relays import steps as relays_steps
@@ -67,7 +68,7 @@ MODULES = (
     start_obstacles,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
-    network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps,
+    network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,
     # data
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,
     definitions, retention, storage_test, writers,

@@ -19,6 +19,7 @@ from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.recipes import all_at_once
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.traffic.earlier_releases.calls import called_by_earlier_moves
+from portkey_migrate.traffic.refresh.copies import changed_policies
 from portkey_migrate.traffic.relays.beside_apps import ExcludeRelays, RestoreBudget
 from portkey_migrate.traffic.relays.objects import relay_replica_set, to_service
 from portkey_migrate.traffic.relays.policies import MakeToPolicy, admit_copies, guard_standby
@@ -180,7 +181,7 @@ def test_outdated_relay_is_refused(home, change):
         del home.source.objects["Deployment", "shop", "shop"]
     home.source.put(change)
     result = check_by_id("stand-in-is-current").run(context_of(home, "shop"))
-    assert (result.verdict, "replicaset,secret,networkpolicy pm-relay-shop" in str(result.fix)) == ("block", True)
+    assert (result.verdict, "pm-relay-shop" in result.message, result.fix) == ("block", True, "migrate refresh")
 
 
 def test_service_of_a_stand_in_is_closed_to_the_network_before_and_after_a_move(home):
@@ -288,11 +289,15 @@ def copied_policy(home):
     return copy
 
 
-def test_policy_of_a_stand_in_follows_k3s_with_the_next_preparation(home, copied_policy):
+def steps_for_policy(home):
+    (outdated,) = changed_policies(stand_in(home).relays, "target", {}, context_of(home))
+    return outdated.steps
+
+
+def test_policy_of_a_stand_in_follows_k3s(home, copied_policy):
     home.source.put(policy())
     assert check_by_id("stand-ins-are-ready").run(context_of(home)).verdict == "warn"
-    step = StandInCopy("NetworkPolicy", "shop", "guard")
-    assert step.name in steps_for_shop(home)
+    (step,) = steps_for_policy(home)
     assert unflatten(step.desired(Observation(copied_policy), context_of(home)))["spec"] == {
         "podSelector": {"matchLabels": {"app": None}},
         "ingress": None,
@@ -302,7 +307,7 @@ def test_policy_of_a_stand_in_follows_k3s_with_the_next_preparation(home, copied
 def test_policy_that_was_adjusted_for_talos_stays(home, copied_policy):
     home.source.put(policy())
     copied_policy["spec"]["ingress"] = [{"from": [{"ipBlock": {"cidr": "10.244.0.0/16"}}]}]
-    assert StandInCopy("NetworkPolicy", "shop", "guard").desired(Observation(copied_policy), context_of(home)) == {}
+    assert steps_for_policy(home) == ()
 
 
 @pytest.mark.usefixtures("copied_policy")
@@ -310,7 +315,7 @@ def test_copy_of_a_deleted_policy_is_refused(home):
     assert check_by_id("stand-in-is-current").run(context_of(home, "shop")).verdict == "ok"
     del home.source.objects["NetworkPolicy", "shop", "guard"]
     result = check_by_id("stand-in-is-current").run(context_of(home, "shop"))
-    assert (result.verdict, "--ignore-not-found networkpolicy guard" in str(result.fix)) == ("block", True)
+    assert (result.verdict, "NetworkPolicy shop/guard" in result.message) == ("block", True)
 
 
 def test_callers_that_settings_name_are_listed(home):

@@ -7,7 +7,6 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.selectors import selector_keys, selects_labels
 from portkey_migrate.core.model import AppInventory, flatten, value_at
 
@@ -32,11 +31,6 @@ def rules_of(policy: Manifest) -> dict[str, Any]:
 
 def digest_of_rules(policy: Manifest) -> str:
     return hashlib.sha256(json.dumps(rules_of(policy), sort_keys=True).encode()).hexdigest()[:16]
-
-
-def is_stale_copy(copy: Manifest, original: Manifest) -> bool:
-    """Whether K3s has changed the policy of a stand-in. A copy that somebody has adjusted for Talos is theirs."""
-    return bool(value_at(copy, STAND_IN_FIELD)) and digest_of_rules(copy) == value_at(copy, COPIED_RULES_FIELD) != digest_of_rules(original)
 
 
 def applies_to(policy: Manifest, labels: Mapping[str, str]) -> bool:

@@ -17,13 +17,15 @@ from portkey_migrate.commands.report.drawing import fixes, words
 from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.messages import Message
 from portkey_migrate.commands.session.notifications import Notifications
-from portkey_migrate.core.errors import MigrateError, Unreachable
+from portkey_migrate.core.errors import MigrateError, Refused, Unreachable
 from portkey_migrate.core.model import AppInventory
+from portkey_migrate.core.model.tasks import REFRESH_TASK
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import guard_file, lock, outages
 from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord
 from portkey_migrate.moves.comparison import Record, answer, compare
 from portkey_migrate.moves.engine.waiting import repeat_until_final
+from portkey_migrate.moves.triggers.refresh import find_outdated
 from portkey_migrate.traffic.answers import checks as answers_checks
 from portkey_migrate.traffic.answers.record import Severity
 
@@ -73,6 +75,11 @@ class Guard:
             except MigrateError as error:
                 self.errors.append(error)
                 unchecked.append(f"{subject.id}:")
+        try:
+            findings += self._relays()
+        except MigrateError as error:
+            self.errors += [] if isinstance(error, Refused) else [error]  # it is refused while an app moves
+            unchecked.append(f"{REFRESH_TASK}:")
         self.is_wrong = any(finding.is_wrong for finding in findings)
         self.new = [finding for finding in findings if finding.key not in known.told]
         unsent = self._tell()
@@ -129,6 +136,12 @@ class Guard:
                 title = f"{move.subject.partition('/')[2]} is down, and no command is running"
                 text = f"Run `migrate advance {words.arguments(move.subject)}` or `migrate rollback {words.arguments(move.subject)}`."
                 yield Finding(f"{move.subject}:{LEFT_DOWN}:{move.id}", messages.problem(move.subject, title, text), is_wrong=True)
+
+    def _relays(self) -> Iterator[Finding]:
+        if found := find_outdated(self.viewer.subjects):
+            lines = [*(f"{part.text}." for part in found), *(["Run: migrate refresh"] if any(part.steps for part in found) else [])]
+            message = Message("problem", "The relays are out of date", "\n".join(lines))
+            yield Finding(f"{REFRESH_TASK}:{message.text}", message, is_wrong=any(part.is_wrong for part in found))
 
     def _moved_apps(self) -> list[Subject]:
         """The apps that Talos serves. An app that is moving now is left to the command that moves it. A commit can stay stopped for days."""

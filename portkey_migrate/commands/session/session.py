@@ -26,13 +26,14 @@ from portkey_migrate.commands.session.recovery.from_snapshots import FromSnapsho
 from portkey_migrate.commands.session.recovery.unrestored import mark_restored, refuse_unrestored
 from portkey_migrate.commands.session.viewer import PlannedJournal, Viewer
 from portkey_migrate.core.cluster.shared_context import sharing
-from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, NoKubeconfig, Refused, Unreachable, Usage
+from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, NeedsOperator, NoKubeconfig, Refused, Unreachable, Usage
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Plan
-from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, NOWHERE
+from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, NOWHERE, REFRESH, REFRESH_TASK
 from portkey_migrate.core.ports import Clock
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal import formats, hmac_keys, outages, seal, state_files
+from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves.earlier_releases.older_moves import add_rollback_recipes
 from portkey_migrate.moves.engine.clusters import Clusters, Connected
 from portkey_migrate.moves.engine.hooks import EventHandler
@@ -44,6 +45,7 @@ from portkey_migrate.moves.lost_computer.write_ahead import WriteAhead
 from portkey_migrate.moves.readiness.blockers import stranded_apps
 from portkey_migrate.moves.rollback.waivers import Waiver
 from portkey_migrate.moves.state_machines.app import FORGOTTEN
+from portkey_migrate.moves.triggers.refresh import Refresh, find_outdated
 from portkey_migrate.moves.triggers.without_steps import Adopt, Forget
 from portkey_migrate.systems.local import log
 
@@ -164,6 +166,27 @@ class Session:
             Forget(subjects.full_lifecycle(subject), subject, FORGOTTEN, self.transitions.execution).fire()
         mark_restored(self.journal, id_)
         return self._unless_outdated(Outcome(id_, FORGOTTEN, lines=(f"{id_} is {FORGOTTEN}",)))
+
+    def refresh(self) -> Outcome:
+        self._doing("refresh")
+        refuse_unrestored(self.journal, None)
+        refuse_after_finish(self.journal, "be refreshed")
+        refuse_during_restore(self.journal)
+        subjects, execution = self.transitions.subjects, self.transitions.execution
+        found = find_outdated(subjects)
+        if interrupted := self.journal.open_transition(REFRESH_TASK):
+            self.journal.end_transition(interrupted.id, state=interrupted.leaves, outcome="blocked", why="the relays were compared again")
+        try:
+            if outdated := [part for part in found if part.steps]:
+                self.journal.add_subject(Subject("task", REFRESH_TASK.partition("/")[2], "done", 0, REFRESH, position=-1))
+                task = subjects.find(REFRESH_TASK)
+                Refresh(subjects.full_lifecycle(task), task, "done", execution, self.transitions.fail, "done", outdated).fire()
+        except MigrateError as error:
+            error.hint = "migrate refresh" if REFRESH_TASK in error.hint or not error.hint else error.hint
+            raise
+        if left := [part.text for part in found if part.is_wrong and not part.steps]:
+            raise NeedsOperator(left[0], why=". ".join(left[1:]), safe="All else is up to date.", hint="migrate refresh")
+        return Outcome(REFRESH_TASK, "done", lines=("The relays are up to date.", *(f"{part.text}." for part in found if not part.steps)))
 
     def finish(self, show: Callable[[Ending], None]) -> Outcome:
         """Ends the migration. `show` gets the list of what is removed and what stays, before the operator is asked."""

@@ -155,11 +155,6 @@ def relay_name(name: str) -> str:
     return f"pm-relay-{name}"
 
 
-def standby_name(name: str) -> str:
-    """The name of the NetworkPolicy that guards a relay while it lacks the labels of its app."""
-    return f"pm-standby-{name}"
-
-
 def to_name(name: str) -> str:
     """The name of the Service to which an entrance connects a relay."""
     return f"pm-to-{name}"

@@ -71,8 +71,7 @@ class AppStandIn:
     app: str
     objects: tuple[Ref, ...] = ()  # on Talos: its NetworkPolicies, its Services, and the endpoints of those without a selector
     relays: tuple[Relay, ...] = ()
-    is_complete: bool = False  # Talos has all of it, with the policies as they are now
-    outdated: tuple[Ref, ...] = ()  # the ReplicaSets of relays for other workloads, labels or ports, and the policies that K3s has deleted
+    is_complete: bool = False  # Talos has all of it
     problem: str = ""  # why the app cannot have one
 
     @property

@@ -29,6 +29,7 @@ FREE_K3S_DISKS = "free-k3s-disks"
 GIT_TAKES_OVER = "git-takes-over"
 #: The method of the task that `migrate finish` adds to the journal, and that task.
 FINISH, FINISH_TASK = "finish", "task/migrate-finish"
+REFRESH, REFRESH_TASK = "refresh", "task/migrate-refresh"
 #: The method of an app that the operator has moved by hand.
 ADOPTED = "adopted"
 #: In place of the cluster that serves an app: it was deleted.

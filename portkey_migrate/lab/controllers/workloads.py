@@ -155,6 +155,11 @@ class Deployments(Controller):
 _FIRST_BACK_OFF, _MAX_BACK_OFF = 0.005, 1000.0
 
 
+def _rank(pod: Object) -> tuple[bool, bool, int, str]:
+    cost = pod["metadata"].get("annotations", {}).get("controller.kubernetes.io/pod-deletion-cost", 0)
+    return is_ready(pod), bool(pod["spec"].get("nodeName")), int(cost), pod["metadata"]["name"]
+
+
 class ReplicaSets(Controller):
     """Creates and deletes Pods until their number is as requested. Terminating Pods do not count."""
 
@@ -185,9 +190,7 @@ class ReplicaSets(Controller):
         pods = [pod for pod in self.list(world, "Pod", key[0]) if owner_name(pod, "ReplicaSet") == key[1]]
         live = [pod for pod in pods if is_active(pod)]
         replicas, refused = int(rs["spec"]["replicas"]), ""
-        for pod in sorted(live, key=lambda pod: (is_ready(pod), bool(pod["spec"].get("nodeName")), pod["metadata"]["name"]))[
-            : max(len(live) - replicas, 0)
-        ]:
+        for pod in sorted(live, key=_rank)[: max(len(live) - replicas, 0)]:
             self.delete(world, pod)
             live.remove(pod)
         while len(live) < replicas:

@@ -55,19 +55,20 @@ def _settings(world: Simulation, cluster: str, pod: Object) -> _Settings | None:
 
 
 def reaches_entrance(world: Simulation, cluster: str, relay: Object) -> bool:
-    """Whether a relay's Pod knows the port of a node of the other cluster on which an entrance with the same authority runs."""
+    """Whether a relay's Pod knows a port of a node of the other cluster that leads to an entrance with the same authority."""
     far, own, runs = OTHER[cluster], _settings(world, cluster, relay), environment_of(world).runs_containers
     service = world.store.get(far, "Service", ENTRANCE, ENTRANCE) if far in world.store.objects else None
     if own is None or service is None:
         return False
     port = service["spec"]["ports"][0]
     behind = {backend.rpartition(":")[0] for backend in service_backends(world, far, ENTRANCE, ENTRANCE, {"number": port["port"]})}
-    entrances = (
-        pod
-        for pod in world.store.list(far, "Pod", ENTRANCE)
-        if pod["status"].get("podIP") in behind and (pod["status"]["hostIP"], port["nodePort"]) in own.servers and runs(far, pod["spec"]["nodeName"])
-    )
+    running = (pod for pod in world.store.list(far, "Pod", ENTRANCE) if pod["status"].get("podIP") in behind and runs(far, pod["spec"]["nodeName"]))
+    entrances = (pod for pod in running if (pod["status"]["hostIP"], port["nodePort"]) in own.servers or _has_detour(world, far, own))
     return any((theirs := _settings(world, far, pod)) is not None and theirs.authority == own.authority for pod in entrances)
+
+
+def _has_detour(world: Simulation, far: str, own: _Settings) -> bool:
+    return any(found["spec"].get("externalTrafficPolicy") == "Cluster" for to in own.servers for found, _ in _entrances(world, far, "", *to))
 
 
 def far_backends(world: Simulation, cluster: str, relay: Object, port: int) -> tuple[str, ...]:

@@ -16,6 +16,7 @@ from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.relays import BY_RELAYS
 from portkey_migrate.core.model.results import CheckResult, skip
+from portkey_migrate.core.model.tasks import REFRESH
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal.to_undo import in_effect, transitions_to_undo
@@ -55,7 +56,7 @@ class SharedSteps:
 
     def other_users(self, subject_id: str, ref: Ref, step: str = "") -> list[str]:
         """The other subjects of the same kind that hold this step of an object, or any step of it."""
-        others = (subject for subject in self._peers(subject_id, [ref]) if subject.id != subject_id)
+        others = (subject for subject in self._peers(subject_id, [ref]) if subject.id != subject_id and subject.method != REFRESH)
         users = [other.id for other in others if any(_changes(row, ref) and step in ("", row.name) for row in self._held_rows(other))]
         return users or (self._users_of_stand_in(subject_id, ref) if step in ("", MakeNamespace(ref.name).name) else [])
 
@@ -63,7 +64,7 @@ class SharedSteps:
         """The rows that have created stand-ins and their namespaces, the oldest first, if this rollback takes the last app away from Talos."""
         if back_to != self.states_of(subject)[0] or not self._has_relays(subject) or self._users_of_stand_ins(subject.id):
             return []
-        made = self._changes_in_place([other for other in self.journal.subjects() if other.kind == subject.kind])
+        made = self._changes_in_place([other for other in self.journal.subjects() if other.kind == subject.kind or other.method == REFRESH])
         names = {MakeNamespace(row.undo[0].ref.namespace).name for row in made if is_stand_in(row.item)}
         return sorted((row for row in made if is_stand_in(row.item) or row.name in names), key=lambda row: (row.transition, row.n))
 
@@ -127,8 +128,8 @@ class SharedSteps:
     def _peers(self, subject_id: str, refs: Sequence[Ref]) -> list[Subject]:
         """The subjects of this one's kind that may have a step on one of the objects. Reading all others would lengthen a downtime with each app."""
         names, kind = dict.fromkeys(ref.name for ref in refs), subject_id.partition("/")[0]
-        found = {subject.id: subject for name in names for subject in self.journal.subjects_that_may_change(name) if subject.kind == kind}
-        return list(found.values())
+        found = {subject.id: subject for name in names for subject in self.journal.subjects_that_may_change(name)}
+        return [subject for subject in found.values() if subject.kind == kind or subject.method == REFRESH]
 
     def _rows(self, transition: Transition) -> Sequence[Row]:
         if transition.ended is None:

@@ -58,6 +58,10 @@ class Permission(NamedTuple):
         return f"{self.verb} {resource} in {self.namespace or 'the cluster'} on the {self.side}"
 
 
+_REFRESHED = ("Secret", "Deployment", "NetworkPolicy")
+FOR_REFRESH = [Permission("patch", side, kind, without_it="`migrate refresh` is refused") for side in SIDES for kind in _REFRESHED]
+
+
 def permissions_of(context: Context) -> list[Permission]:
     """All permissions that a move and its rollback need, on the clusters that exist."""
     read = _read_for_node if context.node is not None else _read_for_app
@@ -81,7 +85,7 @@ def optional_permissions(context: Context) -> list[Permission]:
     roles = ("ClusterRole", "Role") if any("RoleBinding/" in name for name in copied) else ()
     refused = "Talos refuses the copy of a role or binding that grants more than this role has"
     grants = [Permission(verb, "target", kind, without_it=refused) for verb in ("bind", "escalate") for kind in roles]
-    return [*events, *logs, drivers, *operated, *of_helm, *grants]
+    return [*events, *logs, drivers, *operated, *of_helm, *grants, *(FOR_REFRESH if inventory_of(context).strategy == ROLLING else ())]
 
 
 def uses_rbd(context: Context) -> bool:
@@ -110,9 +114,6 @@ def needed_for(context: Context, calls: Iterable[PlannedCall]) -> Iterator[Permi
         elif call.verb == "patch-status":  # the role for a move of an earlier release lacks it
             is_needed = bool(inventory_of(context).versions)
             yield Permission("patch", side, kind, namespace, "status", "" if is_needed else "a CronJob can repeat its last run on the other cluster")
-        elif call.verb == "patch-stand-in":  # only a preparation sends it, and the role for a move of an earlier release lacks it
-            if context.migration.recorded(context.subject) is None:
-                yield Permission("patch", side, kind, namespace)
         elif kind == "Drain":
             yield Permission("create", side, "Pod", subresource="eviction")
             yield Permission("list", side, "PodDisruptionBudget")

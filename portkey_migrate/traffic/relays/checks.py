@@ -4,17 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from portkey_migrate.apps.network.network_policies import Manifest
 from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_STATE_LABEL, relay_name, to_name
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec, pod_template_labels, workload_kind
-from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.model import AppInventory, Member, Ref, Side, value_at
 from portkey_migrate.core.model.relays import OF_ONE_POD, OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.traffic.relays.entrance import SIDES, node_ports_of
 from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, entrance_pods, relay_pods
+from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeToPolicy, policies_for
 
 _QUOTA = "exceeded quota: "
 
@@ -25,9 +28,10 @@ def relays_are_ready(context: Context) -> CheckResult:
     relays = inventory_of(context).relays
     if not relays:
         return skip("the app needs no relay")
-    if problems := [*_missing_entrances(context), *(problem for relay in relays for problem in _changes(context, relay))]:
+    changed = [*_missing_entrances(context), *(problem for relay in relays for problem in _changes(context, relay))]
+    if problems := changed or [problem for relay in relays for problem in _lost_policies(context, relay)]:
         again = f"prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
-        return block(f"somebody has {listed(problems)}", again, value=len(problems), threshold=0, cluster="both")
+        return block(f"somebody has {listed(problems)}", again if changed else "migrate refresh", value=len(problems), threshold=0, cluster="both")
     is_needed = inventory_of(context).is_public or context.app is None or context.app.called
     if is_needed and (unreached := [problem for relay in relays if (problem := _why_unreached(context, relay))]):
         fix = "give the workload the same labels and ports on both clusters. If nothing calls the app, give it `called: false` in phases/apps.yaml"
@@ -54,20 +58,25 @@ def relays_are_ready(context: Context) -> CheckResult:
 def _why_unreached(context: Context, relay: Relay) -> str:
     """Why `pm-to` would not lead to the workload as Talos has it, which can come from Git. "": it would, or an operator decides about its Pods."""
     members = [member for member in inventory_of(context).members if member.namespace == relay.namespace]
-    found = [(member.kind, context.get(member.ref("target")).object) for member in members]
-    workloads = [(kind, workload) for kind, workload in found if workload is not None and workload_kind(kind).template]
-    if len(workloads) < len(found):
+    if not all(workload_kind(member.kind).template and context.exists(member.ref("target")) for member in members):
         return ""
-    selector = {key: value for key, value in relay.selector.items() if key not in OF_ONE_POD}
-    selected = [pod_spec(kind, workload) for kind, workload in workloads if selector.items() <= pod_template_labels(kind, workload).items()]
+    selected = [pod_spec(member.kind, found) for member, found in selected_members(relay, "target", inventory_of(context), context)]
     if not selected:
-        return f"no Pod in namespace {relay.namespace} of Talos would have the labels {','.join(map('='.join, selector.items()))}"
+        return f"no Pod in namespace {relay.namespace} of Talos would have the labels {','.join(map('='.join, relay.selector.items()))}"
     declared = [port for pods in selected for container in containers_of(pods) for port in container.get("ports") or ()]
     for port in (port for port in relay.ports if port.name):
         numbers = [other["containerPort"] for other in declared if other.get("name") == port.name]
         if (numbers or port.is_target) and port.number not in numbers:
             return f"port {port.name} in namespace {relay.namespace} is {port.number} on K3s and {numbers[0] if numbers else 'missing'} on Talos"
     return ""
+
+
+def selected_members(relay: Relay, side: Side, inventory: AppInventory, context: Context) -> list[tuple[Member, Manifest]]:
+    """The workloads to which `pm-to` leads, as a cluster has them now."""
+    selector = {key: value for key, value in relay.selector.items() if key not in OF_ONE_POD}.items()
+    members = (member for member in inventory.members if member.namespace == relay.namespace and workload_kind(member.kind).template)
+    workloads = ((member, context.get(member.ref(side)).object) for member in members)
+    return [(member, found) for member, found in workloads if found and selector <= pod_template_labels(member.kind, found).items()]
 
 
 def _replica_set(side: str, relay: Relay) -> Ref:
@@ -96,9 +105,14 @@ def _changes(context: Context, relay: Relay) -> Iterator[str]:
             yield f"activated {replica_set}"
 
 
+def _lost_policies(context: Context, relay: Relay) -> Iterator[str]:
+    sides = [side for side in SIDES if relay.has_policies and policies_for(context, side, relay)]
+    steps = (step(side, relay) for side in sides for step in (MakeToPolicy, MakeRelayPolicy))
+    return (f"replaced the policies of {step.ref(context)}" for step in steps if step.is_needed(context) and not context.exists(step.ref(context)))
+
+
 def _what_it_needs(context: Context, workload: Ref) -> str:
     if workload.kind == "Deployment":
         return ". It needs its image (`relay-image` in phases/migration.yaml) and the DNS of its cluster"
     far_side = OTHER_SIDE[workload.system]
-    ports = value_at(context.get(Ref(far_side, "Service", ENTRANCE, ENTRANCE)).object, "spec.ports") or [{}]
-    return f". It has to reach TCP port {ports[0].get('nodePort')} of the nodes of the {far_side}"
+    return f". It has to reach TCP port {' or '.join(map(str, node_ports_of(context, far_side)))} of the nodes of the {far_side}"

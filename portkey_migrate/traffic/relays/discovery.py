@@ -86,7 +86,7 @@ def _relays_of(workload: Workload, selecting: _Selecting, assignment: Assignment
     pods = _named_pods(workload, labels, in_namespace)
     for pod, own in pods.items() or [("", {})]:
         services = [service for service in in_namespace if service_selects(service, {**labels, **own})]
-        if not services or not (ports := _ports(_pods(workload, assignment), services)):
+        if not services or not (ports := ports_of(_pods(workload, assignment), services)):
             continue
         selected = {key: value for service in services for key, value in service["spec"]["selector"].items()}
         headless = [service for service in services if pod and _gives_names(service, workload)]
@@ -114,7 +114,7 @@ def _relays_of_operator(workload: Workload, selecting: _Selecting, assignment: A
     in_namespace = selecting.of_kind("Service", workload.namespace)
     for name, selector, common in selected_groups(workload, in_namespace, assignment):
         services = [service for service in in_namespace if service_selects(service, selector)]
-        if ports := _ports(workload.pods, services):
+        if ports := ports_of(workload.pods, services):
             yield Relay(
                 workload.namespace,
                 own_name(f"{name}/{workload.name}"),
@@ -203,7 +203,7 @@ def _pods(workload: Workload, assignment: Assignment) -> Mapping[str, Any]:
     return next(filter(None, created), workload.pods)
 
 
-def _ports(pods: Mapping[str, Any], services: Sequence[Mapping[str, Any]]) -> tuple[RelayPort, ...]:
+def ports_of(pods: Mapping[str, Any], services: Sequence[Mapping[str, Any]]) -> tuple[RelayPort, ...]:
     """The TCP ports that containers declare, which a headless Service offers too, and those that only a Service names."""
     declared = [port for container in containers_of(pods) for port in container.get("ports") or [] if _is_tcp(port)]
     named = {port["name"]: int(port["containerPort"]) for port in reversed(declared) if port.get("name")}  # the first of a name counts

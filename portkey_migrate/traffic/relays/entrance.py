@@ -84,6 +84,7 @@ class MakeEntranceService(_OfEntrance):
 
     kind = "entrance-service"
     object_kind: ClassVar[str] = "Service"
+    traffic_policy: ClassVar[str] = "Local"
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [*super().possible_calls(context), ("list", Ref(self.side, "Service", "", ""))]
@@ -94,7 +95,19 @@ class MakeEntranceService(_OfEntrance):
             return {}
         specs = [service["spec"] for side in context.sides for service in context.list(side, "Service")]
         taken = {*(port.get("nodePort") for spec in specs for port in spec.get("ports") or []), *(spec.get("healthCheckNodePort") for spec in specs)}
-        return objects.entrance_service(next(port for port in count(objects.NODE_PORTS[self.side]) if port not in taken))
+        first = objects.NODE_PORTS[self.side] + (0 if self.traffic_policy == "Local" else len(SIDES))
+        return objects.entrance_service(next(port for port in count(first) if port not in taken), self.traffic_policy)
+
+
+class MakeDetour(MakeEntranceService):
+    """Opens a second node port, at which each node leads to the entrance. Relays use it if that runs only on nodes that they do not know."""
+
+    kind = "entrance-detour"
+    undoes_nothing = True  # it ends with the namespace, which a move of an earlier release may delete
+    traffic_policy: ClassVar[str] = "Cluster"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "Service", ENTRANCE, f"{ENTRANCE}-detour")
 
 
 class MakeEntrance(_OfEntrance):
@@ -111,11 +124,12 @@ def image_of(context: Context) -> str:
     return context.plan.relay_image if context.plan is not None else DEFAULT_IMAGE
 
 
-def node_port_of(context: Context, side: Side) -> int:
-    ports = value_at(context.get(MakeEntranceService(side).ref(context)).object, "spec.ports")
-    if not ports:
+def node_ports_of(context: Context, side: Side) -> list[int]:
+    """That of the entrance, and that of its detour, which earlier releases have not created."""
+    ports = {service["metadata"]["name"]: service["spec"].get("ports") for service in context.list(side, "Service", ENTRANCE)}
+    if ENTRANCE not in ports:
         raise Blocked(f"Service {ENTRANCE}/{ENTRANCE} was deleted on the {side}")
-    return int(ports[0]["nodePort"])
+    return [int(port["nodePort"]) for name in (ENTRANCE, MakeDetour(side).ref(context).name) for port in ports.get(name) or ()]
 
 
 def prepare_entrances() -> list[Step]:
@@ -123,5 +137,5 @@ def prepare_entrances() -> list[Step]:
     return [
         *map(MakeEntranceNamespace, SIDES),
         MakeAuthority("source"),
-        *(step(side) for side in SIDES for step in (MakeEntranceSecret, MakeEntranceService, MakeEntrance)),
+        *(step(side) for side in SIDES for step in (MakeEntranceSecret, MakeEntranceService, MakeDetour, MakeEntrance)),
     ]

@@ -73,13 +73,16 @@ def status_port(taken: Sequence[int]) -> int:
     return next(port for port in range(STATUS_PORT, STATUS_PORT + len(taken) + 1) if port not in taken)
 
 
-def relay_configuration(ports: Sequence[int], far_side: str, addresses: Sequence[str], node_port: int) -> str:
+def relay_configuration(ports: Sequence[int], far_side: str, addresses: Sequence[str], *node_ports: int) -> str:
     """Carries each connection to an entrance of the other cluster. `addresses`: all machines that are nodes of it, or may become one."""
     binds = "".join(f'  bind "$ANY_ADDRESS:{port:d}" v4v6\n' for port in ports)
-    servers = "".join(f"  server entrance-{n} {IPv4Address(address)}:{node_port:d}\n" for n, address in enumerate(addresses, 1))
+    ways = zip(("entrance", "detour"), node_ports, strict=False)
+    places = {f"{way}-{n}": f"{IPv4Address(address)}:{port:d}" for way, port in ways for n, address in enumerate(addresses, 1)}
+    servers = "".join(f"  server {name} {place}{' backup' if name.startswith('detour') else ''}\n" for name, place in places.items())
+    trackers = "".join(f"  server {name} {place} track entrances/{name}\n" for name, place in places.items())
     backend = f"""\
   timeout connect 2s
-  retries 3
+  retries 15
   option redispatch 1
   default-server {_TLS} sni var(sess.port),concat({server_name(far_side, "")})
 """
@@ -92,9 +95,12 @@ frontend workload
   tcp-request connection set-var(sess.port) dst_port
   tcp-request content set-log-level notice
   # Checks also fail while an entrance is only busy, so a connection is still tried.
-  use_backend unchecked if {{ nbsrv(entrances) eq 0 }}
+  use_backend unchecked if {{ nbsrv(checked) eq 0 }}
   default_backend entrances
 backend unchecked
+  # Among backups, HAProxy pauses for a second before each retry. So a connection outlasts a drain that replaces all entrances.
+  option allbackups
+  default-server backup
 {backend}{servers}\
 backend entrances
 {backend}\
@@ -102,11 +108,15 @@ backend entrances
   default-server check-sni {server_name(far_side, "0")}
   default-server check inter 30s fastinter 1s downinter 2s rise 1 fall 3 observe layer4 error-limit 1
 {servers}\
+  # A connection would end as soon as its backend has no server left.
+  server last {places["entrance-1"]} backup no-check observe none
+backend checked
+{trackers}\
 frontend status
   mode http
   bind "$ANY_ADDRESS:{status_port(ports)}" v4v6
   timeout client 10s
-  http-request return status 200 if {{ nbsrv(entrances) gt 0 }}
+  http-request return status 200 if {{ nbsrv(checked) gt 0 }}
   http-request return status 503
 """
 

@@ -12,6 +12,7 @@ from ipaddress import ip_address
 from typing import Any
 
 from portkey_migrate.apps.nodes.placement import quantity
+from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import (
     AUTHORITY,
@@ -26,7 +27,7 @@ from portkey_migrate.core.cluster.names import (
 )
 from portkey_migrate.core.cluster.own_pods import Resources
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Fields, escape_key, value_at
+from portkey_migrate.core.model import Fields, NodeInventory, escape_key, value_at
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, Relay
 from portkey_migrate.traffic.relays import haproxy
 
@@ -37,6 +38,8 @@ ENTRANCE_REPLICAS = 2
 NODE_PORTS = {"source": 30475, "target": 30476}
 #: A limit for the CPU would slow downloads down.
 RESOURCES: Resources = {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"memory": "256Mi"}}
+#: Of a Secret, whose values cannot be compared: a digest of its configuration, and the addresses that this names.
+DIGEST_FIELD, NODES_FIELD = (rf"metadata.annotations.portkey-migrate\.io/{name}" for name in ("configuration", "nodes"))
 _USER = 65532
 _FIRST_UNPRIVILEGED_PORT = 1024
 _TOLERATIONS = (
@@ -56,10 +59,10 @@ def entrance_secret(side: str, wait: float) -> Fields:
     return _secret(haproxy.entrance_configuration(side, wait), {"server-name": haproxy.server_name(side, "*")})
 
 
-def entrance_service(node_port: int) -> Fields:
+def entrance_service(node_port: int, policy: str = "Local") -> Fields:
     """With `Local`, only nodes with a ready entrance answer. So a relay finds out by itself which ones work, long before Kubernetes does."""
     port = {"name": "tls", "port": haproxy.ENTRANCE_PORT, "targetPort": haproxy.ENTRANCE_PORT, "nodePort": node_port, "protocol": "TCP"}
-    return {"spec": {"type": "NodePort", "externalTrafficPolicy": "Local", "selector": {ENTRANCE_LABEL: "true"}, "ports": [port]}}
+    return {"spec": {"type": "NodePort", "externalTrafficPolicy": policy, "selector": {ENTRANCE_LABEL: "true"}, "ports": [port]}}
 
 
 def entrance_deployment(image: str, key: str) -> Fields:
@@ -78,11 +81,11 @@ def to_service(relay: Relay, *, is_open: bool) -> Fields:
     return {"metadata.labels": {RELAY_LABEL: relay.name}, "spec": spec}
 
 
-def relay_secret(relay: Relay, side: str, addresses: Sequence[str], node_port: int) -> Fields:
+def relay_secret(relay: Relay, side: str, addresses: Sequence[str], *node_ports: int) -> Fields:
     far_side = OTHER_SIDE[side]
     subject = {"service": to_name(relay.name), "namespace": relay.namespace, "side": far_side}
-    configuration = haproxy.relay_configuration(relay.port_numbers, far_side, addresses, node_port)
-    return {"metadata.labels": {RELAY_LABEL: relay.name}, **_secret(configuration, subject)}
+    configuration = haproxy.relay_configuration(relay.port_numbers, far_side, addresses, *node_ports)
+    return {"metadata.labels": {RELAY_LABEL: relay.name}, NODES_FIELD: " ".join(addresses), **_secret(configuration, subject)}
 
 
 def relay_replica_set(
@@ -96,6 +99,7 @@ def relay_replica_set(
     ports = [{**({"name": port.name} if port.name else {}), "containerPort": port.number, "protocol": "TCP"} for port in relay.ports]
     container = _container("relay", image, haproxy.RELAY_COMMAND, ports, haproxy.status_port(relay.port_numbers))
     container["readinessProbe"]["initialDelaySeconds"] = 2  # HAProxy counts an entrance as working until its first check has failed
+    container["readinessProbe"]["failureThreshold"] = 10  # it stays in its Services while a drain replaces the entrances
     container["resources"] = resources
     pod = _pod(container, relay_name(relay.name), own)
     if relay.port_numbers[0] < _FIRST_UNPRIVILEGED_PORT:
@@ -112,7 +116,8 @@ def relay_replica_set(
 
 def _secret(configuration: str, subject: Mapping[str, str]) -> Fields:
     certificate = {"authority": f"source/{ENTRANCE}/{AUTHORITY}", "subject": subject}
-    return {"certificate": certificate, "plain-data": {haproxy.CONFIGURATION: base64.b64encode(configuration.encode()).decode()}}
+    data = {haproxy.CONFIGURATION: base64.b64encode(configuration.encode()).decode()}
+    return {"certificate": certificate, "plain-data": data, DIGEST_FIELD: digest_of(configuration)}
 
 
 def _container(name: str, image: str, command: Sequence[str], ports: Sequence[Mapping[str, Any]], status_port: int) -> dict[str, Any]:
@@ -160,9 +165,10 @@ def entrance_addresses(context: Context, side: str) -> list[str]:
     """Where the entrance of a side can be until the migration ends. A machine keeps its address when it changes sides."""
     nodes = [node for cluster in (side, OTHER_SIDE[side]) for node in context.list(cluster, "Node")]
     found = [str(entry["address"]) for node in nodes for entry in value_at(node, "status.addresses") or [] if entry["type"] == "InternalIP"]
-    if side == "target" and context.plan is not None:
-        found += [str(node.new["ip"]).partition("/")[0] for node in context.plan.nodes.values() if node.new is not None and node.new.get("ip")]
-    addresses = [address for address in dict.fromkeys(found) if ip_address(address).version == 4]  # noqa: PLR2004 (of IPv4)
+    for node in context.plan.nodes.values() if context.plan is not None else ():
+        machine = context.migration.recorded(f"node/{node.name}")  # it is in neither cluster while it is converted
+        found.append(str(machine.address if isinstance(machine, NodeInventory) else (node.new or {}).get("ip") or "").partition("/")[0])
+    addresses = [address for address in sorted({*found} - {""}) if ip_address(address).version == 4]  # noqa: PLR2004 (of IPv4)
     if not addresses:
         raise Blocked(f"no node of the {side} has an IPv4 address, which relays need")
     return addresses

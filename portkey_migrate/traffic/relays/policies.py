@@ -6,82 +6,95 @@ An active relay has the app's labels, so the caller's own cluster applies the ap
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import ClassVar
 
-from portkey_migrate.apps.network.network_policies import Manifest, is_other_policy, policies_of, restricts_callers
+from portkey_migrate.apps.assignment.objects import labels_of
+from portkey_migrate.apps.network.network_policies import Manifest, applies_to, is_other_policy, policies_of, restricts_callers
 from portkey_migrate.apps.storage import helper_pods
-from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL
-from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import COPY_LABEL, ENTRANCE, ENTRANCE_LABEL, NOT_A_RELAY, RELAY_LABEL, RELAY_STATE_LABEL, standby_name
+from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, OWNERS
+from portkey_migrate.core.cluster.context import Context, begun_apps
+from portkey_migrate.core.cluster.names import COPY_LABEL, ENTRANCE, ENTRANCE_LABEL, NOT_A_RELAY, RELAY_LABEL, RELAY_STATE_LABEL
 from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE, STANDBY, Relay
-from portkey_migrate.core.steps import Step, inventory_of
-from portkey_migrate.traffic.relays.entrance import SIDES, MakeOnce, node_port_of
+from portkey_migrate.core.steps import Step
+from portkey_migrate.traffic.relays.entrance import SIDES, MakeOnce, node_ports_of
 from portkey_migrate.traffic.relays.objects import entrance_addresses
 from portkey_migrate.traffic.relays.steps import OfRelay
 
 COPY_POLICY, EXPORT_POLICY = "pm-copy", "pm-export"
 
 
-class _Policy(OfRelay, MakeOnce):
+def policies_for(context: Context, side: str, relay: Relay) -> list[Manifest]:
+    """The owner's policies that select a workload. Git can give Talos other ones than K3s has."""
+    policies = context.list(side, "NetworkPolicy", relay.namespace)
+    return [policy for policy in policies if RELAY_LABEL not in labels_of(policy) and applies_to(policy, relay.labels)]
+
+
+class Policy(OfRelay, MakeOnce):
     verbs: ClassVar[tuple[str, ...]] = ("get", "list", "create", "delete")
 
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "NetworkPolicy", self.relay.namespace, f"pm-{self.kind.removesuffix('-policy')}-{self.relay.name}")
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:  # type: ignore[override]  # None: it stays absent
+        return super().desired(observed, context) if observed.object is not None or self.is_needed(context) else None
+
+    def is_needed(self, context: Context) -> bool:
+        return bool(self._guards(context))
+
     def _guards(self, context: Context) -> list[Manifest]:
-        """The policies by which this cluster admits only some callers to the workload. Git can give Talos other ones than K3s has."""
-        policies = context.list(self.side, "NetworkPolicy", self.relay.namespace)
-        of_apps = (policy for policy in policies if RELAY_LABEL not in (value_at(policy, "metadata.labels") or {}))
-        return [policy for policy in of_apps if restricts_callers([policy], self.relay.labels)]
+        """The policies by which this cluster admits only some callers to the workload."""
+        return [policy for policy in policies_for(context, self.side, self.relay) if restricts_callers([policy], self.relay.labels)]
+
+    def _of_plugins(self, context: Context) -> list[tuple[str, str]]:
+        inventories = [context.inventory] if context.inventory is not None else begun_apps(context)
+        own = (inventory for inventory in inventories if any(relay.name == self.relay.name for relay in inventory.relays))
+        return [policy for inventory in own for policy in _of_plugins(inventory, self.relay)]
+
+    def _fields(self, owners: Sequence[Manifest], selector: Manifest, **rules: Sequence[Manifest]) -> Fields:
+        """Kubernetes deletes it with the last of its owners. Alone, it would shut out the callers of an app that is open again."""
+        names = ({key: owner["metadata"][key] for key in ("name", "uid")} for owner in owners)
+        references = [{"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", **name} for name in names]
+        spec = {"podSelector": selector, "policyTypes": [*map(str.title, rules)], **{key: found for key, found in rules.items() if found}}
+        return {"metadata.labels": {RELAY_LABEL: self.relay.name}, **({OWNERS: references} if references else {}), "spec": spec}
 
     def _from_entrance(self) -> list[Manifest]:
         entrance = {
             "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": ENTRANCE}},
             "podSelector": {"matchLabels": {ENTRANCE_LABEL: "true"}},
         }
-        return [{"from": [entrance], "ports": [{"protocol": "TCP", "port": number} for number in self.relay.port_numbers]}]
+        return [{"from": [entrance], "ports": _tcp(map(self.relay.target_port, self.relay.port_numbers))}]
 
 
-class MakeRelayPolicy(_Policy):
-    """Lets a relay reach the other entrance. The relay of a guarded app admits only the entrance, and whom another policy names."""
+class MakeRelayPolicy(Policy):
+    """Lets a relay reach the other entrance. The relay of a guarded app admits only its own entrance, and whom another policy names."""
 
     kind = "relay-policy"
 
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "NetworkPolicy", self.relay.namespace, self.object_ref("ReplicaSet").name)
+    def is_needed(self, context: Context) -> bool:
+        return self.relay.has_policies
 
     def sent_only(self, context: Context) -> Fields:
         far_side = OTHER_SIDE[self.side]
         nodes = [{"ipBlock": {"cidr": f"{address}/32"}} for address in entrance_addresses(context, far_side)]
-        return {
-            "metadata.labels": {RELAY_LABEL: self.relay.name},
-            "spec.podSelector": {"matchLabels": {RELAY_LABEL: self.relay.name}},
-            "spec.policyTypes": ["Ingress", "Egress"] if self._guards(context) else ["Egress"],
-            **({"spec.ingress": self._from_entrance()} if self._guards(context) else {}),
-            "spec.egress": [{"to": nodes, "ports": [{"protocol": "TCP", "port": node_port_of(context, far_side)}]}],
-        }
+        egress = [{"to": nodes, "ports": _tcp(node_ports_of(context, far_side))}]
+        ingress = {"ingress": self._from_entrance()} if self._guards(context) else {}
+        owners = [] if self._of_plugins(context) else policies_for(context, self.side, self.relay)
+        return self._fields(owners, {"matchLabels": {RELAY_LABEL: self.relay.name}}, **ingress, egress=egress)
 
 
-class MakeToPolicy(_Policy):
+class MakeToPolicy(Policy):
     """Admits the entrance to a guarded workload. For any other it would shut out all callers but the entrance."""
 
     kind = "to-policy"
 
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "NetworkPolicy", self.relay.namespace, self.object_ref("Service").name)
-
-    def desired(self, observed: Observation, context: Context) -> Fields | None:  # type: ignore[override]  # None: it stays absent
-        return super().desired(observed, context) if observed.object is not None or self._guards(context) else None
-
     def sent_only(self, context: Context) -> Fields:
-        return {
-            "metadata.labels": {RELAY_LABEL: self.relay.name},
-            "spec.podSelector": {"matchLabels": {**self.relay.labels, **self.relay.selector}, "matchExpressions": [NOT_A_RELAY]},
-            "spec.policyTypes": ["Ingress"],
-            "spec.ingress": self._from_entrance(),
-        }
+        selector = {"matchLabels": {**self.relay.labels, **self.relay.selector}, "matchExpressions": [NOT_A_RELAY]}
+        return self._fields(self._guards(context), selector, ingress=self._from_entrance())
 
 
-class MakeStandbyPolicy(_Policy):
+class MakeStandbyPolicy(Policy):
     """Lets a relay on standby admit the callers of its app, which reach it until they have learned of the switch.
 
     The rules of a network plugin cannot be translated, so the relay of an app that has any admits nobody.
@@ -89,30 +102,23 @@ class MakeStandbyPolicy(_Policy):
 
     kind = "standby-policy"
 
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "NetworkPolicy", self.relay.namespace, standby_name(self.relay.name))
-
-    def desired(self, observed: Observation, context: Context) -> Fields | None:  # type: ignore[override]  # None: it stays absent
-        is_needed = observed.object is not None or self._guards(context) or self._is_guarded_by_plugin(context)
-        return super().desired(observed, context) if is_needed else None
+    def is_needed(self, context: Context) -> bool:
+        return super().is_needed(context) or self._is_guarded_by_plugin(context)
 
     def sent_only(self, context: Context) -> Fields:
         guards = [] if self._is_guarded_by_plugin(context) else self._guards(context)
         rules = [rule for policy in guards for rule in value_at(policy, "spec.ingress") or ()]
-        return {
-            "metadata.labels": {RELAY_LABEL: self.relay.name},
-            "spec.podSelector": {"matchLabels": {RELAY_LABEL: self.relay.name, RELAY_STATE_LABEL: STANDBY}},
-            "spec.policyTypes": ["Ingress"],
-            **({"spec.ingress": rules} if rules else {}),
-        }
+        return self._fields(guards, {"matchLabels": {RELAY_LABEL: self.relay.name, RELAY_STATE_LABEL: STANDBY}}, ingress=rules)
 
     def _is_guarded_by_plugin(self, context: Context) -> bool:
         """Each plugin has its own form of rules, so their text is searched."""
-        names = _of_plugins(inventory_of(context), self.relay)
-        found = (
-            policy for kind, name in names for policy in context.list("source", kind, self.relay.namespace) if policy["metadata"]["name"] == name
-        )
+        names, namespace = self._of_plugins(context), self.relay.namespace
+        found = (policy for kind, name in names for policy in context.list("source", kind, namespace) if policy["metadata"]["name"] == name)
         return any("ingress" in str([policy.get("spec"), policy.get("specs")]).lower() for policy in found)
+
+
+def _tcp(ports: Iterable[int | str]) -> list[Manifest]:
+    return [{"protocol": "TCP", "port": port} for port in ports]
 
 
 def _of_plugins(inventory: AppInventory, relay: Relay) -> Sequence[tuple[str, str]]:

@@ -22,7 +22,7 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import count, shell_word
 from portkey_migrate.systems.kube.relay import KIND, LABELS, NAME, STATE
 from portkey_migrate.traffic.relays import objects
-from portkey_migrate.traffic.relays.entrance import MakeOnce, image_of, node_port_of
+from portkey_migrate.traffic.relays.entrance import MakeOnce, image_of, node_ports_of
 from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, entrance_addresses, relay_pods, resources_beside
 
 
@@ -74,7 +74,7 @@ class MakeRelaySecret(OfRelay, MakeOnce):
 
     def sent_only(self, context: Context) -> Fields:
         far_side = OTHER_SIDE[self.side]
-        return objects.relay_secret(self.relay, self.side, entrance_addresses(context, far_side), node_port_of(context, far_side))
+        return objects.relay_secret(self.relay, self.side, entrance_addresses(context, far_side), *node_ports_of(context, far_side))
 
 
 class MakeRelayPriority(MakeOnce):

@@ -7,14 +7,15 @@ from collections.abc import Sequence
 from portkey_migrate.apps.network.network_policies import is_other_policy, policies_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_finished, is_node_ready, is_ready
-from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_LABEL, relay_name, to_name
+from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_LABEL
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.relays import AppStandIn
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.traffic.refresh.copies import changes_of
 from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS
 from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
 
@@ -95,19 +96,9 @@ def _free_pods(context: Context, side: str) -> int | None:
 def stand_in_is_current(context: Context) -> CheckResult:
     """The relays that the target has had for the app since another app moved still match its workloads, labels, ports and policies."""
     own = [stand_in for stand_in in read_stand_ins(context) if f"app/{stand_in.app}" == context.subject] if _has_stand_ins(context) else []
-    if outdated := [ref for stand_in in own for ref in stand_in.outdated]:
-        fix = [command for ref in outdated for command in _deletion(ref, context)]
-        what = f"the app has changed on K3s since {listed([str(ref) for ref in outdated])} was created for it. Delete it before the move"
-        return block(what, fix, value=len(outdated), threshold=0, cluster="both")
+    if changes := [change for stand_in in own for change in changes_of(stand_in, context)]:
+        return block(f"the app has changed on K3s: {listed(changes)}", "migrate refresh", value=len(changes), threshold=0, cluster="both")
     return ok("no relay of the app is out of date", value=0, threshold=0, cluster="both")
-
-
-def _deletion(outdated: Ref, context: Context) -> list[str]:
-    name, place = outdated.name.removeprefix(relay_name("")), f"-n {shell_word(outdated.namespace)} delete --ignore-not-found"
-    parts = {"target": ("replicaset,secret,networkpolicy", relay_name(name)), "source": ("service,networkpolicy", to_name(name))}
-    if outdated.kind == "NetworkPolicy":
-        parts = {"target": ("networkpolicy", outdated.name)}
-    return [f"{kube_of(context, side).kubectl()} {place} {kinds} {shell_word(found)}" for side, (kinds, found) in parts.items()]
 
 
 @check(scenario="stand-in-stopped", when="between", timeout=120.0, sources="facts/kubernetes#endpoints")
@@ -116,7 +107,7 @@ def stand_ins_are_ready(context: Context) -> CheckResult:
     if not _has_stand_ins(context):
         return skip(_WITHOUT_RELAYS, cluster="target")
     others = [stand_in for stand_in in _of_others(context) if not stand_in.problem]
-    changed = [stand_in.app for stand_in in others if stand_in.outdated or not stand_in.is_complete]
+    changed = [stand_in.app for stand_in in others if not stand_in.is_complete or any(changes_of(stand_in, context))]
     others = [stand_in for stand_in in others if stand_in.app not in changed]
     ready = context.remembered("ready relays", lambda: _ready_relays(context)) if others else set()
     waiting = [stand_in.app for stand_in in others if any((relay.namespace, relay.name) not in ready for relay in stand_in.relays)]
@@ -125,8 +116,7 @@ def stand_ins_are_ready(context: Context) -> CheckResult:
         result = not_yet(f"no Pod is ready on Talos for a relay of {listed(waiting)}", Ref("target", "Pod", "", ""), "Pods to be ready", **values)
         return result.changed(fix=f"{kube_of(context, 'target').kubectl()} get replicasets,pods -A -l {RELAY_LABEL}")
     if changed:
-        fix = [f"migrate advance app {shell_word(app)} --to prepared" for app in changed]
-        return warn(f"{listed(changed)} has changed on K3s, so calls from Talos may fail until it is prepared", fix, **values)
+        return warn(f"{listed(changed)} has changed on K3s, so calls from Talos may fail", "migrate refresh", **values)
     return ok(f"the relays of {len(others)} planned apps are ready", **values)
 
 

@@ -6,18 +6,16 @@ Only apps of the plan get one. Talos has a platform of its own, whose Services h
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.network_policies import applies_to, is_other_policy, is_stale_copy, namespace_keys
+from portkey_migrate.apps.network.network_policies import applies_to, is_other_policy, namespace_keys
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import MADE_BY_FIELD, RELAY_LABEL, RELAY_STATE_LABEL, STAND_IN_FIELD, is_relay, relay_name
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_relay, relay_name
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import App, AppInventory, Ref, value_at
@@ -55,16 +53,16 @@ def _missing_steps(context: Context) -> list[Step]:
     """The moving app gets one too, so that it stays when that app is rolled back before the others."""
     missing = [stand_in for stand_in in read_stand_ins(context) if not stand_in.is_complete and not stand_in.problem]
     steps: list[Step] = [*map(StandInNamespace, _unlabelled_namespaces(context))] if context.has_target else []
-    for stand_in in missing:
-        steps += [*map(StandInNamespace, stand_in.namespaces), *(StandInCopy(ref.kind, ref.namespace, ref.name) for ref in stand_in.objects)]
-        for relay in stand_in.relays if f"app/{stand_in.app}" == context.subject else map(_with_one_pod, stand_in.relays):
-            steps += [StandIn(step.data()) for step in (*admit_relay("target", relay), *lead_to_source(relay))]
+    steps += (step for stand_in in missing for step in steps_of(stand_in, context))
     return list({step.name: step for step in steps}.values())
 
 
-def _with_one_pod(relay: Relay) -> Relay:
-    """Talos often begins with one node, and gets a relay for each app at once."""
-    return replace(relay, replicas=1)
+def steps_of(stand_in: AppStandIn, context: Context) -> Iterator[Step]:
+    """The relays of other apps have one Pod: Talos often begins with one node, and gets a relay for each app at once."""
+    yield from map(StandInNamespace, stand_in.namespaces)
+    yield from (StandInCopy(ref.kind, ref.namespace, ref.name) for ref in stand_in.objects)
+    for relay in (relay if f"app/{stand_in.app}" == context.subject else replace(relay, replicas=1) for relay in stand_in.relays):
+        yield from (StandIn(step.data()) for step in (*admit_relay("target", relay), *lead_to_source(relay)))
 
 
 def _stand_in_of(app: App, assignment: Assignment, context: Context) -> AppStandIn | None:
@@ -84,69 +82,9 @@ def _stand_in_of(app: App, assignment: Assignment, context: Context) -> AppStand
     keys = sorted({*(key for key in keys if key.kind != "NetworkPolicy"), *policies}, key=lambda key: (COPIED_KINDS.index(key.kind), key))
     objects = tuple(key.ref("target") for key in keys)
     replica_sets = [Ref("target", "ReplicaSet", relay.namespace, relay_name(relay.name)) for relay in relays]
-    is_complete = all(_on_target(ref, context) is not None for ref in (*objects, *replica_sets))
-    is_complete = is_complete and not any(is_stale_copy(_on_target(key.ref("target"), context) or {}, assignment.objects[key]) for key in policies)
+    is_complete = all(find(ref, context) is not None for ref in (*objects, *replica_sets))
     problem = "" if is_complete else next(_problems(objects, [*assigned.owned, *assigned.shared], assignment, context), "")
-    outdated = (*_outdated(relays, objects, context), *_deleted_policies(relays, assignment, context))
-    return AppStandIn(app.name, objects, relays, is_complete, outdated, problem)
-
-
-def _deleted_policies(relays: Sequence[Relay], assignment: Assignment, context: Context) -> Iterator[Ref]:
-    """The copies that still decide who reaches these relays, although K3s has deleted their originals."""
-
-    def read() -> list[Mapping[str, Any]]:
-        copies = (policy for policy in context.list("target", "NetworkPolicy") if value_at(policy, STAND_IN_FIELD))
-        return [policy for policy in copies if _key_of_policy(policy) not in assignment.objects]
-
-    for policy in context.remembered("deleted policies", read):
-        key = _key_of_policy(policy)
-        if any(relay.namespace == key.namespace and applies_to(policy, relay.labels) for relay in relays):
-            yield key.ref("target")
-
-
-def _key_of_policy(policy: Mapping[str, Any]) -> ObjectKey:
-    return ObjectKey("NetworkPolicy", policy["metadata"]["namespace"], policy["metadata"]["name"])
-
-
-def _outdated(relays: Sequence[Relay], objects: Sequence[Ref], context: Context) -> Iterator[Ref]:
-    """The relays on Talos that the Services of an app select, and that stand for no workload as K3s has it now."""
-    services = [found for ref in objects if ref.kind == "Service" and (found := _on_target(ref, context)) is not None]
-    by_name = {(relay.namespace, relay_name(relay.name)): relay for relay in relays}
-    for namespace in {service["metadata"]["namespace"] for service in services}:
-        selectors = [value_at(service, "spec.selector") for service in services if service["metadata"]["namespace"] == namespace]
-        for replica_set in context.remembered("relays of the target", partial(_relays_on_target, context)).get(namespace, ()):
-            name, template = replica_set["metadata"]["name"], replica_set["spec"]["template"]
-            if (relay := by_name.get((namespace, name))) is not None:
-                is_outdated = not _is_as_wanted(template, relay)
-            else:
-                is_selected = any(selector and selector.items() <= labels_of(template).items() for selector in selectors)
-                is_outdated = is_selected and (namespace, name) not in context.remembered("relays of all apps", partial(_all_relays, context))
-            if is_outdated:
-                yield Ref("target", "ReplicaSet", namespace, name)
-
-
-def _is_as_wanted(template: Mapping[str, Any], relay: Relay) -> bool:
-    ports = {(port["containerPort"], port.get("name", "")) for port in template["spec"]["containers"][0].get("ports") or ()}
-    labels = {key: value for key, value in labels_of(template).items() if key not in (RELAY_LABEL, RELAY_STATE_LABEL)}
-    wanted = {(port.number, port.name) for port in relay.ports}, relay.labels, relay.subdomain
-    return (ports, labels, template["spec"].get("subdomain", "")) == wanted
-
-
-def _relays_on_target(context: Context) -> dict[str, list[Mapping[str, Any]]]:
-    by_namespace: dict[str, list[Mapping[str, Any]]] = {}
-    for replica_set in (found for found in context.list("target", "ReplicaSet") if RELAY_LABEL in labels_of(found)):
-        by_namespace.setdefault(replica_set["metadata"]["namespace"], []).append(replica_set)
-    return by_namespace
-
-
-def _all_relays(context: Context) -> set[tuple[str, str]]:
-    """A Service can select the workloads of several apps."""
-    assignment, relays = read_assignment(context), list[Relay]()
-    for app in context.plan.apps.values() if context.plan is not None else ():
-        inventory = context.migration.recorded(f"app/{app.name}") if context.migration.reached(f"app/{app.name}", "prepared") else None
-        with suppress(Blocked):
-            relays += inventory.relays if isinstance(inventory, AppInventory) else read_relays(read_workloads(app, assignment), assignment)
-    return {(relay.namespace, relay_name(relay.name)) for relay in relays}
+    return AppStandIn(app.name, objects, relays, is_complete, problem=problem)
 
 
 def _policies_of(relay: Relay, assignment: Assignment) -> Iterator[ObjectKey]:
@@ -159,7 +97,7 @@ def _problems(objects: Sequence[Ref], of_app: Sequence[ObjectKey], assignment: A
     """What would lead calls of Talos' own programs to K3s, shut these programs out, or admit more callers than K3s does."""
     yield from (f"its {key.kind} {key.name} is copied only with the app" for key in of_app if is_other_policy(key.kind))
     for ref in objects:
-        found = _on_target(ref, context)
+        found = find(ref, context)
         if ref.kind == "Service" and found is not None and not value_at(found, MADE_BY_FIELD):
             yield f"Talos has a Service {ref.namespace}/{ref.name} of its own"
         if ref.kind == "NetworkPolicy" and found is None:
@@ -179,8 +117,8 @@ def _unlabelled_namespaces(context: Context) -> list[str]:
     return [name for name, namespace in found.items() if namespace is not None and wanted[name].difference(labels_of(namespace))]
 
 
-def _on_target(ref: Ref, context: Context) -> Mapping[str, Any] | None:
+def find(ref: Ref, context: Context) -> Mapping[str, Any] | None:
     def by_place() -> dict[tuple[str, str], Mapping[str, Any]]:
-        return {(found["metadata"]["namespace"], found["metadata"]["name"]): found for found in context.list("target", ref.kind)}
+        return {(found["metadata"]["namespace"], found["metadata"]["name"]): found for found in context.list(ref.system, ref.kind)}
 
-    return context.remembered(f"target {ref.kind} by place", by_place).get((ref.namespace, ref.name))
+    return context.remembered(f"{ref.system} {ref.kind} by place", by_place).get((ref.namespace, ref.name))

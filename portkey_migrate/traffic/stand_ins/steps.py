@@ -10,14 +10,15 @@ from collections.abc import Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
-from portkey_migrate.apps.network.network_policies import digest_of_rules, is_stale_copy, rules_of
+from portkey_migrate.apps.network.network_policies import digest_of_rules
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.steps import Step, decode_step
-from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeToPolicy
+from portkey_migrate.traffic.relays.entrance import MakeEntranceSecret
+from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeStandbyPolicy, MakeToPolicy
 from portkey_migrate.traffic.relays.steps import MakeRelay, MakeRelaySecret, MakeToService
 
 #: The kinds of an app's objects that its stand-in copies, in this order. A policy comes before the Pods that it guards.
@@ -26,7 +27,7 @@ COPIED_KINDS = ("NetworkPolicy", "Service", "Endpoints", "EndpointSlice")
 _FOR_CALLERS = ("spec.selector.", "spec.clusterIP", "spec.publishNotReadyAddresses", "spec.sessionAffinity", "spec.externalName")
 _PORT_KEYS = ("name", "port", "protocol", "targetPort", "appProtocol")
 _VERBS = ("get", "create", "delete")
-_STEPS_OF_RELAYS = {step.kind: step for step in (MakeToPolicy, MakeRelayPolicy, MakeToService, MakeRelaySecret, MakeRelay)}
+_CREATING = (MakeToPolicy, MakeRelayPolicy, MakeStandbyPolicy, MakeToService, MakeRelaySecret, MakeEntranceSecret, MakeRelay)
 
 
 class AddStandIns(Step):
@@ -43,7 +44,6 @@ class AddStandIns(Step):
         created = [("target", kind) for kind in (*COPIED_KINDS, "Secret", "ReplicaSet")] + [("source", "Service"), ("source", "NetworkPolicy")]
         return [
             *((verb, Ref(side, kind, "", "")) for side, kind in created for verb in _VERBS),
-            ("patch-stand-in", Ref("target", "NetworkPolicy", "", "")),
             *(("get", Ref("source", kind, "", "")) for kind in COPIED_KINDS),
             *(("list", Ref("target", kind, "", "")) for kind in (*COPIED_KINDS, "ReplicaSet", "Pod")),
         ]
@@ -79,7 +79,7 @@ class StandIn(Step):
 
     @cached_property
     def _creating(self) -> Step:
-        return decode_step(self.step, _STEPS_OF_RELAYS)
+        return decode_step(self.step, {step.kind: step for step in _CREATING})
 
     @property
     def name(self) -> str:
@@ -116,8 +116,6 @@ class StandInCopy(Step):
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is None:
             return None if self._original(context) is None else {MADE_BY_FIELD: context.key, STAND_IN_FIELD: "true"}
-        if self.object_kind == "NetworkPolicy":
-            return _newer_rules(observed.object, self._original(context))
         # An earlier release has created the Service without a selector, for a caller that it has moved.
         lacks_selector = self.object_kind == "Service" and value_at(observed.object, MADE_BY_FIELD) and not value_at(observed.object, "spec.selector")
         selector = {path: value for path, value in self.sent_only(context).items() if path.startswith("spec.selector.")} if lacks_selector else {}
@@ -177,7 +175,7 @@ class ReturnToStandIn(Step):
             "loadBalancerClass",
             "loadBalancerSourceRanges",
         )
-        return {"spec.ports": _ports(found), **{f"spec.{key}": None for key in (*of_its_type, "loadBalancerIP")}}
+        return {"spec.ports": caller_ports(found), **{f"spec.{key}": None for key in (*of_its_type, "loadBalancerIP")}}
 
 
 def is_stand_in(item: Mapping[str, Any]) -> bool:
@@ -190,17 +188,11 @@ def _deletion(change: Change, context: Context) -> tuple[Change, ...]:
     return (Change(change.ref, before={MADE_BY_FIELD: (change.after or {}).get(MADE_BY_FIELD, context.key)}, after=None),)
 
 
-def _newer_rules(copy: Mapping[str, Any], original: Mapping[str, Any] | None) -> Fields:
-    if original is None or not is_stale_copy(copy, original):
-        return {}
-    return {**dict.fromkeys(rules_of(copy)), **rules_of(original), COPIED_RULES_FIELD: digest_of_rules(original)}
-
-
 def _service_for_callers(original: Mapping[str, Any]) -> Fields:
     kept = {path: value for path, value in cleaned("Service", original).items() if path.startswith(_FOR_CALLERS)}
-    ports = _ports(original)
+    ports = caller_ports(original)
     return {"spec.type": "ExternalName" if "spec.externalName" in kept else "ClusterIP", **kept, **({"spec.ports": ports} if ports else {})}
 
 
-def _ports(service: Mapping[str, Any] | None) -> list[dict[str, Any]]:
+def caller_ports(service: Mapping[str, Any] | None) -> list[dict[str, Any]]:
     return [{key: port[key] for key in _PORT_KEYS if key in port} for port in value_at(service, "spec.ports") or []]

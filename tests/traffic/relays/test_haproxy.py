@@ -11,6 +11,7 @@ import struct
 import subprocess
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
@@ -57,6 +58,11 @@ class Service(socketserver.StreamRequestHandler):
 def free_port():
     with socket.create_server((RELAY, 0)) as listening:
         return listening.getsockname()[1]
+
+
+def retries(number):
+    """Each one takes a second."""
+    return {"$ANY_ADDRESS": RELAY, "retries 15": f"retries {number}"}
 
 
 class Site:
@@ -106,9 +112,11 @@ class Site:
         self.start(ENTRANCE, haproxy.ENTRANCE_COMMAND, haproxy.entrance_configuration(side, wait), data)
         self.wait_for_status(ENTRANCE, b"200")
 
-    def relay(self, service="pm-to-web", side="target", authority=None, addresses=(ENTRANCE,), next_check="2s", at=RELAY, changes=None):
+    def relay(
+        self, service="pm-to-web", side="target", authority=None, addresses=(ENTRANCE,), next_check="2s", at=RELAY, changes=None, node_ports=()
+    ):
         data = certificates.issued(authority or self.authority, {"side": side, "namespace": NAMESPACE, "service": service}, "")
-        configuration = haproxy.relay_configuration(self.ports, "target", addresses, self.node_port).replace(
+        configuration = haproxy.relay_configuration(self.ports, "target", addresses, *(node_ports or [self.node_port])).replace(
             "downinter 2s", f"downinter {next_check}"
         )
         self.start(at, haproxy.RELAY_COMMAND, configuration, {**data, "ca.crt": self.authority["data"]["ca.crt"]}, changes)
@@ -205,7 +213,7 @@ def test_the_certificate_of_a_relay_decides_which_service_it_reaches(site):
 )
 def test_an_entrance_refuses_a_relay_with_another_certificate(site, wrong):
     site.entrance()
-    site.relay(**wrong)
+    site.relay(changes=retries(0), **wrong)
     assert site.call(site.ports[0]) == b""
 
 
@@ -226,7 +234,7 @@ def test_an_entrance_logs_only_the_connections_that_fail(site):
 
 
 def test_a_relay_logs_a_connection_that_reaches_no_entrance(site):
-    site.relay()
+    site.relay(changes=retries(0))
     assert site.call(site.ports[0]) == b""
     assert f"connection to port {site.ports[0]} through entrance-1: state SC" in site.first_log_line(RELAY)
 
@@ -234,7 +242,7 @@ def test_a_relay_logs_a_connection_that_reaches_no_entrance(site):
 def test_a_relay_does_not_use_the_entrance_of_its_own_cluster(site):
     """A machine keeps its address when it moves from K3s to Talos."""
     site.entrance("source")
-    site.relay(side="source")
+    site.relay(side="source", changes=retries(0))
     site.wait_for_status(RELAY, b"503")
     assert site.call(site.ports[0]) == b""
 
@@ -245,6 +253,25 @@ def test_a_relay_tries_an_entrance_whose_last_check_has_failed(site):
     site.entrance()
     assert site.call(site.ports[0], b"text").endswith(b"text")
     site.wait_for_status(RELAY, b"503")
+
+
+def test_a_relay_takes_the_detour_if_no_node_that_it_knows_has_an_entrance(site):
+    site.entrance()
+    site.relay(node_ports=(free_port(), site.node_port))
+    assert site.call(site.ports[0], b"text").endswith(b"text")
+    site.wait_for_status(RELAY, b"200")
+
+
+@pytest.mark.parametrize("is_known", [True, False], ids=["checks-have-failed", "checks-fail-meanwhile"])
+def test_a_connection_waits_while_no_entrance_runs(site, is_known):
+    late_choice = {} if is_known else {"nbsrv(checked) eq 0": "always_false"}
+    site.relay(node_ports=(free_port(), site.node_port), next_check="200ms", changes=retries(120) | late_choice)
+    site.wait_for_status(RELAY, b"503")
+    with ThreadPoolExecutor() as threads:
+        answer = threads.submit(site.call, site.ports[0], b"text")
+        time.sleep(0.3)
+        site.entrance()
+        assert answer.result().endswith(b"text")
 
 
 def test_a_relay_is_ready_only_while_it_reaches_an_entrance(site):

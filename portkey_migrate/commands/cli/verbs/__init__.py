@@ -22,6 +22,7 @@ PURPOSES: dict[str, dict[str, str]] = {
     "Move": {
         "advance": "Continues the open phase, or moves one subject, until a gate.",
         "rollback": "Rolls back an app, node, task or phase, or all.",
+        "refresh": "Brings relays up to date with nodes, ports and policies.",
         "adopt": "Records that you have moved an app by hand.",
         "forget": "Drops an app that was deleted.",
         "git": "Writes Talos' folder for Flux or Argo CD, for you to commit.",

@@ -1,0 +1,59 @@
+"""The task of `migrate refresh`. No plan names it, and each run reads anew what is out of date."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from portkey_migrate.core.errors import Refused
+from portkey_migrate.core.model import AppInventory
+from portkey_migrate.core.model.tasks import REFRESH_TASK
+from portkey_migrate.core.text import listed
+from portkey_migrate.moves.comparison import Record
+from portkey_migrate.moves.engine.questions import ask
+from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.engine.unfinished import unfinished
+from portkey_migrate.moves.readiness.permissions import APPLY_ROLES, FOR_REFRESH, not_granted
+from portkey_migrate.moves.triggers.forward import Advance, refuse_incomplete_rollback
+from portkey_migrate.traffic.refresh.copies import Outdated
+from portkey_migrate.traffic.refresh.discovery import of_begun_app, of_entrances, of_stand_in
+from portkey_migrate.traffic.relays.entrance import SIDES, MakeDetour, MakeEntrance
+from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
+
+
+def find_outdated(subjects: Subjects) -> list[Outdated]:
+    """In the order of their renewal. Entrances are last, because their new Pods can start on nodes that old relays do not know."""
+    for move in (move for move in unfinished(subjects) if move.subject.kind == "app" and not move.is_commit):
+        raise move.refusal_for(REFRESH_TASK)
+    begun = [app for app in subjects.journal.subjects() if app.kind == "app" and app.state not in ("planned", "reclaimed", "forgotten")]
+    apps = [(app, inventory) for app in begun if isinstance(inventory := subjects.inventory(app), AppInventory) and inventory.has_relays]
+    if not apps:
+        return []
+    context, found = subjects.phase_context(REFRESH_TASK), list[Outdated]()
+    if context.sides != SIDES or not context.exists(MakeEntrance("target").ref(context)):
+        return []
+    for app, inventory in apps:
+        refuse_incomplete_rollback(subjects, app)
+        found += of_begun_app(inventory, "target" if app.serves == "target" else "source", Record(subjects.journal, app.id).states, context)
+    stand_ins = read_stand_ins(context) if any(inventory.adoption is None for _, inventory in apps) else ()
+    return [*found, *(part for stand_in in stand_ins if not stand_in.problem for part in of_stand_in(stand_in, context)), *of_entrances(context)]
+
+
+@dataclass
+class Refresh(Advance):
+    """Advances the task, however often it was done before."""
+
+    outdated: list[Outdated]
+
+    def is_in_the_plan(self) -> None:
+        """The command stands for the plan."""
+
+    def operator_can_answer(self) -> None:
+        if lacking := [*map(str, not_granted(self.context, FOR_REFRESH))]:
+            raise Refused(f"missing permissions: {listed(lacking)}", why=APPLY_ROLES, hint="migrate roles")
+        for found in self.outdated:
+            self.execution.say({"event": "note", "text": f"{found.text}."})
+        ask(self.subjects, "Bring these up to date? Connections that are open end with a replaced Pod.", "migrate refresh")
+
+    def record(self) -> None:
+        self._recipe = {self.dest: [*map(MakeDetour, SIDES), *(step for found in self.outdated for step in found.steps)]}
+        super().record()

@@ -1,0 +1,1 @@
+"""`migrate refresh`: brings relays, entrances and stand-ins up to date while they serve."""

@@ -1,0 +1,111 @@
+"""What `guard` and `refresh` do when the clusters change under the relays. blog has moved, and feeds has a stand-in."""
+
+import itertools
+from contextlib import contextmanager
+
+import pytest
+
+from tests.long.moves.owner import K3S, TALOS, Owner, owner_of
+from tests.long.moves.plans import attic_with_a_copy
+
+pytestmark = pytest.mark.world("fork")
+POLICY, WRONG = "NetworkPolicy", 9
+
+
+def admitting(*teams):
+    peers = [{"namespaceSelector": {"matchLabels": {"team": team}}} for team in teams]
+    return {"podSelector": {}, "policyTypes": ["Ingress"], "ingress": [{"from": peers}]}
+
+
+def add_policy(owner, side, name="callers"):
+    owner.create(side, POLICY, name, apiVersion="networking.k8s.io/v1", spec=admitting("a", "b"))
+
+
+@contextmanager
+def home(folder, *, is_guarded=False):
+    with owner_of(folder, attic_with_a_copy(folder), app="blog") as blog:
+        feeds = Owner(blog.operator, "feeds")
+        for owner in (blog, feeds) if is_guarded else ():
+            add_policy(owner, K3S)
+        blog.expect(0, "advance app blog --to protected -y --confirm attic")
+        assert blog.expect(0, "guard") == ""
+        yield blog, feeds
+
+
+def refresh(owner, finding):
+    owner.operator.wait(10)
+    assert finding in owner.expect(WRONG, "guard")
+    assert finding in owner.expect(0, "refresh -y")
+    assert "out of date" not in owner.expect(0, "guard")
+
+
+def add_port(owner, side):
+    ports = owner.get(side, "Service", owner.app)["spec"]["ports"]
+    owner.patch(side, "Service", owner.app, spec={"ports": [*ports, {"name": "more", "port": 9090, "targetPort": 9090, "protocol": "TCP"}]})
+
+
+def test_policies_follow_in_both_directions_and_ours_end_with_the_last_one(tmp_path):
+    with home(tmp_path, is_guarded=True) as (blog, feeds):
+        for owner, runs_on, other in ((blog, TALOS, K3S), (feeds, K3S, TALOS)):
+            for teams in ("a", "ab"):
+                owner.patch(runs_on, POLICY, "callers", spec=admitting(*teams))
+                refresh(owner, f"NetworkPolicy {owner.app}/callers")
+                assert owner.get(other, POLICY, "callers")["spec"] == admitting(*teams)
+            owner.delete(runs_on, POLICY, "callers")
+            owner.operator.wait(10)
+            assert owner.get(runs_on, POLICY, f"pm-to-{owner.app}") is None
+            refresh(owner, f"NetworkPolicy {owner.app}/callers")
+            assert [owner.get(other, POLICY, name) for name in ("callers", f"pm-relay-{owner.app}")] == [None, None]
+
+
+def test_first_policy_reaches_the_relay_and_the_last_rollback_removes_ours(tmp_path):
+    with home(tmp_path) as (blog, feeds):
+        ways = ((blog, TALOS, K3S), (feeds, K3S, TALOS))
+        for owner, runs_on, other in ways:
+            add_policy(owner, runs_on)
+            refresh(owner, f"NetworkPolicy {owner.app}/callers")
+            assert owner.get(other, POLICY, "callers")["spec"]["ingress"] == admitting("a", "b")["ingress"]
+            assert owner.get(runs_on, POLICY, f"pm-to-{owner.app}")["metadata"]["ownerReferences"][0]["name"] == "callers"
+        blog.expect(0, "rollback all -y --confirm attic")
+        ours = itertools.product((blog, feeds), (K3S, TALOS), ("to", "relay", "standby"))
+        assert not any(owner.get(side, POLICY, f"pm-{name}-{owner.app}") for owner, side, name in ours)
+
+
+def test_entrance_stays_out_while_the_relay_cannot_get_the_policy(tmp_path):
+    with home(tmp_path) as (blog, _):
+        blog.create(K3S, "Pod", "neighbour", spec={"containers": blog.pod(TALOS)["containers"]}, status={"phase": "Pending"})
+        add_policy(blog, TALOS)
+        assert "Change it there yourself" in blog.expect(7, "refresh -y")
+        assert (blog.get(K3S, POLICY, "callers"), blog.get(TALOS, POLICY, "pm-to-blog")) == (None, None)
+
+
+def test_new_ports_and_a_renumbered_node_reach_the_relays(tmp_path):
+    with home(tmp_path) as (blog, feeds):
+        add_port(feeds, K3S)
+        assert "migrate refresh" in feeds.expect(3, "advance app feeds -y")
+        refresh(feeds, "pm-relay-feeds@target has other ports")
+        for side in (K3S, TALOS):
+            add_port(blog, side)
+        refresh(blog, "pm-relay-blog@source has other ports")
+        services = (feeds.get(K3S, "Service", "pm-to-feeds"), feeds.get(TALOS, "Service", "feeds"), blog.get(TALOS, "Service", "pm-to-blog"))
+        assert [service["spec"]["ports"][-1]["port"] for service in services] == [9090] * 3
+        addresses = blog._request("get", TALOS, "Node", "", "cellar")["status"]["addresses"]
+        blog.patch(TALOS, "Node", "cellar", status={"addresses": [*addresses, {"type": "InternalIP", "address": "192.168.1.99"}]})
+        refresh(blog, "does not know the node 192.168.1.99")
+        feeds.expect(0, "advance app feeds -y")
+        assert blog.seen_by_users()["outage_seconds"] == 0
+
+
+def test_refresh_ends_after_kills_without_a_failed_request(tmp_path):
+    with home(tmp_path) as (blog, _):
+        replicas, plan = blog.get(K3S, "ReplicaSet", "pm-relay-blog")["spec"]["replicas"], blog.operator.home / "phases" / "migration.yaml"
+        plan.write_text(f"{plan.read_text()}\nconnection-wait: 1m\n")
+        assert "pm-entrance@source has other settings" in blog.expect(0, "guard")
+        add_port(blog, TALOS)
+        for last in range(2, 16, 2):
+            points = itertools.count(1)
+            blog.operator.kill("refresh", "-y", when=lambda points=points, last=last: next(points) == last)
+        blog.expect(0, "refresh -y")
+        assert "are up to date" in blog.expect(0, "refresh")  # without a question
+        assert (blog.seen_by_users()["outage_seconds"], blog.get(K3S, "ReplicaSet", "pm-relay-blog")["spec"]["replicas"]) == (0, replicas)
+        blog.expect(0, "rollback app blog --to planned -y --confirm attic")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, fields
+from dataclasses import asdict, dataclass, field
 from operator import attrgetter
 from typing import Any, ClassVar, NamedTuple, dataclass_transform
 
@@ -176,7 +176,7 @@ class Step(_Dataclass):
         return None
 
     def data(self) -> dict[str, Any]:
-        return {"kind": self.kind, "args": {f.name: getattr(self, f.name) for f in fields(self)}}
+        return {"kind": self.kind, "args": asdict(self)}
 
 
 def inventory_of(context: Context) -> AppInventory:

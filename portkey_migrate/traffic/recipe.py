@@ -37,7 +37,7 @@ _SETTLE, _SETTLE_OF_NGINX = 3.0, 5.0
 #: The part of these seconds that a stop does without, because connections wait meanwhile.
 _RESERVE = 0.5
 #: Seconds for which a caller may keep an address that the DNS of its cluster has given it (facts/kubernetes#names-of-headless-services).
-_TIME_TO_LIVE = {"source": 5.0, "target": 30.0}
+TIME_TO_LIVE = {"source": 5.0, "target": 30.0}
 #: kube-proxy writes its rules at most once in these seconds, so callers reach a Pod later than an ingress controller can.
 _RULES_OF_NODES = 1.0
 _Leaving = TypeVar("_Leaving", ActivateRelay, EndBridge, SelectOnlyRelays)
@@ -177,7 +177,7 @@ class Traffic:
         """`cached`: the relays for whose addresses DNS caches count too."""
         has_nginx = self.inventory.hosts and self.inventory.platforms.get(side, {}).get("ingress") == "ingress-nginx"
         in_dns = any(relay.is_headless or relay.subdomain for relay in cached)
-        return (_SETTLE_OF_NGINX if has_nginx else _SETTLE) + (_TIME_TO_LIVE[side] if in_dns else 0.0)
+        return (_SETTLE_OF_NGINX if has_nginx else _SETTLE) + (TIME_TO_LIVE[side] if in_dns else 0.0)
 
     def around_stop(self, side: Side, stop: Sequence[Item]) -> list[Item]:
         """`stop`, which ends the Pods on this side, without a request that fails."""

@@ -19,7 +19,7 @@ from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.recipes import all_at_once
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.traffic.earlier_releases.calls import called_by_earlier_moves
-from portkey_migrate.traffic.refresh.copies import changed_policies
+from portkey_migrate.traffic.refresh.discovery import changed_policies
 from portkey_migrate.traffic.relays.beside_apps import ExcludeRelays, RestoreBudget
 from portkey_migrate.traffic.relays.objects import relay_replica_set, to_service
 from portkey_migrate.traffic.relays.policies import MakeToPolicy, admit_copies, guard_standby

@@ -17,7 +17,7 @@ from portkey_migrate.commands.report.drawing import fixes, words
 from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.messages import Message
 from portkey_migrate.commands.session.notifications import Notifications
-from portkey_migrate.core.errors import MigrateError, Refused, Unreachable
+from portkey_migrate.core.errors import MigrateError, Refused, UnfinishedMove, Unreachable
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.tasks import REFRESH_TASK
 from portkey_migrate.core.steps import Step
@@ -78,7 +78,7 @@ class Guard:
         try:
             findings += self._relays()
         except MigrateError as error:
-            self.errors += [] if isinstance(error, Refused) else [error]  # it is refused while an app moves
+            self.errors += [] if type(error) in (Refused, UnfinishedMove) else [error]  # relays are not compared while an app moves
             unchecked.append(f"{REFRESH_TASK}:")
         self.is_wrong = any(finding.is_wrong for finding in findings)
         self.new = [finding for finding in findings if finding.key not in known.told]

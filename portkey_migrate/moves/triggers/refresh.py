@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from portkey_migrate.core.errors import Refused
 from portkey_migrate.core.model import AppInventory
-from portkey_migrate.core.model.tasks import REFRESH_TASK
+from portkey_migrate.core.model.tasks import REFRESH_TASK, ROLLING
 from portkey_migrate.core.text import listed
 from portkey_migrate.moves.comparison import Record
 from portkey_migrate.moves.engine.questions import ask
@@ -14,9 +14,8 @@ from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.unfinished import unfinished
 from portkey_migrate.moves.readiness.permissions import APPLY_ROLES, FOR_REFRESH, not_granted
 from portkey_migrate.moves.triggers.forward import Advance, refuse_incomplete_rollback
-from portkey_migrate.traffic.refresh.copies import Outdated
-from portkey_migrate.traffic.refresh.discovery import of_begun_app, of_entrances, of_stand_in
-from portkey_migrate.traffic.relays.entrance import SIDES, MakeDetour, MakeEntrance
+from portkey_migrate.traffic.refresh.discovery import Outdated, of_begun_app, of_pods, of_stand_in
+from portkey_migrate.traffic.relays.entrance import SIDES, MakeDetour, MakeEntrance, MakeEntranceSecret
 from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
 
 
@@ -26,16 +25,17 @@ def find_outdated(subjects: Subjects) -> list[Outdated]:
         raise move.refusal_for(REFRESH_TASK)
     begun = [app for app in subjects.journal.subjects() if app.kind == "app" and app.state not in ("planned", "reclaimed", "forgotten")]
     apps = [(app, inventory) for app in begun if isinstance(inventory := subjects.inventory(app), AppInventory) and inventory.has_relays]
-    if not apps:
-        return []
-    context, found = subjects.phase_context(REFRESH_TASK), list[Outdated]()
-    if context.sides != SIDES or not context.exists(MakeEntrance("target").ref(context)):
-        return []
-    for app, inventory in apps:
+    for app, _ in apps:
         refuse_incomplete_rollback(subjects, app)
+    is_rolling = any(inventory.strategy == ROLLING for _, inventory in apps)
+    if not is_rolling or (context := subjects.phase_context(REFRESH_TASK)).sides != SIDES or not context.exists(MakeEntrance("target").ref(context)):
+        return []
+    found: list[Outdated] = []
+    for app, inventory in apps:
         found += of_begun_app(inventory, "target" if app.serves == "target" else "source", Record(subjects.journal, app.id).states, context)
     stand_ins = read_stand_ins(context) if any(inventory.adoption is None for _, inventory in apps) else ()
-    return [*found, *(part for stand_in in stand_ins if not stand_in.problem for part in of_stand_in(stand_in, context)), *of_entrances(context)]
+    found += (part for stand_in in stand_ins if not stand_in.problem for part in of_stand_in(stand_in, context))
+    return [*found, *(part for side in SIDES for part in of_pods(MakeEntranceSecret(side), MakeEntrance(side), context))]
 
 
 @dataclass

@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict
-from typing import Any
-
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.network.network_policies import Manifest, rules_of
+from portkey_migrate.apps.network.network_policies import rules_of
 from portkey_migrate.apps.storage.helper_pods import OWNERS
 from portkey_migrate.apps.workloads.pod_problems import explain
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_ready
+from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.steps import Step
-from portkey_migrate.traffic.relays.objects import DIGEST_FIELD
+from portkey_migrate.traffic.relays.objects import DIGEST_FIELD, own_pods
 from portkey_migrate.traffic.stand_ins.steps import StandIn
 
 #: Each generation of Pods gets a higher one, so a ReplicaSet ends its oldest Pods (facts/kubernetes#which-pods-a-replicaset-ends).
@@ -25,6 +21,7 @@ class Renew(StandIn):
 
     kind = "renew"
     shared = False
+    undoes_nothing = True
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is None or self._creating.desired(Observation(None), context) is None:
@@ -36,9 +33,6 @@ class Renew(StandIn):
             return None  # Kubernetes is about to delete it
         return {**dict.fromkeys(rules_of(observed.object)), **rules_of(unflatten(wanted)), OWNERS: wanted.get(OWNERS)}
 
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return ()
-
 
 class Update(Step):
     """Sets fields of an object, or deletes it if there are none."""
@@ -49,21 +43,12 @@ class Update(Step):
     object: Ref
     fields: Fields | None
     creates: bool = False
-    settle: float = 0.0  # seconds that it waits afterwards
-
-    def data(self) -> dict[str, Any]:
-        return {"kind": self.kind, "args": asdict(self)}
 
     def ref(self, context: Context) -> Ref:
         return self.object
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return self.fields if observed.object is not None or self.creates else None
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        result, now = super().verify(change, context), context.clock.monotonic()
-        left = self.settle - (now - context.observations.setdefault(self.name, now))
-        return result if left <= 0 else not_yet("callers may still know the Pod", None, "DNS caches to expire", **{RETRY_AFTER: left})
 
 
 class StartNewPods(Update):
@@ -78,15 +63,8 @@ class StartNewPods(Update):
         return self.template or {}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        new = [pod for pod in pods_of(self.object, context) if value_at(pod, COST) == (self.fields or {})[f"spec.template.{COST}"]]
+        new = [pod for pod in own_pods(context, self.object) if value_at(pod, COST) == (self.fields or {})[f"spec.template.{COST}"]]
         if change.after is None or sum(map(is_ready, new)) >= self.pods:
             return ok("the new Pods are ready")
         (why, commands), watch = explain(context, self.object, new), Ref(self.object.system, "Pod", self.object.namespace, "")
         return not_yet(why or "the new Pods are not ready", watch, "Pods to be ready").changed(fix=commands)
-
-
-def pods_of(workload: Ref, context: Context) -> list[Manifest]:
-    """Those that count for its replicas."""
-    selector = value_at(context.get(workload).object, "spec.selector.matchLabels") or {}
-    pods = (pod for pod in context.list(workload.system, "Pod", workload.namespace) if selector.items() <= labels_of(pod).items())
-    return [pod for pod in pods if not is_finished(pod) and "deletionTimestamp" not in pod["metadata"]]

@@ -8,16 +8,17 @@ from portkey_migrate.apps.network.network_policies import Manifest
 from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
-from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_STATE_LABEL, relay_name, to_name
+from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_STATE_LABEL
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec, pod_template_labels, workload_kind
 from portkey_migrate.core.model import AppInventory, Member, Ref, Side, value_at
 from portkey_migrate.core.model.relays import OF_ONE_POD, OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.traffic.relays.entrance import SIDES, node_ports_of
-from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, entrance_pods, relay_pods
+from portkey_migrate.traffic.relays.entrance import SIDES, MakeEntrance, node_ports_of
+from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, own_pods
 from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeToPolicy, policies_for
+from portkey_migrate.traffic.relays.steps import MakeRelay, MakeToService
 
 _QUOTA = "exceeded quota: "
 
@@ -38,13 +39,11 @@ def relays_are_ready(context: Context) -> CheckResult:
         return block(
             f"users and callers on K3s would not reach the app: {listed(unreached)}", fix, value=len(unreached), threshold=0, cluster="target"
         )
-    workloads = {Ref(side, "Deployment", ENTRANCE, ENTRANCE): entrance_pods(context, side) for side in OTHER_SIDE}
-    workloads |= {_replica_set(side, relay): relay_pods(context, side, relay) for relay in relays for side in OTHER_SIDE}
-    # A Pod that a quota refuses now would take the room of the app as soon as that stops.
-    # A relay that began as a stand-in has only one.
-    wanted = {ref: value_at(context.get(ref).object, "spec.replicas") or 1 for ref in workloads if ref.kind == "ReplicaSet"}
-    for workload, pods in workloads.items():
-        is_complete = len(pods) >= wanted.get(workload, 1)
+    steps = [*map(MakeEntrance, SIDES), *(MakeRelay(side, relay) for relay in relays for side in SIDES)]
+    for workload in (step.ref(context) for step in steps):
+        pods = own_pods(context, workload)
+        # A Pod that a quota refuses now would take the room of the app as soon as that stops.
+        is_complete = len(pods) >= ((workload.kind == "ReplicaSet" and value_at(context.get(workload).object, "spec.replicas")) or 1)
         if not is_complete and (refusal := _refusal_by_quota(context, workload)):
             return block(f"{workload} cannot create its Pods: {refusal}", "raise the quota of the namespace until K3s ends", cluster=workload.system)
         if not is_complete or not any(map(is_ready, pods)):
@@ -79,10 +78,6 @@ def selected_members(relay: Relay, side: Side, inventory: AppInventory, context:
     return [(member, found) for member, found in workloads if found and selector <= pod_template_labels(member.kind, found).items()]
 
 
-def _replica_set(side: str, relay: Relay) -> Ref:
-    return Ref(side, "ReplicaSet", relay.namespace, relay_name(relay.name))
-
-
 def _refusal_by_quota(context: Context, workload: Ref) -> str:
     messages = (str(condition.get("message")) for condition in value_at(context.get(workload).object, "status.conditions") or [])
     return next((message[message.index(_QUOTA) :] for message in messages if _QUOTA in message), "")
@@ -94,8 +89,8 @@ def _missing_entrances(context: Context) -> Iterator[str]:
 
 
 def _changes(context: Context, relay: Relay) -> Iterator[str]:
-    for side in OTHER_SIDE:
-        replica_set, service = _replica_set(side, relay), Ref(side, "Service", relay.namespace, to_name(relay.name))
+    for side in SIDES:
+        replica_set, service = (step(side, relay).ref(context) for step in (MakeRelay, MakeToService))
         found = {ref: context.get(ref).object for ref in (replica_set, service)}
         yield from (f"deleted {ref}" for ref, manifest in found.items() if manifest is None)
         if found[service] is not None and bool(value_at(found[service], CLOSED_FIELD)) != (side == "target"):

@@ -66,7 +66,7 @@ class MakeAuthority(_OfEntrance):
         return Ref(self.side, "Secret", ENTRANCE, AUTHORITY)
 
     def sent_only(self, context: Context) -> Fields:
-        return objects.authority_secret()
+        return {"new-authority": True}
 
 
 class MakeEntranceSecret(_OfEntrance):

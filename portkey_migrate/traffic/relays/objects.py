@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from ipaddress import ip_address
 from typing import Any
 
+from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.core.cluster.context import Context, is_finished
@@ -27,7 +28,7 @@ from portkey_migrate.core.cluster.names import (
 )
 from portkey_migrate.core.cluster.own_pods import Resources
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Fields, NodeInventory, escape_key, value_at
+from portkey_migrate.core.model import Fields, NodeInventory, Ref, escape_key, value_at
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, Relay
 from portkey_migrate.traffic.relays import haproxy
 
@@ -48,11 +49,6 @@ _TOLERATIONS = (
     {"key": "node.kubernetes.io/not-ready", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 10},
     {"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 10},
 )
-
-
-def authority_secret() -> Fields:
-    """`systems/kube/certificates.py` replaces `new-authority` and `certificate` when it sends a Secret, so that no key is recorded."""
-    return {"new-authority": True}
 
 
 def entrance_secret(side: str, wait: float) -> Fields:
@@ -115,6 +111,7 @@ def relay_replica_set(
 
 
 def _secret(configuration: str, subject: Mapping[str, str]) -> Fields:
+    """`systems/kube/certificates.py` replaces `certificate` and `new-authority` when it sends a Secret, so that no key is recorded."""
     certificate = {"authority": f"source/{ENTRANCE}/{AUTHORITY}", "subject": subject}
     data = {haproxy.CONFIGURATION: base64.b64encode(configuration.encode()).decode()}
     return {"certificate": certificate, "plain-data": data, DIGEST_FIELD: digest_of(configuration)}
@@ -154,11 +151,13 @@ CLOSED_FIELD = f"spec.selector.{escape_key(CLOSED_LABEL)}"
 
 
 def relay_pods(context: Context, side: str, relay: Relay) -> list[Mapping[str, Any]]:
-    return _with_label(context.list(side, "Pod", relay.namespace), RELAY_LABEL, relay.name)
+    return own_pods(context, Ref(side, "ReplicaSet", relay.namespace, relay_name(relay.name)))
 
 
-def entrance_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
-    return _with_label(context.list(side, "Pod", ENTRANCE), ENTRANCE_LABEL, "true")
+def own_pods(context: Context, workload: Ref) -> list[Mapping[str, Any]]:
+    """Those of an entrance or a relay."""
+    label = (ENTRANCE_LABEL, "true") if workload.name == ENTRANCE else (RELAY_LABEL, workload.name.removeprefix(relay_name("")))
+    return [pod for pod in context.list(workload.system, "Pod", workload.namespace) if label in labels_of(pod).items() and not is_finished(pod)]
 
 
 def entrance_addresses(context: Context, side: str) -> list[str]:
@@ -172,10 +171,6 @@ def entrance_addresses(context: Context, side: str) -> list[str]:
     if not addresses:
         raise Blocked(f"no node of the {side} has an IPv4 address, which relays need")
     return addresses
-
-
-def _with_label(pods: Sequence[Mapping[str, Any]], key: str, value: str) -> list[Mapping[str, Any]]:
-    return [pod for pod in pods if (pod["metadata"].get("labels") or {}).get(key) == value and not is_finished(pod)]
 
 
 # ---- requests and limits ----

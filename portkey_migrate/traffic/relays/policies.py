@@ -16,6 +16,7 @@ from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, OWNERS
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import COPY_LABEL, ENTRANCE, ENTRANCE_LABEL, NOT_A_RELAY, RELAY_LABEL, RELAY_STATE_LABEL
 from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, Side, value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.core.steps import Step
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeOnce, node_ports_of
@@ -47,10 +48,10 @@ class Policy(OfRelay, MakeOnce):
         """The policies by which this cluster admits only some callers to the workload."""
         return [policy for policy in policies_for(context, self.side, self.relay) if restricts_callers([policy], self.relay.labels)]
 
-    def _of_plugins(self, context: Context) -> list[tuple[str, str]]:
+    def _of_plugins(self, context: Context) -> list[Manifest]:
         inventories = [context.inventory] if context.inventory is not None else begun_apps(context)
         own = (inventory for inventory in inventories if any(relay.name == self.relay.name for relay in inventory.relays))
-        return [policy for inventory in own for policy in _of_plugins(inventory, self.relay)]
+        return [policy for app in own for key, policy in plugin_policies(app, context).items() if key.namespace == self.relay.namespace]
 
     def _fields(self, owners: Sequence[Manifest], selector: Manifest, **rules: Sequence[Manifest]) -> Fields:
         """Kubernetes deletes it with the last of its owners. Alone, it would shut out the callers of an app that is open again."""
@@ -112,17 +113,17 @@ class MakeStandbyPolicy(Policy):
 
     def _is_guarded_by_plugin(self, context: Context) -> bool:
         """Each plugin has its own form of rules, so their text is searched."""
-        names, namespace = self._of_plugins(context), self.relay.namespace
-        found = (policy for kind, name in names for policy in context.list("source", kind, namespace) if policy["metadata"]["name"] == name)
-        return any("ingress" in str([policy.get("spec"), policy.get("specs")]).lower() for policy in found)
+        return any("ingress" in str([policy.get("spec"), policy.get("specs")]).lower() for policy in self._of_plugins(context))
 
 
 def _tcp(ports: Iterable[int | str]) -> list[Manifest]:
     return [{"protocol": "TCP", "port": port} for port in ports]
 
 
-def _of_plugins(inventory: AppInventory, relay: Relay) -> Sequence[tuple[str, str]]:
-    return [(kind, name) for kind, namespace, name in policies_of(inventory) if is_other_policy(kind) and namespace == relay.namespace]
+def plugin_policies(inventory: AppInventory, context: Context) -> dict[ObjectKey, Manifest]:
+    """The app's policies of a network plugin, as K3s has them now."""
+    keys = (ObjectKey(*place) for place in policies_of(inventory) if is_other_policy(place[0]))
+    return {key: policy for key in keys for policy in context.list("source", key.kind, key.namespace) if policy["metadata"]["name"] == key.name}
 
 
 class MakeCopyPolicy(MakeOnce):
@@ -176,8 +177,7 @@ def _guarded_copies(inventory: AppInventory) -> list[str]:
 
 def guard_standby(inventory: AppInventory) -> list[MakeStandbyPolicy]:
     """Cilium also takes an active relay for one on standby, for 5 s after its labels have changed."""
-    relays = (relay for relay in inventory.relays if relay.has_policies or _of_plugins(inventory, relay))
-    return [MakeStandbyPolicy(side, relay) for relay in relays for side in SIDES]
+    return [MakeStandbyPolicy(side, relay) for relay in inventory.relays if relay.has_policies for side in SIDES]
 
 
 def admit_relay(side: Side, relay: Relay) -> list[Step]:

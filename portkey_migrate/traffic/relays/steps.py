@@ -7,9 +7,8 @@ relay is on standby. Otherwise a connection could circle between the clusters.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict
 from datetime import datetime
-from typing import Any, ClassVar
+from typing import ClassVar
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import RELAY_LABEL, RELAY_PRIORITY, RELAY_STATE_LABEL, relay_name, to_name
@@ -32,9 +31,6 @@ class OfRelay(Step):
     name_format = "{kind}:{side}/{relay.namespace}/{relay.name}"
     side: Side
     relay: Relay
-
-    def data(self) -> dict[str, Any]:
-        return {"kind": self.kind, "args": asdict(self)}
 
     def object_ref(self, kind: str) -> Ref:
         return Ref(self.side, kind, self.relay.namespace, (to_name if kind == "Service" else relay_name)(self.relay.name))

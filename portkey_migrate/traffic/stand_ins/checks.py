@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from portkey_migrate.apps.network.network_policies import is_other_policy, policies_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_finished, is_node_ready, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_LABEL
@@ -15,8 +14,9 @@ from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube import kube_of
-from portkey_migrate.traffic.refresh.copies import changes_of
+from portkey_migrate.traffic.refresh.discovery import changes_of
 from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS
+from portkey_migrate.traffic.relays.policies import plugin_policies
 from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
 
 _NOT_CALLED = "give the apps that no other app calls `called: false` in phases/apps.yaml"
@@ -38,7 +38,8 @@ def callers_still_reach_the_app(context: Context) -> CheckResult:
         return skip(_WITHOUT_RELAYS, cluster="both")
     others = _of_others(context)
     problems = [f"{stand_in.app} ({stand_in.problem})" for stand_in in others if stand_in.problem]
-    policies, sentences, fixes = _policies_without_entrance(context), [], []
+    of_plugins, sentences, fixes = plugin_policies(inventory_of(context), context) if inventory_of(context).relays else {}, [], []
+    policies = [f"{key.kind.partition('.')[0]} {key.name}" for key, policy in of_plugins.items() if ENTRANCE not in str(policy)]
     values = {"value": len(problems) + len(policies), "threshold": 0, "callers": [*inventory_of(context).network_needs.callers], "cluster": "both"}
     if problems:
         sentences.append(f"Pods on Talos cannot call {listed(problems)}")
@@ -50,18 +51,6 @@ def callers_still_reach_the_app(context: Context) -> CheckResult:
         return warn("; ".join(sentences), fixes, **values)
     planned = listed([stand_in.app for stand_in in others])
     return ok(f"Pods on Talos can also call the planned apps: {planned}" if others else "no other planned app needs a stand-in", **values)
-
-
-def _policies_without_entrance(context: Context) -> list[str]:
-    """The app's policies of a network plugin that do not name the entrance. `migrate` admits it only where a NetworkPolicy guards the app."""
-    inventory = inventory_of(context)
-    return [
-        f"{kind.partition('.')[0]} {name}"
-        for kind, namespace, name in policies_of(inventory)
-        if inventory.relays
-        and is_other_policy(kind)
-        and any(policy["metadata"]["name"] == name and ENTRANCE not in str(policy) for policy in context.list("source", kind, namespace))
-    ]
 
 
 @check(scenario="no-room-for-relays", sources="facts/kubernetes#room-on-other-nodes")

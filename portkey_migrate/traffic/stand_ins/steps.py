@@ -95,7 +95,7 @@ class StandIn(Step):
         return self._creating.sent_only(context)
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return _deletion(change, context)
+        return () if self.undoes_nothing else _deletion(change, context)
 
 
 class StandInCopy(Step):

@@ -52,6 +52,10 @@ class Method:
     strategy: str = ROLLING
 
 
+def nothing_to_undo(task: object, inventory: object) -> Recipe:
+    return {"todo": []}
+
+
 #: What `migrate advance` does after each gate of an app.
 APP_NEXT = {"prepared": "switch users over to Talos", "protected": "complete the move"}
 

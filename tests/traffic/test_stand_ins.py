@@ -248,31 +248,29 @@ def test_restic_gets_a_policy_before_it_runs_where_the_app_has_one():
 FROM_BLOG = [{"from": [{"namespaceSelector": {"matchLabels": {"team": "blog"}}}]}]
 
 
-def standby_policy(home, *owned, stops=False):
+def standby_policy(home, *owned):
     """The spec that the relay of shop gets on K3s, or None."""
     home.inventory = replace(home.inventory, owned=owned, relays=stand_in(home).relays)
     context = context_of(home, "shop")
-    steps = (step for step in guard_standby(home.inventory, stops=stops) if step.side == "source" and step.desired(Observation(None), context))
+    steps = (step for step in guard_standby(home.inventory) if step.side == "source" and step.desired(Observation(None), context))
     return next((unflatten(step.sent_only(context))["spec"] for step in steps), None)
 
 
-def test_relay_on_standby_admits_the_callers_of_an_app_that_does_not_stop(home):
+def test_relay_on_standby_admits_the_callers_of_its_app(home):
     home.source.put(policy(policyTypes=["Egress"]))
     assert standby_policy(home) is None
     home.source.put(policy(ingress=FROM_BLOG))
     spec = standby_policy(home)
     assert (spec["podSelector"]["matchLabels"]["portkey-migrate.io/relay-state"], spec["ingress"]) == ("standby", FROM_BLOG)
-    assert standby_policy(home, stops=True) is None
 
 
-@pytest.mark.parametrize("stops", [False, True])
-def test_relay_on_standby_admits_nobody_if_a_network_plugin_guards_its_app(home, stops):
+def test_relay_on_standby_admits_nobody_if_a_network_plugin_guards_its_app(home):
     kind = "CiliumNetworkPolicy.cilium.io"
     guard = {**make_object("CiliumNetworkPolicy", "guard", "shop", spec={"endpointSelector": SELECTOR, "egress": []}), "apiVersion": "cilium.io/v2"}
     home.source.objects[kind, "shop", "guard"] = guard
-    assert standby_policy(home, f"{kind}/shop/guard", stops=stops) is None
+    assert standby_policy(home, f"{kind}/shop/guard") is None
     guard["spec"]["ingress"] = [{"fromEntities": ["host"]}]
-    spec = standby_policy(home, f"{kind}/shop/guard", stops=stops)
+    spec = standby_policy(home, f"{kind}/shop/guard")
     assert (spec["policyTypes"], "ingress" in spec) == (["Ingress"], False)
 
 

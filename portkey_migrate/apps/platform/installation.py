@@ -15,7 +15,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, unknown
 from portkey_migrate.core.model.tasks import MOVE, OwnCommand, Words, own_commands
 from portkey_migrate.core.ports import NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT
-from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems import helm
@@ -246,14 +246,10 @@ def _download_charts(task: Task, inventory: None) -> Recipe:
     return {"done": [*downloads(task)]}
 
 
-def _keep_charts(task: Task, inventory: None) -> Recipe:
-    return {"todo": []}
-
-
 DOWNLOAD_CHARTS_TASK = Method(
     "download-charts",
     _download_charts,
-    _keep_charts,
+    nothing_to_undo,
     rollback_seconds=0.0,
     outage_states=(),
     words={"moves": "downloads and renders the Helm charts of the plan", "back": "the charts stay in state/charts/", "data": "none"},

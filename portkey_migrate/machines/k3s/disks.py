@@ -9,7 +9,7 @@ from portkey_migrate.core.items import Check, Confirm, Recipe
 from portkey_migrate.core.model import Ref, Task
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
 from portkey_migrate.core.model.tasks import FREE_K3S_DISKS, CopiedObjects
-from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.proxmox.devices import DeleteK3sEfiDisk
 from portkey_migrate.machines.proxmox.snapshots import DropOldSnapshot
@@ -67,15 +67,10 @@ def _free_disks(task: Task, temporary: CopiedObjects | None) -> Recipe:
     }
 
 
-def _undo_freeing(task: Task, temporary: CopiedObjects | None) -> Recipe:
-    """A destroyed disk cannot be restored."""
-    return {"todo": []}
-
-
 FREE_DISKS_TASK = Method(
     FREE_K3S_DISKS,
     _free_disks,
-    _undo_freeing,
+    nothing_to_undo,  # a destroyed disk cannot be restored
     rollback_seconds=0.0,
     outage_states=(),
     words={"moves": "destroys the disks with K3s", "back": "not possible", "data": "the K3s disks"},

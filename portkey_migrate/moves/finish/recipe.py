@@ -8,7 +8,7 @@ from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.core.items import Check, Recipe
 from portkey_migrate.core.model import Ref, Task
 from portkey_migrate.core.model.tasks import FINISH, CopiedObjects
-from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.volumes.retention import RestorePolicy
 from portkey_migrate.machines.k3s.virtual_address import TakeOverK3sAddress
@@ -66,7 +66,7 @@ def steps_for(ref: Ref) -> Sequence[Step]:
 FINISH_TASK = Method(
     FINISH,
     forward,
-    lambda *_: {"todo": []},
+    nothing_to_undo,
     rollback_seconds=0.0,
     outage_states=(),
     words={"moves": "removes everything temporary", "back": "not possible"},

@@ -18,7 +18,7 @@ from portkey_migrate.core.cluster.names import FENCE
 from portkey_migrate.core.items import Check, Confirm, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory, Task
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
-from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data import recipe as volumes
 from portkey_migrate.data.exports.steps import ExportObjects
@@ -75,15 +75,10 @@ def _export(task: Task, inventory: None) -> Recipe:
     return {"done": [Check("exports-are-elsewhere"), ExportObjects()]}
 
 
-def _back(task: Task, inventory: None) -> Recipe:
-    """What was exported stays."""
-    return {"todo": []}
-
-
 BEGIN = Method(
     "begin-downtime",
     _begin,
-    _back,
+    nothing_to_undo,
     0.0,
     ("done",),  # so that it is asked within the window of the plan
     {"moves": "says how long the downtime will be, and asks", "back": "nothing to undo", "data": "none"},
@@ -93,7 +88,7 @@ BEGIN = Method(
 EXPORT = Method(
     "export-k3s",
     _export,
-    _back,
+    nothing_to_undo,  # what was exported stays
     0.0,
     (),
     {"moves": "saves the objects of K3s in the repository for exports", "back": "the export stays", "data": "none"},

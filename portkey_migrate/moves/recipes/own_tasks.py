@@ -5,7 +5,7 @@ from __future__ import annotations
 from portkey_migrate.apps.platform.installation import RunCommands
 from portkey_migrate.core.items import Check, Question, Recipe, Undo
 from portkey_migrate.core.model import Task
-from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.recipes import Method, nothing_to_undo
 
 
 def _ask(task: Task, inventory: None) -> Recipe:
@@ -14,11 +14,6 @@ def _ask(task: Task, inventory: None) -> Recipe:
 
 def _check(task: Task, inventory: None) -> Recipe:
     return {"done": [Check(task.text)]}
-
-
-def _nothing(task: Task, inventory: None) -> Recipe:
-    """These tasks have nothing to undo."""
-    return {"todo": []}
 
 
 def _step(task: Task) -> RunCommands:
@@ -34,8 +29,8 @@ def _undo(task: Task, inventory: None) -> Recipe:
     return {"todo": [Undo(_step(task))]}
 
 
-ASK = Method("ask", _ask, _nothing, 0.0, (), {}, kind="task", connects=False)
-CHECK = Method("check", _check, _nothing, 0.0, (), {}, kind="task")
+ASK = Method("ask", _ask, nothing_to_undo, 0.0, (), {}, kind="task", connects=False)
+CHECK = Method("check", _check, nothing_to_undo, 0.0, (), {}, kind="task")
 RUN = Method(
     "run", _run, _undo, 0.0, (), {"moves": "runs your own commands", "stays": "what its commands have installed stays"}, kind="task", rolls_back=False
 )

@@ -17,7 +17,7 @@ from portkey_migrate.core.items import Recipe
 from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import CopiedObjects
-from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import Step
 from portkey_migrate.systems.kube import kube_of
 
@@ -91,4 +91,4 @@ def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
 
 
 _WORDS = {"moves": "copies Argo CD's repositories, projects and Applications, without automatic sync", "back": "the copies stay", "data": "none"}
-COPY_APPLICATIONS_TASK = Method(COPY_APPLICATIONS, _forward, lambda _task, _found: {"todo": []}, 0.0, (), _WORDS, kind="task")
+COPY_APPLICATIONS_TASK = Method(COPY_APPLICATIONS, _forward, nothing_to_undo, 0.0, (), _WORDS, kind="task")

@@ -53,7 +53,6 @@ class Step(_Dataclass):
     one_way: ClassVar[bool] = False  # it has no undo, for example a removed etcd member: after its first attempt the subject can only continue
     starts_together: ClassVar[bool] = False  # it starts Pods without waiting for those of the steps directly before it
     ends_waiting: ClassVar[bool] = False  # after a start, it takes a relay out of the app's Services. It is sent earlier if that start is slow
-    spares_target: ClassVar[bool] = False  # it passes if Talos does not answer, so no rollback is refused for it
     renews_sent_only: ClassVar[bool] = False  # each attempt computes `sent_only` again, so that it follows the plan and the nodes
     stays: ClassVar[bool] = False  # a rollback leaves its result in place, and says so. A repeated move finds it done
     exclusive: ClassVar[bool] = False  # parallel moves run it one after the other on one object, as they do a shared step

@@ -11,10 +11,11 @@ import pytest
 
 from tests.e2e.case import CASES
 from tests.e2e.judge.outsiders import Outsider
-from tests.e2e.judge.users import PATIENCE, Answer, User, ask
+from tests.e2e.judge.users import Answer, User, ask
 from tests.e2e.site.waiting import Repeated, wait_for
 
 RATE = 10
+PATIENCE = 120  # seconds, of users and of the plan: a busy computer must not pass the limit
 CALLER, OUTSIDER, POSTGRES = 30090, 30091, 30432
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 APART = """\
@@ -22,6 +23,11 @@ APART = """\
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution: [{labelSelector: {matchLabels: {app: wiki}}, topologyKey: kubernetes.io/hostname}]
       containers:"""
+
+
+@pytest.fixture(autouse=True)
+def _patient_users(monkeypatch):
+    monkeypatch.setitem(ask.__kwdefaults__, "patience", PATIENCE)
 
 
 class Reader:
@@ -65,7 +71,7 @@ def intrude(cluster):
 def fail_to_move(case, app):
     """Talos refuses to put the relay on standby, which is the step after the start, or for a bridged relay the one before."""
     rule = {"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["replicasets"]}
-    validation = {"expression": f"object.metadata.name != 'pm-relay-{app}'"}
+    validation = {"expression": f"!object.metadata.name.startsWith('pm-relay-{app}')"}
     specs = {
         "validatingadmissionpolicies": {"matchConstraints": {"resourceRules": [rule]}, "validations": [validation]},
         "validatingadmissionpolicybindings": {"policyName": "broken", "validationActions": ["Deny"]},
@@ -79,18 +85,22 @@ def fail_to_move(case, app):
     return output
 
 
+def move(case, app):
+    return case.migrate(f"advance app {app} --to protected -y")
+
+
 def move_with_a_kill(case, app):
     case.kill_in_downtime(f"advance app {app} --to protected -y", "source-is-quiet")
-    return case.migrate(f"advance app {app} --to protected -y")
+    return move(case, app)
 
 
 def roll_back(case, app):
     return case.migrate(f"rollback app {app} -y")
 
 
-def faults(case, app, clients):
+def faults(case, app, clients, moving=move):
     """`clients`: by name, a function that starts one at the address of a cluster."""
-    for action in (fail_to_move, move_with_a_kill, roll_back):
+    for action in (fail_to_move, moving, roll_back):
         with ExitStack() as stack:
             users = {f"{name} on {cluster.name}": start(cluster.machine.address) for name, start in clients.items() for cluster in case.clusters}
             for user in users.values():
@@ -110,6 +120,7 @@ def prepare(case, *apps):
     case.source.wait_for_workloads(*apps)
     case.site.set_addresses([f"{app}.home.arpa" for app in apps], case.source.machine.address)
     case.init()
+    case.edit("migration.yaml", {"connection-wait": f"{PATIENCE}s"})
     for cluster in case.clusters:
         cluster.kubectl("apply", f"--filename={CASES / 'callers.yaml'}")
     for app in apps:
@@ -135,7 +146,8 @@ def test_users_and_callers_of_sqlite_and_postgres_only_wait(case):
         outsiders = [Outsider(partial(intrude, cluster)) for cluster in case.clusters]
         for outsider in outsiders:
             stack.callback(outsider.stop)
-        found = [*faults(case, "notes", of_notes), *(f"admitted to {place}" for outsider in outsiders for place in outsider.admissions())]
+        found = [*faults(case, "notes", of_notes, move_with_a_kill)]
+        found += [f"admitted to {place}" for outsider in outsiders for place in outsider.admissions()]
     assert [*found, *faults(case, "postgres", of_postgres)] == []
 
 

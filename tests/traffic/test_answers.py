@@ -12,12 +12,15 @@ import trustme
 
 from portkey_migrate.commands.session import guard
 from portkey_migrate.core.model import App, OpenPort
+from portkey_migrate.core.model.answers import CLOSED, WAITS, Answer
 from portkey_migrate.core.model.inventory import TCP
+from portkey_migrate.core.model.relays import Relay
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.systems.local.http_get import fetch
 from portkey_migrate.traffic.addresses import ingress_address
 from portkey_migrate.traffic.answers import asking
-from portkey_migrate.traffic.answers.checks import differences_since_the_move
+from portkey_migrate.traffic.answers.checks import ANY_DIFFERENCE, compare, differences_since_the_move
+from portkey_migrate.traffic.answers.record import Comparison
 from tests.support.speedtest import HOST, make_object, node, pod
 from tests.traffic.home_on_loopback import ADDRESSES, LOGIN, NO_ROUTE, Home, redirect, tls
 
@@ -311,6 +314,36 @@ def test_tcp_port_has_to_accept_connections_as_before(home, monkeypatch, through
     home.k3s.session, home.talos.session = SESSIONS[before], SESSIONS[now]
     assert home.record().verdict == "ok"
     assert home.check("target-ingress-answers").verdict == verdict
+
+
+def behind_a_relay(home):
+    home.record()
+    home.clusters.inventory = replace(home.clusters.inventory, relays=(Relay("speedtest", "speedtest", {}, {}, ()),))
+    return home.context()
+
+
+@pytest.mark.parametrize(("held_for", "verdict"), [(30.2, "ok"), (10, "block"), (600, "block")])
+def test_closed_port_may_wait_only_as_long_as_a_relay_holds_it(home, monkeypatch, held_for, verdict):
+    def ask(context, _place, _address, listen, _timeout=None):
+        context.clock.at += min(listen, held_for)
+        return Answer(connection=CLOSED if listen > held_for else WAITS)
+
+    monkeypatch.setattr(asking, "ask", lambda *_: Answer(connection=CLOSED))
+    home.serve({"protocol": TCP, "path": ""})
+    context = behind_a_relay(home)
+    context.plan = SimpleNamespace(connection_wait=30.0)
+    monkeypatch.setattr(asking, "ask", ask)
+    comparison = Comparison(context, context.inventory, context.subject)
+    assert compare(comparison, "port", comparison.at_addresses("target", comparison.places), ANY_DIFFERENCE, "target").verdict == verdict
+
+
+def test_request_that_may_wait_at_the_relay_is_given_up_early_only_at_first(home, monkeypatch):
+    context, timeouts = behind_a_relay(home), []
+    monkeypatch.setattr(asking, "ask", lambda *arguments: timeouts.append(arguments[-1]) or Answer(error="timed out"))
+    for _ in range(4):
+        assert check_by_id("app-answers-on-target").run(context.refresh()).verdict == "not-yet"
+        context.clock.at += 2
+    assert timeouts == pytest.approx([0.25, 1, 2, asking.TIMEOUT])
 
 
 def test_address_that_moves_is_asked_on_the_cluster_that_serves_the_app(home):

@@ -89,7 +89,6 @@ class RollbackNeeds:
     def refuse_unmet(self, rows: Sequence[Row | NewRow]) -> None:
         """Refuses rows that would stop halfway, because Talos, the machine of the app or a claim is gone."""
         context = self.context
-        rows = [row for row in rows if not getattr(stored_items.from_data(row.item), "spares_target", False)]
         # Other checks of both clusters read only the one that answers.
         if not context.has_target or not any(
             needs_machine(row, context) or (row.item["do"] != "check" and needs_talos(row, context)) for row in rows

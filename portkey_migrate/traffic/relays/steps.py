@@ -253,7 +253,6 @@ class LeadBack(OfRelay):
 
     kind = "lead-back"
     stays_if_changed = True
-    spares_target = True
 
     def ref(self, context: Context) -> Ref:
         return self.object_ref("Service")

@@ -170,3 +170,17 @@ def test_result_counts_the_subjects_that_have_reached_the_same_state():
     lines = ("task/a is done", "node/n is installed", "task/b is done", "node/n is joined", "Next: migrate advance")
     shown = formats.render(OutcomePage("advance", "", "", 0, lines, is_short=True), "table", Terminal(80))
     assert shown.splitlines() == ["node/n is installed", "2 tasks are done: a and b", "node/n is joined", "Next: migrate advance"]
+
+
+@pytest.mark.parametrize(
+    ("seconds", "wait", "said"),
+    [
+        (7.0, 30.0, ["New connections waited up to about 7s (limit 30s)"]),
+        (31.0, 30.0, ["New connections failed after waiting 30s (connection-wait)"]),
+        (7.0, 0.0, []),
+    ],
+)
+def test_end_of_a_downtime_says_what_new_connections_felt(seconds, wait, said):
+    lines = ShortProgress(UTC).lines({"event": "up", "subject": APP, "for": seconds, "wait": wait})
+    assert [line.partition("  ")[2] for line in lines[1:]] == said
+    assert max(map(len, lines)) <= 80

@@ -137,7 +137,7 @@ def test_an_app_that_has_not_started_on_talos_returns_without_it():
     backs = [back for start, back in rollbacks("copy") if stopped <= start]
     switches = [item for back in backs for item in back if isinstance(step_of(item), (OpenTo, ActivateRelay, LeadBack, SelectOnlyRelays, Settle))]
     assert switches
-    assert all(step_of(item).spares_target for item in switches if needs_talos(row_of(item), None))
+    assert all(isinstance(item, LeadBack) for item in switches if needs_talos(row_of(item), None))  # these pass if Talos is silent
 
 
 def test_both_clusters_serve_an_app_without_data_after_any_step():

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import copy
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
 from portkey_migrate.core.cluster.workloads import is_pod_of
-from portkey_migrate.core.model import Change, Ref, unflatten
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import Change, Observation, Ref, unflatten
 from portkey_migrate.core.model.relays import ACTIVE, STANDBY, Relay, RelayPort
 from portkey_migrate.systems.kube import relay
-from portkey_migrate.traffic.relays.objects import relay_replica_set
-from portkey_migrate.traffic.relays.steps import ActivateRelay
+from portkey_migrate.traffic.relays.beside_apps import BridgeToRelay, EndBridge
+from portkey_migrate.traffic.relays.objects import relay_replica_set, to_service
+from portkey_migrate.traffic.relays.steps import ActivateRelay, EndLeadBack, LeadBack
 
 LABELS = {"app.kubernetes.io/name": "web", "tier": "front"}
 WEB = Relay("shop", "web", LABELS, {"tier": "front"}, (RelayPort(80, "http"),))
@@ -100,3 +103,33 @@ def test_an_active_relay_is_no_pod_of_a_workload_that_is_found_by_its_labels():
     cluster, workload = Cluster(), Ref("source", "Alertmanager", "shop", "web")
     cluster.switch(ACTIVATE)
     assert [is_pod_of(workload, [LABELS], cluster.objects[name]) for name in ("web", "first")] == [True, False]
+
+
+def test_pm_to_leads_back_through_the_active_relay_alone_and_is_closed_afterwards():
+    """A relay lacks the labels of the workload's selector that no Service asks for."""
+    web = replace(WEB, selector={"tier": "front", "release": "a"})
+    closed = unflatten(to_service(web, is_open=False))
+    leading = merged(closed, unflatten(LeadBack("source", web).desired(Observation(closed), None)))
+    pods = {state: relay_replica_set(web, state, "haproxy", "key")["spec"]["template"]["metadata"]["labels"] for state in (ACTIVE, STANDBY)}
+    pods["app"] = {**LABELS, **web.selector}
+    assert [name for name, labels in pods.items() if leading["spec"]["selector"].items() <= labels.items()] == [ACTIVE]
+    assert merged(leading, unflatten(EndLeadBack("source", web).desired(Observation(leading), None))) == closed
+
+
+def test_bridge_is_named_for_ingress_nginx_and_one_of_an_earlier_release_still_ends():
+    bridge, earlier = BridgeToRelay("target", WEB, "front"), Ref("target", "EndpointSlice", "shop", "pm-bridge-web-0a1b2c3d")
+    assert bridge.ref(SimpleNamespace(changes={})).name.startswith("front-")
+    assert EndBridge("target", WEB, "front").ref(SimpleNamespace(changes={bridge.name: Change(earlier, None, {})})) == earlier
+
+
+def test_automatic_rollback_passes_a_silent_talos_unless_it_has_opened_the_way_back():
+    def get(_ref):
+        raise Unreachable("Talos does not answer")
+
+    context, opening, closing = SimpleNamespace(get=get, changes={}), LeadBack("target", WEB), EndLeadBack("target", WEB)
+    for step in (opening, closing):
+        change = context.changes[step.name] = step.first_change(step.observe(step.ref(context), context, attempted=False), context)
+        assert (change.is_noop, step.verify(change, context).verdict) == (True, "warn")
+    context.changes[opening.name] = closing.manual_change({}).inverse
+    with pytest.raises(Unreachable):
+        closing.observe(closing.ref(context), context, attempted=False)

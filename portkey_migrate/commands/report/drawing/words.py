@@ -15,10 +15,10 @@ def outage(seconds: float, limit: float) -> str:
 
 
 def waited(seconds: float, limit: float) -> str:
-    """What new connections felt of a downtime. Nothing measures them, but none has begun to wait before it."""
+    """What new connections felt of a downtime. Nothing measures them, and an app needs a moment to answer all that have waited."""
     if seconds > limit:
         return f"New connections failed after waiting {duration(limit)} (connection-wait)"
-    return f"New connections waited up to {outage(seconds, limit)}"
+    return f"New connections waited up to about {outage(seconds, limit)}"
 
 
 def down_since(since: datetime, now: datetime, tz: tzinfo | None, seconds: float, limit: float) -> str:

@@ -150,6 +150,7 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
+ThreadingHTTPServer.request_queue_size = 511  # as nginx and Node.js have it; all connections that have waited arrive at once
 server = ThreadingHTTPServer(("", 8080), Handler)
 threading.Thread(target=server.serve_forever, daemon=True).start()
 terminated = threading.Event()

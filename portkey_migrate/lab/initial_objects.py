@@ -56,8 +56,15 @@ def kubeconfig_text(contexts: Mapping[str, tuple[Mapping[str, str], str]]) -> st
     return yaml.safe_dump({"apiVersion": "v1", "kind": "Config", **config}, sort_keys=False)
 
 
-def make(world: Simulation, cluster: str, obj: Object) -> Object:
-    return world.store.create(cluster, obj["kind"], with_server_defaults(world, cluster, obj), INITIAL_WRITER)
+def make(world: Simulation, cluster: str, obj: Object, by: Writer = INITIAL_WRITER) -> Object:
+    return world.store.create(cluster, obj["kind"], with_server_defaults(world, cluster, obj), by)
+
+
+def create_missing(world: Simulation, cluster: str, obj: Object, by: Writer = INITIAL_WRITER) -> None:
+    """Creates an object unless it exists."""
+    metadata = obj["metadata"]
+    if world.store.get(cluster, obj["kind"], metadata.get("namespace", ""), metadata["name"]) is None:
+        make(world, cluster, obj, by)
 
 
 def create_storage(world: Simulation, cluster: str, cluster_facts: Facts) -> None:
@@ -89,8 +96,7 @@ def create_platform_secrets(world: Simulation, facts: Facts) -> None:
     """
     if not any(one.get("starts") for one in facts["clusters"].values()):
         return
-    if world.store.get("source", "Namespace", "", "global-secrets") is None:
-        make(world, "source", {"kind": "Namespace", "metadata": {"name": "global-secrets"}})
+    create_missing(world, "source", {"kind": "Namespace", "metadata": {"name": "global-secrets"}})
     data = {key: secret_value(world, key) for key in ("restic-root", "restic-password")}
     metadata = {"name": "global-secrets", "namespace": "global-secrets"}
     make(world, "source", {"kind": "Secret", "metadata": metadata, "type": "Opaque", "data": data})

@@ -6,7 +6,6 @@ Reproduces facts/talos#output-of-talosctl and facts/talos#machine-configuration.
 from __future__ import annotations
 
 import base64
-import hashlib
 import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -15,6 +14,7 @@ import yaml
 
 from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.command_line import Arguments
+from portkey_migrate.lab.initial_objects import pem
 from portkey_migrate.lab.machines import talos_config
 from portkey_migrate.lab.machines.talos import Talos, talos_of
 from portkey_migrate.lab.machines.talos_config import CONTROL_PLANE, WORKER, Config, ConfigError
@@ -86,7 +86,7 @@ class Generator(Command):
             return base64.b64encode(f"{self.world.canary}-{name}-{number:016x}".encode()).decode()
 
         def authority(name: str) -> Object:
-            return {"crt": base64.b64encode(_certificate(f"{name} {number}").encode()).decode(), "key": text(f"{name}-key")}
+            return {"crt": base64.b64encode(pem(f"{name} {number}").encode()).decode(), "key": text(f"{name}-key")}
 
         names = ("etcd", "k8s", "k8saggregator")
         certs = {**{name: authority(name) for name in names}, "k8sserviceaccount": {"key": text("service-account")}, "os": authority("os")}
@@ -150,9 +150,3 @@ class Generator(Command):
         except ConfigError as error:
             raise TalosError(str(error)) from None
         return {"stdout": f"{file} is valid for {self.arguments.get('mode')} mode\n"}
-
-
-def _certificate(name: str) -> str:
-    """A text in the form of a certificate. The lab's connections use no TLS, so it only identifies the CA."""
-    der = hashlib.sha512(name.encode()).digest() * 8
-    return f"-----BEGIN CERTIFICATE-----\n{base64.encodebytes(der).decode()}-----END CERTIFICATE-----\n"

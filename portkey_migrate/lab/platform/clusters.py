@@ -24,8 +24,8 @@ from portkey_migrate.lab.controllers.kubelet import Kubelets
 from portkey_migrate.lab.controllers.nodes import NAMESPACE as LEASES
 from portkey_migrate.lab.controllers.nodes import NodeLifecycle
 from portkey_migrate.lab.controllers.workloads import DaemonSets, Deployments, ReplicaSets, StatefulSets
-from portkey_migrate.lab.environment import environment_of, with_server_defaults
-from portkey_migrate.lab.initial_objects import token
+from portkey_migrate.lab.environment import environment_of
+from portkey_migrate.lab.initial_objects import make, token
 from portkey_migrate.lab.machines.nodes import start_kubelet, stop_containers
 from portkey_migrate.lab.network.connections import RelayWatcher
 from portkey_migrate.lab.network.public_dns import ExternalDns
@@ -88,7 +88,7 @@ def create(world: Simulation, cluster: str, authority: str) -> None:
     environment.authorities[cluster] = authority
     world.tokens[cluster] = {token(world, cluster): ADMINISTRATOR}
     for name in ("default", "kube-system", "kube-public", LEASES):
-        _create(world, cluster, {"kind": "Namespace", "metadata": {"name": name}}, Writer("kube-apiserver"))
+        make(world, cluster, {"kind": "Namespace", "metadata": {"name": name}}, Writer("kube-apiserver"))
     for kind in CORE:
         environment.add_controller(kind(cluster))
 
@@ -113,10 +113,10 @@ def register_node(world: Simulation, cluster: str, node: Registration) -> None:
         labels["node-role.kubernetes.io/control-plane"] = ""
     taints = [{"key": key, "effect": effect} for key, effect in (taint.rsplit(":", 1) for taint in node.taints)]
     spec = {"taints": taints} if taints else {}
-    _create(world, cluster, {"kind": "Node", "metadata": {"name": node.name, "labels": labels}, "spec": spec, "status": status}, KUBELET)
+    make(world, cluster, {"kind": "Node", "metadata": {"name": node.name, "labels": labels}, "spec": spec, "status": status}, KUBELET)
     if world.store.get(cluster, "Lease", LEASES, node.name) is None:
         lease_spec = {"holderIdentity": node.name, "leaseDurationSeconds": 40, "renewTime": ""}
-        lease = _create(world, cluster, {"kind": "Lease", "metadata": {"name": node.name, "namespace": LEASES}, "spec": lease_spec}, KUBELET)
+        lease = make(world, cluster, {"kind": "Lease", "metadata": {"name": node.name, "namespace": LEASES}, "spec": lease_spec}, KUBELET)
         world.parts["leases"].nodes[lease["metadata"]["uid"]] = (cluster, node.name)
 
 
@@ -126,7 +126,7 @@ def mirror_api_server(world: Simulation, cluster: str, node: str, annotations: M
     if world.store.get(cluster, "Pod", "kube-system", name) is None:
         spec = {"nodeName": node, "containers": [{"name": "kube-apiserver", "image": "registry.k8s.io/kube-apiserver"}]}
         status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
-        _create(world, cluster, {"kind": "Pod", "metadata": {"name": name, "namespace": "kube-system"}, "spec": spec, "status": status}, KUBELET)
+        make(world, cluster, {"kind": "Pod", "metadata": {"name": name, "namespace": "kube-system"}, "spec": spec, "status": status}, KUBELET)
     world.store.patch(cluster, "Pod", "kube-system", name, {"metadata": {"annotations": annotations}}, KUBELET)
 
 
@@ -148,7 +148,3 @@ def open_addresses(world: Simulation, cluster: str, addresses: Iterable[str]) ->
     for host in [host for host, name in world.hosts.items() if name == cluster]:
         del world.hosts[host]
     world.hosts.update(dict.fromkeys(addresses, cluster))
-
-
-def _create(world: Simulation, cluster: str, obj: dict[str, Any], by: Writer) -> dict[str, Any]:
-    return world.store.create(cluster, obj["kind"], with_server_defaults(world, cluster, obj), by)

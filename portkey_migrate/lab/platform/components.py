@@ -19,11 +19,11 @@ from portkey_migrate.lab.controllers.controller import Controller, Key, Object, 
 from portkey_migrate.lab.controllers.ingress import IngressController
 from portkey_migrate.lab.controllers.traefik import CONTROLLER, Traefik
 from portkey_migrate.lab.controllers.volsync import VolSync
-from portkey_migrate.lab.environment import environment_of, with_server_defaults
+from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.gitops.argocd import Applications, ApplicationSets
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.gitops.flux import GitRepositories, HelmReleases, Kustomizations
-from portkey_migrate.lab.initial_objects import secret_value
+from portkey_migrate.lab.initial_objects import create_missing, secret_value
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.platform.controllers import CephClusters, CertManager, GpuDevices, MetalLB, ServiceAddresses, Snapshots, StoredSecrets
@@ -96,6 +96,7 @@ def monitoring_objects(release: Release) -> list[Object]:
 
 #: The label with a chart's name and version on all its objects.
 CHART = "helm.sh/chart"
+_BY = Writer("platform")
 
 
 class Workload(NamedTuple):
@@ -174,9 +175,11 @@ def _gpu_objects(release: Release) -> list[Object]:
 
 def start_argocd(world: Simulation, cluster: str) -> None:
     project = {"destinations": [{"namespace": "*", "server": "*"}], "sourceRepos": ["*"], "clusterResourceWhitelist": [{"group": "*", "kind": "*"}]}
-    create_missing(world, cluster, {"kind": "AppProject", "metadata": {"name": "default", "namespace": ARGOCD}, "spec": project})
+    create_missing(world, cluster, {"kind": "AppProject", "metadata": {"name": "default", "namespace": ARGOCD}, "spec": project}, _BY)
     data = {"server.secretkey": secret_value(world, f"{cluster}-argocd")}
-    create_missing(world, cluster, {"kind": "Secret", "metadata": {"name": "argocd-secret", "namespace": ARGOCD}, "type": "Opaque", "data": data})
+    create_missing(
+        world, cluster, {"kind": "Secret", "metadata": {"name": "argocd-secret", "namespace": ARGOCD}, "type": "Opaque", "data": data}, _BY
+    )
 
 
 def _argocd_settings(release: Release) -> list[Object]:
@@ -310,13 +313,6 @@ def _workload(world: Simulation, workload: Workload, release: Release) -> Object
     return {"kind": workload.kind, "metadata": {"name": name}, "spec": spec}
 
 
-def create_missing(world: Simulation, cluster: str, obj: Object) -> None:
-    """Creates an object unless it exists, as a component that has just started."""
-    metadata = obj["metadata"]
-    if world.store.get(cluster, obj["kind"], metadata.get("namespace", ""), metadata["name"]) is None:
-        world.store.create(cluster, obj["kind"], with_server_defaults(world, cluster, obj), Writer("platform"))
-
-
 class Components(Controller):
     """Starts a component's controllers when all its workloads run for the first time, and stops them when they are deleted."""
 
@@ -342,7 +338,7 @@ class Components(Controller):
         component, workloads = COMPONENTS[key[0]], self._workloads(world, key[0])
         if component.defined_in == "operator" and any(_OPERATORS.get(one) == key[0] for one in self._running_programs(world)):
             for kind in component.defines:
-                create_missing(world, self.cluster, definition_of(kind))
+                create_missing(world, self.cluster, definition_of(kind), _BY)
         if not workloads:
             for name in self.running.pop(key[0], ()):
                 environment_of(world).remove_controller(name)

@@ -5,9 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from portkey_migrate.lab.controllers.volsync import EMPTY_BACKUP_LOG
-from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.faults import CallHook, add_hook
-from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.scenarios.changes import commit_change
 from portkey_migrate.lab.scenarios.scenario import scenario
@@ -79,7 +78,7 @@ def repository_shared(world: Simulation, app: str) -> None:
         status = {"lastManualSync": "once", "conditions": [{"type": "Synchronizing", "status": "False", "reason": "WaitingForManual"}]}
         metadata = {"name": f"{source['metadata']['name']}-copy", "namespace": app}
         copy = {"kind": "ReplicationSource", "metadata": metadata, "spec": {**source["spec"], "trigger": {"manual": "once"}}, "status": status}
-        world.store.create("source", "ReplicationSource", with_server_defaults(world, "source", copy), INITIAL_WRITER)
+        make(world, "source", copy)
 
 
 @scenario()
@@ -147,8 +146,7 @@ def export_on_k3s(world: Simulation, _app: str) -> None:
     """
     metadata = {"name": "backups", "namespace": "default"}
     spec = {"externalIPs": ["192.168.1.5"], "selector": {"app": "backups"}, "ports": [{"name": "http", "port": 8000, "protocol": "TCP"}]}
-    service = with_server_defaults(world, "source", {"kind": "Service", "metadata": metadata, "spec": spec})
-    world.store.create("source", "Service", service, INITIAL_WRITER)
+    make(world, "source", {"kind": "Service", "metadata": metadata, "spec": spec})
 
 
 @scenario(passes=True)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from portkey_migrate.lab.environment import environment_of
@@ -12,6 +12,7 @@ from portkey_migrate.lab.machines.etcd import control_planes
 from portkey_migrate.lab.machines.k3s import CLUSTER
 from portkey_migrate.lab.machines.machine import Disk, Machine, machines_of
 from portkey_migrate.lab.machines.nodes import freeze_nodes_of
+from portkey_migrate.lab.objects.store import Object, merge_patch
 from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.pve.vms import Storage, Vm
 from portkey_migrate.lab.storage.ceph import ceph
@@ -33,6 +34,23 @@ def commit_change(world: Simulation, cluster: str, app: str, edit: Callable[[dic
     folder = next(path for path in paths if path.rpartition("/")[2] == app)
     environment_of(world).git.revisions[revision] = {**paths, folder: [edit(one) for one in paths[folder]]}
     request_refresh(world, cluster, app)
+
+
+def with_containers(edit: Callable[[Object], Object], kinds: Collection[str] = ("Deployment",), **of_pod: Any) -> Callable[[Object], Object]:
+    """An edit for `commit_change`. `edit` returns the changed fields of each container of these workloads."""
+
+    def edited(manifest: Object) -> Object:
+        if manifest["kind"] not in kinds:
+            return manifest
+        containers = [one | edit(one) for one in manifest["spec"]["template"]["spec"]["containers"]]
+        return dict(merge_patch(manifest, {"spec": {"template": {"spec": {**of_pod, "containers": containers}}}}))
+
+    return edited
+
+
+def patch_all(world: Simulation, cluster: str, objects: Collection[Object], patch: Object) -> None:
+    for one in objects:
+        world.store.patch(cluster, one["kind"], one["metadata"].get("namespace", ""), one["metadata"]["name"], patch, INITIAL_WRITER)
 
 
 #: A Proxmox host with the kernel client, in neither cluster.

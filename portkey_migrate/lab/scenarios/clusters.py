@@ -10,6 +10,7 @@ from portkey_migrate.lab.commands.helm import KILLED
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.machines.talos import talos_of
+from portkey_migrate.lab.scenarios.changes import patch_all
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
 
@@ -81,8 +82,7 @@ def rollback_blocked(world: Simulation, _app: str) -> None:
 
     All nodes of the source were cordoned after the app was prepared, so nothing could start there again.
     """
-    for node in world.store.list("source", "Node"):
-        world.store.patch("source", "Node", "", node["metadata"]["name"], {"spec": {"unschedulable": True}}, INITIAL_WRITER)
+    patch_all(world, "source", world.store.list("source", "Node"), {"spec": {"unschedulable": True}})
 
 
 @scenario()

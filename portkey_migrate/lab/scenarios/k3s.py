@@ -5,9 +5,8 @@ from __future__ import annotations
 import json
 
 from portkey_migrate.lab.api.fields import amount
-from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.faults import CallHook, add_hook
-from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make
 from portkey_migrate.lab.machines.k3s import EtcdMembers, k3s
 from portkey_migrate.lab.machines.machine import machines_of
 from portkey_migrate.lab.objects.store import Writer, timestamp
@@ -27,8 +26,7 @@ def data_on_node_disk(world: Simulation, node: str) -> None:
 
     def create(kind: str, spec: dict[str, object], namespace: str = "", **more: object) -> None:
         metadata = {"name": _LOCAL_APP, **({"namespace": namespace} if namespace else {})}
-        obj = with_server_defaults(world, "source", {"kind": kind, "metadata": metadata, "spec": spec, **more})
-        world.store.create("source", kind, obj, INITIAL_WRITER)
+        make(world, "source", {"kind": kind, "metadata": metadata, "spec": spec, **more})
 
     path = f"/var/lib/rancher/k3s/storage/{_LOCAL_APP}"
     k3s_disk(world, node).content.setdefault("data", []).append(path)
@@ -215,9 +213,7 @@ def pods_do_not_fit(world: Simulation, node: str) -> None:
     The other nodes are full: the Pods of a drained node would stay Pending.
     """
     world.parts["environment"].images.setdefault(_IMAGE, "sha256:" + "0" * 64)
-    world.store.create(
-        "source", "Namespace", with_server_defaults(world, "source", {"kind": "Namespace", "metadata": {"name": "batch"}}), INITIAL_WRITER
-    )
+    make(world, "source", {"kind": "Namespace", "metadata": {"name": "batch"}})
     for other in world.store.list("source", "Node"):
         name = other["metadata"]["name"]
         if name == node:
@@ -234,4 +230,4 @@ def pods_do_not_fit(world: Simulation, node: str) -> None:
         template = {"metadata": {"labels": labels}, "spec": {"nodeSelector": {"kubernetes.io/hostname": name}, "containers": [container]}}
         spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}
         deployment = {"kind": "Deployment", "metadata": {"name": f"batch-{name}", "namespace": "batch"}, "spec": spec}
-        world.store.create("source", "Deployment", with_server_defaults(world, "source", deployment), INITIAL_WRITER)
+        make(world, "source", deployment)

@@ -32,11 +32,6 @@ class Scenario:
     needs: tuple[app_facts.Feature, ...] = ()  # what an app must have, or the scenario changes nothing for it
     passes: bool = False  # no check has to refuse: the move succeeds, or is rolled back automatically
 
-    @property
-    def when(self) -> str:
-        """`before` the app is prepared, or `between` that and the move."""
-        return "between" if self.after else "before"
-
 
 def scenario(
     *,

@@ -7,10 +7,9 @@ from collections.abc import Collection
 from typing import Any
 
 from portkey_migrate.lab.commands.in_containers import CUT_OFF, REFUSES
-from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.gitops.argocd_sync import OPTIONS
-from portkey_migrate.lab.initial_objects import INITIAL_WRITER
-from portkey_migrate.lab.scenarios.changes import claims, commit_change, volumes
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, create_missing, make
+from portkey_migrate.lab.scenarios.changes import claims, commit_change, patch_all, volumes, with_containers
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.folders import folders
@@ -38,11 +37,8 @@ def claim_name_taken(world: Simulation, app: str) -> None:
     for claim in claims(world, "source", app):
         spec = {key: claim["spec"][key] for key in ("accessModes", "resources", "storageClassName")}
         new_claim = {"kind": "PersistentVolumeClaim", "metadata": {"name": claim["metadata"]["name"], "namespace": app}, "spec": spec}
-        if world.store.get("target", "Namespace", "", app) is None:
-            world.store.create(
-                "target", "Namespace", with_server_defaults(world, "target", {"kind": "Namespace", "metadata": {"name": app}}), INITIAL_WRITER
-            )
-        world.store.create("target", "PersistentVolumeClaim", with_server_defaults(world, "target", new_claim), INITIAL_WRITER)
+        create_missing(world, "target", {"kind": "Namespace", "metadata": {"name": app}})
+        make(world, "target", new_claim)
 
 
 @scenario()
@@ -51,8 +47,7 @@ def claim_not_bound(world: Simulation, app: str) -> None:
 
     The source's claim has lost its volume. The running Pod still has it mounted, but a new Pod would not get it.
     """
-    for claim in claims(world, "source", app):
-        world.store.patch("source", "PersistentVolumeClaim", app, claim["metadata"]["name"], {"status": {"phase": "Lost"}}, INITIAL_WRITER)
+    patch_all(world, "source", claims(world, "source", app), {"status": {"phase": "Lost"}})
 
 
 @scenario()
@@ -68,10 +63,7 @@ def claim_prunable(world: Simulation, app: str) -> None:
         return {**manifest, "metadata": {key: value for key, value in manifest["metadata"].items() if key != "annotations"}}
 
     commit_change(world, "source", app, without_annotations)
-    for claim in claims(world, "source", app):
-        world.store.patch(
-            "source", "PersistentVolumeClaim", app, claim["metadata"]["name"], {"metadata": {"annotations": {OPTIONS: None}}}, INITIAL_WRITER
-        )
+    patch_all(world, "source", claims(world, "source", app), {"metadata": {"annotations": {OPTIONS: None}}})
 
 
 @scenario(after="prepared", methods=("copy",), strategy="rolling")
@@ -132,10 +124,7 @@ def reclaim_delete(world: Simulation, app: str) -> None:
 
     Deleting the claim would delete the image (facts/kubernetes#reclaim-policy).
     """
-    for volume in volumes(world, "source", app):
-        world.store.patch(
-            "source", "PersistentVolume", "", volume["metadata"]["name"], {"spec": {"persistentVolumeReclaimPolicy": "Delete"}}, INITIAL_WRITER
-        )
+    patch_all(world, "source", volumes(world, "source", app), {"spec": {"persistentVolumeReclaimPolicy": "Delete"}})
 
 
 @scenario(after="prepared", then="rollback")
@@ -144,10 +133,7 @@ def target_reclaim_delete(world: Simulation, app: str) -> None:
 
     The original manifest was applied.
     """
-    for volume in volumes(world, "target", app):
-        world.store.patch(
-            "target", "PersistentVolume", "", volume["metadata"]["name"], {"spec": {"persistentVolumeReclaimPolicy": "Delete"}}, INITIAL_WRITER
-        )
+    patch_all(world, "target", volumes(world, "target", app), {"spec": {"persistentVolumeReclaimPolicy": "Delete"}})
 
 
 @scenario()
@@ -156,17 +142,8 @@ def stateless_with_volume(world: Simulation, app: str) -> None:
 
     The plan calls the app stateless, but it keeps data: on the target it would start without them.
     """
-
-    def with_volume(manifest: dict[str, Any]) -> dict[str, Any]:
-        if manifest["kind"] != "Deployment":
-            return manifest
-        template = manifest["spec"]["template"]
-        volumes = [{"name": "data", "nfs": {"server": "192.168.0.41", "path": f"/nfs/{app}"}}]
-        containers = [{**container, "volumeMounts": [{"name": "data", "mountPath": "/data"}]} for container in template["spec"]["containers"]]
-        pod = {**template["spec"], "volumes": volumes, "containers": containers}
-        return {**manifest, "spec": {**manifest["spec"], "template": {**template, "spec": pod}}}
-
-    commit_change(world, "source", app, with_volume)
+    share = {"name": "data", "nfs": {"server": "192.168.0.41", "path": f"/nfs/{app}"}}
+    commit_change(world, "source", app, with_containers(lambda _: {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}, volumes=[share]))
 
 
 #: Where the servers keep their databases.
@@ -176,18 +153,10 @@ _FOLDERS = ("/var/lib/postgresql/data", "/var/lib/mysql")
 def mount_elsewhere(world: Simulation, app: str, folders: Collection[str]) -> None:
     """On the target, volumes that belong at one of these folders are mounted at another one."""
 
-    def moved(mount: dict[str, Any]) -> dict[str, Any]:
-        return {**mount, "mountPath": "/data"} if mount["mountPath"] in folders else mount
+    def moved(container: dict[str, Any]) -> dict[str, Any]:
+        return {"volumeMounts": [{**one, "mountPath": "/data"} if one["mountPath"] in folders else one for one in container.get("volumeMounts", ())]}
 
-    def with_other_folder(manifest: dict[str, Any]) -> dict[str, Any]:
-        if manifest["kind"] not in ("Deployment", "StatefulSet"):
-            return manifest
-        spec = manifest["spec"]
-        pod = spec["template"]["spec"]
-        containers = [{**one, "volumeMounts": [moved(mount) for mount in one.get("volumeMounts", ())]} for one in pod["containers"]]
-        return {**manifest, "spec": {**spec, "template": {**spec["template"], "spec": {**pod, "containers": containers}}}}
-
-    commit_change(world, "target", app, with_other_folder)
+    commit_change(world, "target", app, with_containers(moved, ("Deployment", "StatefulSet")))
 
 
 @scenario(methods=("database",))
@@ -224,14 +193,9 @@ def database_version_differs(world: Simulation, app: str) -> None:
         return re.sub(r":(\d+)", lambda found: f":{int(found[1]) + 1}", image.partition("@")[0], count=1)
 
     def with_newer_server(manifest: dict[str, Any]) -> dict[str, Any]:
-        spec = manifest.get("spec") or {}
         if manifest["kind"] == "MariaDB":
-            return {**manifest, "spec": {**spec, "image": newer(spec["image"])}}
-        if manifest["kind"] not in ("Deployment", "StatefulSet"):
-            return manifest
-        pod = spec["template"]["spec"]
-        containers = [{**one, "image": newer(one["image"])} for one in pod["containers"]]
-        return {**manifest, "spec": {**spec, "template": {**spec["template"], "spec": {**pod, "containers": containers}}}}
+            return {**manifest, "spec": {**manifest["spec"], "image": newer(manifest["spec"]["image"])}}
+        return with_containers(lambda one: {"image": newer(one["image"])}, ("Deployment", "StatefulSet"))(manifest)
 
     commit_change(world, "target", app, with_newer_server)
 

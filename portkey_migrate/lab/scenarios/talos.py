@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any
 
-from portkey_migrate.lab.environment import with_server_defaults
-from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.initial_objects import make
 from portkey_migrate.lab.machines.talos import talos_of
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
@@ -18,7 +18,7 @@ Command = Callable[[Simulation, Sequence[str], str], Reply]
 
 
 def replace_talosctl(world: Simulation, command: Command) -> None:
-    """Runs `command` instead of `talosctl`. It must be a function of a module, because the simulation is pickled."""
+    """Runs `command` instead of `talosctl`. It must not be a closure, because the simulation is pickled."""
     if TALOSCTL in world.commands:
         world.commands.setdefault(_REAL, world.commands[TALOSCTL])
         world.commands[TALOSCTL] = command
@@ -26,6 +26,11 @@ def replace_talosctl(world: Simulation, command: Command) -> None:
 
 def real_talosctl(world: Simulation, argv: Sequence[str], stdin: str) -> Reply:
     return world.commands[_REAL](world, argv, stdin)
+
+
+def answering(word: str, answer: Reply, world: Simulation, argv: Sequence[str], stdin: str) -> Reply:
+    """A talosctl that gives a fixed answer to each command with this word."""
+    return dict(answer) if word in argv else real_talosctl(world, argv, stdin)
 
 
 def failure(message: str) -> Reply:
@@ -56,7 +61,7 @@ def _create_volume(world: Simulation, node: str) -> None:
         "persistentVolumeReclaimPolicy": "Retain",
     }
     volume = {"kind": "PersistentVolume", "metadata": {"name": f"recordings-{node}"}, "spec": spec}
-    world.store.create("target", "PersistentVolume", with_server_defaults(world, "target", volume), INITIAL_WRITER)
+    make(world, "target", volume)
 
 
 @scenario(subject="node")
@@ -94,19 +99,13 @@ def machine_lost_after_installation(world: Simulation, _node: str) -> None:
 OTHER_CARD = {"metadata": {"id": "eth0"}, "spec": {"type": "ether", "kind": "", "hardwareAddr": "02:00:00:00:00:99"}}
 
 
-def talosctl_of_another_machine(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
-    if "links" in argv:
-        return reply(json.dumps(OTHER_CARD))
-    return real_talosctl(world, argv, stdin)
-
-
 @scenario(subject="node")
 def machine_of_another_node(world: Simulation, _node: str) -> None:
     """The machine at the node's address has another MAC address.
 
     Another machine has the address of the node, for example because its lease has ended (facts/talos#the-right-machine).
     """
-    replace_talosctl(world, talosctl_of_another_machine)
+    replace_talosctl(world, partial(answering, "links", reply(json.dumps(OTHER_CARD))))
 
 
 OTHER_DISKS = [{"metadata": {"id": name}, "spec": {"dev_path": f"/dev/{name}", "size": 53687091200}} for name in ("sdx", "sdy")]
@@ -138,19 +137,13 @@ def talos_bootstrapped_elsewhere(world: Simulation, node: str) -> None:
         talos.bootstrap(machine)
 
 
-def strict_talosctl(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
-    if "validate" in argv:
-        return failure("unknown keys found during decoding: machine: {instal: {}}")
-    return real_talosctl(world, argv, stdin)
-
-
 @scenario(subject="node")
 def talos_configuration_invalid(world: Simulation, _node: str) -> None:
     """Talos refuses every machine configuration.
 
     A patch of the operator has a key that Talos does not know (facts/talos#machine-configuration).
     """
-    replace_talosctl(world, strict_talosctl)
+    replace_talosctl(world, partial(answering, "validate", failure("unknown keys found during decoding: machine: {instal: {}}")))
 
 
 @scenario(subject="node")
@@ -162,19 +155,13 @@ def talos_learner_stuck(world: Simulation, _node: str) -> None:
     talos_of(world).stuck_learners = True
 
 
-def talosctl_without_etcd(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
-    if "members" in argv:
-        return failure("error getting members: rpc error: code = Unavailable desc = connection refused")
-    return real_talosctl(world, argv, stdin)
-
-
 @scenario(subject="node")
 def talos_member_down(world: Simulation, _node: str) -> None:
     """The etcd of Talos does not answer.
 
     See facts/etcd#two-members.
     """
-    replace_talosctl(world, talosctl_without_etcd)
+    replace_talosctl(world, partial(answering, "members", failure("error getting members: rpc error: code = Unavailable desc = connection refused")))
 
 
 @scenario(subject="node", after="joined", then="rollback")
@@ -189,19 +176,13 @@ def talos_member_left(world: Simulation, node: str) -> None:
         talos.leave(others[-1])
 
 
-def talosctl_on_the_iso(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
-    if "systemdisk" in argv:
-        return reply("")
-    return real_talosctl(world, argv, stdin)
-
-
 @scenario(subject="node")
 def talos_not_installed(world: Simulation, _node: str) -> None:
     """Talos runs from the ISO and not from its disk.
 
     The machine starts from the ISO again after the installation (facts/talos#stages-of-a-machine).
     """
-    replace_talosctl(world, talosctl_on_the_iso)
+    replace_talosctl(world, partial(answering, "systemdisk", reply("")))
 
 
 @scenario(passes=True)
@@ -220,16 +201,10 @@ def talos_still_runs(world: Simulation, _app: str) -> None:
     """
 
 
-def newer_talosctl(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
-    if "version" in argv:
-        return reply("Client:\n\tTag:         v1.14.0\n\tSHA:         0000000\n")
-    return real_talosctl(world, argv, stdin)
-
-
 @scenario(subject="node")
 def talosctl_of_another_version(world: Simulation, _node: str) -> None:
     """The operator has installed talosctl v1.14.0.
 
     The operator's talosctl is newer than the machines (facts/talos#talosctl-has-the-version-of-the-machines).
     """
-    replace_talosctl(world, newer_talosctl)
+    replace_talosctl(world, partial(answering, "version", reply("Client:\n\tTag:         v1.14.0\n\tSHA:         0000000\n")))

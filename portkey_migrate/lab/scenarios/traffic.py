@@ -6,11 +6,11 @@ from copy import deepcopy
 from typing import Any
 
 from portkey_migrate.lab.app_facts import is_relay
-from portkey_migrate.lab.environment import environment_of, with_server_defaults
-from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.environment import environment_of
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make
 from portkey_migrate.lab.machines.nodes import stop_containers
 from portkey_migrate.lab.network.connections import ENTRANCE
-from portkey_migrate.lab.scenarios.changes import commit_change, request_refresh
+from portkey_migrate.lab.scenarios.changes import commit_change, request_refresh, with_containers
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.builder import external_dns
@@ -41,11 +41,8 @@ def called_by_service_name(world: Simulation, app: str) -> None:
     if service is None:
         return
     metadata = {key: service["metadata"][key] for key in ("namespace", "name")}
-    for manifest in (
-        {"kind": "Namespace", "metadata": {"name": metadata["namespace"]}},
-        {"kind": "Service", "metadata": metadata, "spec": {"ports": [{"port": 80}]}},
-    ):
-        world.store.create("target", str(manifest["kind"]), with_server_defaults(world, "target", manifest), INITIAL_WRITER)
+    make(world, "target", {"kind": "Namespace", "metadata": {"name": metadata["namespace"]}})
+    make(world, "target", {"kind": "Service", "metadata": metadata, "spec": {"ports": [{"port": 80}]}})
 
 
 @scenario(after="started", needs=("host",))
@@ -97,18 +94,11 @@ def external_dns_deletes(world: Simulation, _app: str) -> None:
     Its policy is `sync` (facts/external-dns#owners-and-policies).
     """
 
-    def with_policy(manifest: dict[str, Any]) -> dict[str, Any]:
-        if manifest["kind"] != "Deployment":
-            return manifest
-        template = manifest["spec"]["template"]
-        containers = [
-            {**one, "args": ["--policy=sync" if arg.startswith("--policy=") else arg for arg in one.get("args", ())]}
-            for one in template["spec"]["containers"]
-        ]
-        return {**manifest, "spec": {**manifest["spec"], "template": {**template, "spec": {**template["spec"], "containers": containers}}}}
+    def with_policy(container: dict[str, Any]) -> dict[str, Any]:
+        return {"args": ["--policy=sync" if arg.startswith("--policy=") else arg for arg in container.get("args", ())]}
 
     for cluster in ("source", "target") if _EXTERNAL_DNS in environment_of(world).facts["apps"] else ():
-        commit_change(world, cluster, _EXTERNAL_DNS, with_policy)
+        commit_change(world, cluster, _EXTERNAL_DNS, with_containers(with_policy))
 
 
 @scenario(after="protected", then="rollback", strategy="rolling", needs=("service",), passes=True)
@@ -207,7 +197,7 @@ def service_with_address(world: Simulation, app: str) -> None:
     found = world.store.list("source", "Service", app)[0]["spec"]
     spec = {"type": "NodePort", "selector": found["selector"], "ports": [{"name": "lan", "port": 7000, "protocol": "TCP"}]}
     service = {"kind": "Service", "metadata": {"name": "lan", "namespace": app}, "spec": spec}
-    world.store.create("source", "Service", with_server_defaults(world, "source", service), INITIAL_WRITER)
+    make(world, "source", service)
 
 
 @scenario(after="prepared", strategy="rolling")

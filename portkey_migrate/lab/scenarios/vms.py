@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from portkey_migrate.lab.faults import CallHook, add_hook
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.machines.machine import Machine
@@ -29,8 +31,7 @@ def foreign_snapshot(world: Simulation, node: str) -> None:
 
     The snapshot uses its K3s disk.
     """
-    vm = next(vm for vm in pve(world).vms.values() if vm.name == node)
-    vm.snapshots.append(Snapshot("before-upgrade", "", int(world.now) - 86400, "", vmstate=False))
+    vm_of(world, node).snapshots.append(Snapshot("before-upgrade", "", int(world.now) - 86400, "", vmstate=False))
 
 
 @scenario(subject="node")
@@ -67,28 +68,25 @@ def k3s_disk_deleted(world: Simulation, node: str) -> None:
 @scenario()
 def no_vm_snapshot(world: Simulation, _app: str) -> None:
     """One VM's snapshot is gone after it was made."""
-    if "pve" in world.parts and not delete_snapshot(world):
-        pve(world).after_snapshot.append((delete_snapshot_once, ()))
+    _once_all_have_snapshots(world, _delete_first)
 
 
-def own_snapshots(world: Simulation) -> dict[int, str]:
-    """Our newest snapshot of each VM that has one."""
-    return {vm.vmid: names[-1] for vm in pve(world).vms.values() if (names := [one.name for one in vm.snapshots if one.name.startswith("pm-")])}
+def _once_all_have_snapshots(world: Simulation, change: Callable[[Simulation, dict[int, str]], None]) -> None:
+    """Calls `change` with our newest snapshot of each VM: now, or after the last one is made."""
+    if "pve" not in world.parts:
+        return
+    server, hook = pve(world), (_once_all_have_snapshots, (change,))
+    server.after_snapshot = [other for other in server.after_snapshot if other != hook]
+    newest = {vm.vmid: one.name for vm in server.vms.values() for one in vm.snapshots if one.name.startswith("pm-")}
+    if len(newest) < len(server.vms):
+        server.after_snapshot.append(hook)
+    else:
+        change(world, newest)
 
 
-def delete_snapshot(world: Simulation) -> bool:
-    """Deletes the snapshot of the first VM once every VM has one."""
-    snapshots = own_snapshots(world)
-    if len(snapshots) < len(pve(world).vms):
-        return False
+def _delete_first(world: Simulation, snapshots: dict[int, str]) -> None:
     first = min(snapshots)
     pve(world).remove_snapshot(pve(world).vms[first], snapshots[first])
-    return True
-
-
-def delete_snapshot_once(world: Simulation) -> None:
-    if delete_snapshot(world):
-        pve(world).after_snapshot.remove((delete_snapshot_once, ()))
 
 
 _SNAPSHOT_AGE = 25 * 3600
@@ -100,22 +98,12 @@ def vm_snapshot_too_old(world: Simulation, _app: str) -> None:
 
     The limit is 24 hours.
     """
-    if "pve" in world.parts and not age_snapshots(world):
-        pve(world).after_snapshot.append((age_snapshots_once, ()))
+    _once_all_have_snapshots(world, _age)
 
 
-def age_snapshots(world: Simulation) -> bool:
-    snapshots = own_snapshots(world)
-    if len(snapshots) < len(pve(world).vms):
-        return False
+def _age(world: Simulation, snapshots: dict[int, str]) -> None:
     for vm in pve(world).vms.values():
         vm.snapshots = [one._replace(snaptime=int(world.now) - _SNAPSHOT_AGE) if one.name == snapshots[vm.vmid] else one for one in vm.snapshots]
-    return True
-
-
-def age_snapshots_once(world: Simulation) -> None:
-    if age_snapshots(world):
-        pve(world).after_snapshot.remove((age_snapshots_once, ()))
 
 
 @scenario(subject="node")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.lab.environment import environment_of, with_server_defaults
-from portkey_migrate.lab.initial_objects import INITIAL_WRITER, secret_value
-from portkey_migrate.lab.scenarios.changes import commit_change
+from portkey_migrate.lab.environment import environment_of
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, create_missing, make, secret_value
+from portkey_migrate.lab.scenarios.changes import commit_change, with_containers
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.builder import external_dns
@@ -18,15 +18,7 @@ def image_by_tag(world: Simulation, app: str) -> None:
 
     On the day of the move the tag may mean another version (facts/kubernetes#image-pulls).
     """
-
-    def with_tag_only(manifest: dict[str, Any]) -> dict[str, Any]:
-        if manifest["kind"] != "Deployment":
-            return manifest
-        template = manifest["spec"]["template"]
-        containers = [{**one, "image": one["image"].partition("@")[0]} for one in template["spec"]["containers"]]
-        return {**manifest, "spec": {**manifest["spec"], "template": {**template, "spec": {**template["spec"], "containers": containers}}}}
-
-    commit_change(world, "source", app, with_tag_only)
+    commit_change(world, "source", app, with_containers(lambda one: {"image": one["image"].partition("@")[0]}))
 
 
 @scenario()
@@ -35,15 +27,8 @@ def image_differs(world: Simulation, app: str) -> None:
 
     A newer version could write data that the old one cannot read (facts/kubernetes#image-pulls).
     """
-
-    def with_other_digest(manifest: dict[str, Any]) -> dict[str, Any]:
-        if manifest["kind"] != "Deployment":
-            return manifest
-        template = manifest["spec"]["template"]
-        containers = [{**one, "image": f"{one['image'].partition('@')[0]}@sha256:{'0123456789abcdef' * 4}"} for one in template["spec"]["containers"]]
-        return {**manifest, "spec": {**manifest["spec"], "template": {**template, "spec": {**template["spec"], "containers": containers}}}}
-
-    commit_change(world, "target", app, with_other_digest)
+    digest = f"@sha256:{'0123456789abcdef' * 4}"
+    commit_change(world, "target", app, with_containers(lambda one: {"image": one["image"].partition("@")[0] + digest}))
 
 
 @scenario(after="prepared")
@@ -77,7 +62,7 @@ def namespace_not_empty(world: Simulation, app: str) -> None:
     Deleting the namespace would delete it too.
     """
     obj = {"kind": "ConfigMap", "metadata": {"name": "notes", "namespace": app}, "data": {"by": "somebody"}}
-    world.store.create("target", "ConfigMap", with_server_defaults(world, "target", obj), INITIAL_WRITER)
+    make(world, "target", obj)
 
 
 @scenario()
@@ -87,12 +72,8 @@ def namespace_taken(world: Simulation, app: str) -> None:
     image = next(iter(world.parts["environment"].images))
     template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": image}]}}
     spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}
-    objects: tuple[dict[str, Any], ...] = (
-        {"kind": "Namespace", "metadata": {"name": app}},
-        {"kind": "Deployment", "metadata": {"name": app, "namespace": app}, "spec": spec},
-    )
-    for obj in objects:
-        world.store.create("target", obj["kind"], with_server_defaults(world, "target", obj), INITIAL_WRITER)
+    make(world, "target", {"kind": "Namespace", "metadata": {"name": app}})
+    make(world, "target", {"kind": "Deployment", "metadata": {"name": app, "namespace": app}, "spec": spec})
 
 
 @scenario(needs=("secret",))
@@ -105,13 +86,13 @@ def secret_differs(world: Simulation, app: str) -> None:
     if source_secret is None:
         return
     first = min(source_secret["data"])
-    world.store.create("target", "Namespace", with_server_defaults(world, "target", {"kind": "Namespace", "metadata": {"name": app}}), INITIAL_WRITER)
+    make(world, "target", {"kind": "Namespace", "metadata": {"name": app}})
     secret = {
         "kind": "Secret",
         "metadata": {"name": source_secret["metadata"]["name"], "namespace": app},
         "data": {**source_secret["data"], first: secret_value(world, "rotated")},
     }
-    world.store.create("target", "Secret", with_server_defaults(world, "target", secret), INITIAL_WRITER)
+    make(world, "target", secret)
 
 
 @scenario()
@@ -131,11 +112,8 @@ def secret_generator_runs(world: Simulation, _app: str) -> None:
         "spec": {"template": template},
         "status": {"active": 1},
     }
-    if world.store.get("target", "Namespace", "", namespace) is None:
-        world.store.create(
-            "target", "Namespace", with_server_defaults(world, "target", {"kind": "Namespace", "metadata": {"name": namespace}}), INITIAL_WRITER
-        )
-    world.store.create("target", "Job", with_server_defaults(world, "target", job), INITIAL_WRITER)
+    create_missing(world, "target", {"kind": "Namespace", "metadata": {"name": namespace}})
+    make(world, "target", job)
 
 
 @scenario(needs=("secret",))
@@ -223,5 +201,5 @@ def text_that_acts(world: Simulation, app: str) -> None:
             "reason": "Failed",
             "message": HOSTILE_TEXT,
         }
-        world.store.create(cluster, "Event", with_server_defaults(world, cluster, event), INITIAL_WRITER)
+        make(world, cluster, event)
     world.store.patch("source", "Namespace", "", app, {"metadata": {"annotations": {"example.com/note": HOSTILE_TEXT}}}, INITIAL_WRITER)

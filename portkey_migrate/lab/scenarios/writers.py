@@ -7,10 +7,10 @@ from typing import Any
 from portkey_migrate.lab.api.admission import BINDING
 from portkey_migrate.lab.controllers.controller import owner_reference
 from portkey_migrate.lab.controllers.jobs import CronJobs
-from portkey_migrate.lab.environment import environment_of, with_server_defaults
+from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.faults import after_scaling
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
-from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make
 from portkey_migrate.lab.machines.nodes import freeze, freeze_nodes_of
 from portkey_migrate.lab.scenarios.changes import claims, freeze_and_delete, open_image_elsewhere
 from portkey_migrate.lab.scenarios.scenario import scenario
@@ -32,7 +32,7 @@ def claim_still_used(world: Simulation, app: str) -> None:
     }
     spec = {"containers": [container], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": claim, "readOnly": True}}]}
     pod = {"kind": "Pod", "metadata": {"name": "editor", "namespace": app}, "spec": spec}
-    world.store.create("source", "Pod", with_server_defaults(world, "source", pod), INITIAL_WRITER)
+    make(world, "source", pod)
 
 
 def start_jobs(world: Simulation, cluster: str, app: str) -> None:
@@ -83,11 +83,8 @@ def nfs_folder_used_on_target(world: Simulation, app: str) -> None:
     volumes = [{"name": f"files-{n}", "nfs": source} for n, source in enumerate(sources)]
     mounts = [{"name": volume["name"], "mountPath": f"/{volume['name']}"} for volume in volumes]
     spec = {"containers": [{"name": "copy", "image": image, "volumeMounts": mounts}], "volumes": volumes}
-    for obj in (
-        {"kind": "Namespace", "metadata": {"name": _WRITER_NAMESPACE}},
-        {"kind": "Pod", "metadata": {"name": "copy", "namespace": _WRITER_NAMESPACE}, "spec": spec},
-    ):
-        world.store.create("target", str(obj["kind"]), with_server_defaults(world, "target", obj), INITIAL_WRITER)
+    make(world, "target", {"kind": "Namespace", "metadata": {"name": _WRITER_NAMESPACE}})
+    make(world, "target", {"kind": "Pod", "metadata": {"name": "copy", "namespace": _WRITER_NAMESPACE}, "spec": spec})
 
 
 @scenario(after="prepared", passes=True)
@@ -125,7 +122,7 @@ def node_frozen_back(world: Simulation, app: str) -> None:
             "spec": {**template["spec"], "nodeName": node},
             "status": {"phase": "Running"},
         }
-        world.store.create("source", "Pod", with_server_defaults(world, "source", pod), INITIAL_WRITER)
+        make(world, "source", pod)
         world.store.delete("source", "Pod", app, name, INITIAL_WRITER)
 
 
@@ -183,7 +180,7 @@ def volume_shared(world: Simulation, app: str) -> None:
             "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": name}}],
         }
         pod = {"kind": "Pod", "metadata": {"name": f"look-into-{name}", "namespace": app, "labels": {"run": "shell"}}, "spec": spec}
-        world.store.create("source", "Pod", with_server_defaults(world, "source", pod), INITIAL_WRITER)
+        make(world, "source", pod)
 
 
 @scenario(after="prepared")

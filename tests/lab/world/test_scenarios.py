@@ -12,7 +12,7 @@ from tests.support.lab_worlds import new_world
 
 
 @pytest.mark.parametrize("world_name", ["portkey", "small"])
-@pytest.mark.parametrize("name", [name for name, scenario in scenarios.registry().items() if scenario.subject == "app" and scenario.when == "before"])
+@pytest.mark.parametrize("name", [name for name, scenario in scenarios.registry().items() if scenario.subject == "app" and not scenario.after])
 def test_initial_scenario_causes_no_outage(name: str, world_name: str) -> None:
     """The source serves the users before and after it."""
     world = new_world(world_name, 3)

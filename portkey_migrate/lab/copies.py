@@ -54,10 +54,6 @@ class CrashPoint:
     what: str  # "commit", "before PATCH …" or "after PATCH …"
     t: float
 
-    @property
-    def data(self) -> dict[str, Any]:
-        return {"n": self.n, "what": self.what, "t": self.t}
-
 
 class CrashPoints:
     """Counts the crash points, and copies each of them or stops at one."""

@@ -172,12 +172,9 @@ class Simulation:
         if call.aside:
             self.schedule(self.now, "take_effect", call.id)
             return
-        self._fault(call, self.faults.count(self, call)).on_sent(self, call)
+        self.faults.count(self, call).on_sent(self, call)
         if call.mutating:
             self._schedule_duplicates(call, "send")
-
-    def _fault(self, call: Call, fault: Fault | None = None) -> Fault:
-        return fault or (FAULTS[call.fault]() if call.fault else Fault())
 
     def schedule_effect(self, call: Call) -> None:
         takes = "fetch" if call.kind != "api" else "api-write" if call.mutating else "api-read"
@@ -199,7 +196,7 @@ class Simulation:
         if call.aside:
             self.schedule(self.now, "send_reply", call.id)
             return
-        self._fault(call).on_effect(self, call)
+        FAULTS.get(call.fault, Fault)().on_effect(self, call)
         if not call.mutating:
             self._schedule_duplicates(call, "look")
 
@@ -321,16 +318,10 @@ class Simulation:
 
     # ---- sessions ----
 
-    def close_session(self, session: str) -> None:
-        """Closes the session's watches. Requests that were sent may still take effect."""
+    def close_watches(self, session: str, channel: int | None = None) -> None:
+        """Closes the watches of a session, or of one of its connections. Requests that were sent may still take effect."""
         for id_, call in list(self.calls.items()):
-            if call.session == session and call.watching:
-                del self.calls[id_]
-
-    def close_channel(self, session: str, chan: int) -> None:
-        """The caller closed a connection: closes its watches."""
-        for id_, call in list(self.calls.items()):
-            if call.session == session and call.channel == chan and call.watching:
+            if call.session == session and channel in (None, call.channel) and call.watching:
                 del self.calls[id_]
 
     def pod_answers(self, cluster: str, namespace: str, name: str, port: int, path: str) -> tuple[int, dict[str, str], bytes] | None:

@@ -248,11 +248,6 @@ class LabSocket:
         out, self._buffer = self._buffer[:size], self._buffer[size:]
         return out
 
-    def recv_into(self, into: Any, size: int = 0) -> int:
-        data = self.recv(size or len(into))
-        into[: len(data)] = data
-        return len(data)
-
     def makefile(self, mode: str = "rb", *_: Any, **__: Any) -> io.BufferedReader:
         self._open_files += 1
         return io.BufferedReader(_SocketFile(self))
@@ -290,7 +285,9 @@ class _SocketFile(io.RawIOBase):
         return True
 
     def readinto(self, into: Any) -> int:
-        return self._sock.recv_into(into)
+        data = self._sock.recv(len(into))
+        into[: len(data)] = data
+        return len(data)
 
     def close(self) -> None:
         if not self.closed:

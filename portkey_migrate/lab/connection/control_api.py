@@ -3,193 +3,120 @@
 from __future__ import annotations
 
 import json
+import traceback
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab import copies
+from portkey_migrate.lab.connection.frames import Frame, Header
+from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.faults import FAULTS, PlannedFault
+from portkey_migrate.lab.scenarios import catalog as scenarios
+from portkey_migrate.lab.verdict import fingerprint, judge
 
 if TYPE_CHECKING:
-    from portkey_migrate.lab.connection.frames import Frame, Header
     from portkey_migrate.lab.connection.server import Server
 
 
 def answer(server: Server, request: Header) -> Frame:
     """Answers one request. An error is returned to the caller, and the lab continues."""
     try:
-        answer = _REQUESTS[request["do"]](server, request)
+        handle = getattr(_Requests(server), f"do_{request.pop('do').replace('-', '_')}")
+        answer = handle(**request)
     except Exception as error:  # noqa: BLE001 (the rehearsal shows it)
-        return {"error": f"{type(error).__name__}: {error}", "trace": _trace(error)}, b""
+        return {"error": f"{type(error).__name__}: {error}", "trace": traceback.format_exc()}, b""
     return {"now": server.world.now, "ok": True}, json.dumps(answer, default=str).encode()
 
 
-def _trace(error: BaseException) -> str:
-    import traceback
+class _Requests:
+    """The request `stop-at` is the method `do_stop_at`, and its further keys are the arguments."""
 
-    return "".join(traceback.format_exception(error))
+    def __init__(self, server: Server) -> None:
+        self.server, self.world, self.points = server, server.world, server.points
 
+    def do_quit(self) -> None:
+        self.server.quitting = True
 
-def _quit(server: Server, _: Header) -> None:
-    server.quitting = True
+    def do_save(self, path: str, *, state: bool = True) -> None:
+        copies.save(self.world, self.points.state if state else None, Path(path), self.points.operator if state else None)
 
+    def do_advance(self, seconds: float = 0.0, until: float | None = None) -> float:
+        self.world.run_until(self.world.now + seconds if until is None else until)
+        return self.world.now
 
-def _save(server: Server, request: Header) -> None:
-    with_state = request.get("state", True)
-    copies.save(server.world, server.points.state if with_state else None, Path(request["path"]), server.points.operator if with_state else None)
+    def do_land_duplicates(self) -> None:
+        """Advances the clock until no delayed duplicate is left."""
+        while self.world.delayed_calls:
+            self.world.step()
 
+    def do_verdict(self, request: Header) -> Any:
+        return judge.verdict(self.world, request)
 
-def _advance(server: Server, request: Header) -> float:
-    until = request["until"] if "until" in request else server.world.now + request["seconds"]
-    server.world.run_until(until)
-    return server.world.now
+    def do_outages(self, app: str) -> Any:
+        """Each outage of an app, with the number of API calls and commits of `migrate` in it."""
+        times = {"api_calls": self.world.calls_sent, "commits": [point.t for point in self.points.recorded if point.what == "commit"]}
+        return [
+            {"seconds": end - start, **{name: sum(start <= time < end for time in moments) for name, moments in times.items()}}
+            for start, end in environment_of(self.world).users.outages(app, self.world.started, self.world.now)
+        ]
 
+    def do_users(self) -> Any:
+        return judge.users(self.world)
 
-def _run_duplicates(server: Server, _: Header) -> int:
-    """Advances the clock until no delayed duplicate is left."""
-    world = server.world
-    count = len(world.delayed_calls)
-    while world.delayed_calls:
-        world.step()
-    return count
+    def do_fingerprint(self) -> Any:
+        return fingerprint.fingerprint(self.world)
 
+    def do_differences(self, copy: str) -> Any:
+        """Differences from a saved copy. The caller has advanced both until nothing changes any more."""
+        return fingerprint.differences(copies.load(Path(copy)), self.world)
 
-def _verdict(server: Server, request: Header) -> Any:
-    from portkey_migrate.lab.verdict.judge import verdict
+    def do_ledger(self, *, ours: bool = False) -> Any:
+        return [line for line in self.world.store.ledger if line["session"] or not ours]
 
-    return verdict(server.world, request["request"])
+    def do_break(self, fault: str, nth: int) -> None:
+        """Plans a fault for the nth call from now that it can hit."""
+        faults = self.world.faults
+        faults.planned.append(PlannedFault(fault, faults.counted[FAULTS[fault].counts] + nth))
 
+    def do_scenario(self, name: str, app: str = "") -> None:
+        scenarios.apply(self.world, name, app)
 
-def _outages(server: Server, request: Header) -> Any:
-    """Each outage of an app, with the number of API calls and commits of `migrate` in it."""
-    from portkey_migrate.lab.environment import environment_of
+    def do_faults(self, planned: list[Header], lands_after: str = "") -> None:
+        self.world.faults.planned = [PlannedFault(one["kind"], one["nth"]) for one in planned]
+        self.world.faults.lands_after = lands_after
 
-    world = server.world
-    times = {"api_calls": world.calls_sent, "commits": [point.t for point in server.points.recorded if point.what == "commit"]}
-    return [
-        {"seconds": end - start, **{name: sum(start <= time < end for time in moments) for name, moments in times.items()}}
-        for start, end in environment_of(world).users.outages(request["app"], world.started, world.now)
-    ]
+    def do_record(self, dir: str = "") -> None:  # noqa: A002 (the key of the request)
+        self.points.record_into = Path(dir) if dir else None
 
+    def do_stop_at(self, point: int = 0, *, in_doubt: bool = False) -> None:
+        self.points.stop_at, self.points.stopped = point, False
+        self.points.stop_in_doubt = in_doubt
 
-def _users(server: Server, _: Header) -> Any:
-    from portkey_migrate.lab.verdict.judge import users
+    def do_points(self) -> Any:
+        return [vars(point) for point in self.points.recorded]
 
-    return users(server.world)
+    def do_held(self) -> bool:
+        return self.points.stopped
 
+    def do_let_go(self) -> None:
+        self.points.stopped, self.points.stop_at = False, 0
 
-def _fingerprint(server: Server, _: Header) -> Any:
-    from portkey_migrate.lab.verdict.fingerprint import fingerprint
+    def do_point(self, host: str, address: str) -> None:
+        """Sets a host's address in DNS, as an operator does by hand."""
+        environment = environment_of(self.world)
+        environment.dns.point(host, address)
+        environment.users.update(self.world)
 
-    return fingerprint(server.world)
-
-
-def _differences(server: Server, request: Header) -> Any:
-    """Differences from a saved copy. The caller has advanced both until nothing changes any more."""
-    from portkey_migrate.lab.verdict.fingerprint import differences
-
-    return differences(copies.load(Path(request["copy"])), server.world)
-
-
-def _ledger(server: Server, request: Header) -> Any:
-    ledger = server.world.store.ledger
-    return ledger if not request.get("ours") else [line for line in ledger if line["session"]]
-
-
-def _break(server: Server, request: Header) -> Any:
-    """Plans a fault for the next call that it can hit."""
-    world = server.world
-    counts = FAULTS[request["fault"]].counts
-    world.faults.planned.append(PlannedFault(request["fault"], world.faults.counted[counts] + request.get("nth", 1)))
-    return world.faults.planned[-1].data
-
-
-def _scenario(server: Server, request: Header) -> None:
-    from portkey_migrate.lab.scenarios import catalog as scenarios
-
-    scenarios.apply(server.world, request["name"], request.get("app", ""))
-
-
-def _faults(server: Server, request: Header) -> None:
-    faults = server.world.faults
-    faults.planned = [PlannedFault(one["kind"], one["nth"]) for one in request["planned"]]
-    faults.lands_after = request.get("lands_after", "")
-
-
-def _record(server: Server, request: Header) -> None:
-    server.points.record_into = Path(request["dir"]) if request.get("dir") else None
-
-
-def _stop_at(server: Server, request: Header) -> None:
-    server.points.stop_at, server.points.stopped = request.get("point", 0), False
-    server.points.stop_in_doubt = request.get("in_doubt", False)
-
-
-def _points(server: Server, _: Header) -> Any:
-    return [point.data for point in server.points.recorded]
-
-
-def _is_stopped(server: Server, _: Header) -> bool:
-    return server.points.stopped
-
-
-def _resume(server: Server, _: Header) -> None:
-    server.points.stopped, server.points.stop_at = False, 0
-
-
-def _resolve(server: Server, request: Header) -> str:
-    """The address that DNS gives users for a host."""
-    from portkey_migrate.lab.environment import environment_of
-
-    return environment_of(server.world).dns.resolve(request["host"])
-
-
-def _set_dns(server: Server, request: Header) -> None:
-    """Sets a host's address in DNS, as an operator does by hand."""
-    from portkey_migrate.lab.environment import environment_of
-
-    environment = environment_of(server.world)
-    environment.dns.point(request["host"], request["address"])
-    environment.users.update(server.world)
-
-
-def _stats(server: Server, _: Header) -> Any:
-    world = server.world
-    return {
-        "now": world.now,
-        "since": world.started,
-        "seed": world.seed,
-        "name": world.name,
-        "api_calls": len(world.calls_sent),
-        "calls_by_cluster": dict(world.calls_by_cluster),
-        "counted": world.faults.counted,
-        "delayed_calls": len(world.delayed_calls),
-        "faults": [line.data for line in world.faults.planned],
-        "sessions": list(server.sessions),
-        "reported": sorted(server.reported),
-        "commands": world.sessions,
-    }
-
-
-_REQUESTS: dict[str, Any] = {
-    "quit": _quit,
-    "save": _save,
-    "advance": _advance,
-    "land-duplicates": _run_duplicates,
-    "verdict": _verdict,
-    "outages": _outages,
-    "users": _users,
-    "fingerprint": _fingerprint,
-    "differences": _differences,
-    "ledger": _ledger,
-    "break": _break,
-    "scenario": _scenario,
-    "faults": _faults,
-    "record": _record,
-    "stop-at": _stop_at,
-    "points": _points,
-    "held": _is_stopped,
-    "let-go": _resume,
-    "resolve": _resolve,
-    "point": _set_dns,
-    "stats": _stats,
-}
+    def do_stats(self) -> Any:
+        world = self.world
+        return {
+            "now": world.now,
+            "since": world.started,
+            "seed": world.seed,
+            "name": world.name,
+            "api_calls": len(world.calls_sent),
+            "calls_by_cluster": dict(world.calls_by_cluster),
+            "counted": world.faults.counted,
+            "delayed_calls": len(world.delayed_calls),
+            "faults": [line.data for line in world.faults.planned],
+        }

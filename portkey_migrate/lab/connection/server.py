@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.calls import Call, is_mutating
-from portkey_migrate.lab.connection import http1, sessions
+from portkey_migrate.lab.connection import control_api, http1, sessions
 from portkey_migrate.lab.connection.frames import Header, Unpacker, pack
 from portkey_migrate.lab.connection.sessions import Actor, Channel, ReplyDelivery, Session, finish_sleep, start_sleep
 from portkey_migrate.lab.copies import CrashPoints
@@ -46,7 +46,6 @@ class Server:
         self.points = CrashPoints(world, state, Path(path).with_name("operator"))
         self.control_requests: list[tuple[socket.socket, Header]] = []  # served while all actors wait
         self.quitting = False
-        self.reported: set[str] = set()
         self._running: list[Actor] = []
         self._ready: list[Actor] = []
         self.https = self._https() if by_hand else None
@@ -116,21 +115,19 @@ class Server:
 
     def _disconnected(self, actor: Actor) -> None:
         """A socket closed. After `bye` only that actor has ended; without it the command was killed, with all its actors."""
-        if actor.sock is not None:
-            self._close_socket(actor.sock)
         self._remove_actor(actor)
         session = actor.session
         if session.id in self.sessions and (actor.name == "main" or actor.waiting_for is not None):
             for other in list(session.actors.values()):
-                if other.sock is not None:
-                    self._close_socket(other.sock)
                 self._remove_actor(other)
-            self.world.close_session(session.id)
+            self.world.close_watches(session.id)
             del self.sessions[session.id]
         else:
             self._finish_joins(session)
 
     def _remove_actor(self, actor: Actor) -> None:
+        if actor.sock is not None:
+            self._close_socket(actor.sock)
         for actors in (self._running, self._ready):
             if actor in actors:
                 actors.remove(actor)
@@ -174,8 +171,6 @@ class Server:
             key.data()
 
     def _answer_control(self) -> None:
-        from portkey_migrate.lab.connection import control_api
-
         sock, header = self.control_requests.pop(0)
         answer, body = control_api.answer(self, header)
         with contextlib.suppress(OSError):
@@ -190,11 +185,8 @@ class Server:
 
     def _check_silence(self) -> None:
         for actor in self._running:
-            if time.perf_counter() - actor.running_since > SILENCE_LIMIT:
-                message = f"{actor.name or 'a new thread'} of {actor.session.id or 'no session'} has sent nothing for {SILENCE_LIMIT:.0f} s"
-                if not self.by_hand:
-                    raise StuckError(message)
-                self.reported.add(message)
+            if not self.by_hand and time.perf_counter() - actor.running_since > SILENCE_LIMIT:
+                raise StuckError(f"{actor.name or 'a new thread'} of {actor.session.id or 'no session'} has sent nothing for {SILENCE_LIMIT:.0f} s")
 
     def advance(self) -> None:
         """Runs the next event, or wakes an actor whose wait ends before it."""
@@ -288,11 +280,8 @@ class Server:
 
     def _do_bye(self, actor: Actor, _: Header, __: bytes) -> None:
         actor.waiting_for = None
-        if actor.sock is not None:
-            self._close_socket(actor.sock)
-        session = actor.session
         self._remove_actor(actor)
-        self._finish_joins(session)
+        self._finish_joins(actor.session)
 
     def _finish_joins(self, session: Session) -> None:
         for other in list(session.actors.values()):
@@ -331,7 +320,7 @@ class Server:
 
     def _do_shut(self, actor: Actor, header: Header, _: bytes) -> None:
         actor.session.channels.pop(header["chan"], None)
-        self.world.close_channel(actor.session.id, header["chan"])
+        self.world.close_watches(actor.session.id, header["chan"])
 
     def _do_data(self, actor: Actor, header: Header, body: bytes) -> None:
         channel = actor.session.channels.get(header["chan"])

@@ -14,9 +14,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.commands.rehearsal import crash_points, fault_at_each_call, run, sampling, subjects
+from portkey_migrate.commands.rehearsal import crash_points, fault_at_each_call, run, sampling
 from portkey_migrate.commands.rehearsal.rehearse import example_world
 from portkey_migrate.commands.rehearsal.sampling import Sample
+from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.items import Check, Confirm
 from portkey_migrate.core.model import App
@@ -280,7 +281,7 @@ def _transition_errors(state: Path, subject: str) -> list[str]:
 def main(argv: list[str]) -> int:
     """Runs everything, a sample (`sampling.py`), or one rehearsal: `app/speedtest --scenario pause-reverted`."""
     arguments = _arguments(argv)
-    plan = subjects.load_plan(run.session_home())
+    plan = load_plan(run.session_home())
     methods = {subject: plan.apps[subject.partition("/")[2]].method for subject in arguments.pop("subjects") or SUBJECTS}
     seed, world, sample = arguments.pop("seed"), arguments.pop("world"), sampling.sample_from_environment()
     chosen = arguments.pop("lose_computer")

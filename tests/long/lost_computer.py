@@ -14,6 +14,7 @@ from pathlib import Path
 from portkey_migrate.commands.rehearsal import crash_points, processes, run, subjects
 from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehearsal
 from portkey_migrate.commands.rehearsal.sampling import Sample
+from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.cluster.names import MARK
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import API_VERSION
@@ -128,7 +129,7 @@ def _restore_and_end(request: RehearsalRequest, home: Path, scratch: Path, point
     folder, subject, life = scratch / "second", request.subject, subjects.lifecycle(request.subject)
     state, typed = run.empty_journal_folder(folder / "state"), subject.split("/", 1)
     with processes.lab(lambda: copies.load(point), folder, state) as lab:
-        rehearsal = RunningRehearsal(request, subjects.load_plan(home), home, state, folder, lab)
+        rehearsal = RunningRehearsal(request, load_plan(home), home, state, folder, lab)
         lab.ask("advance", seconds=_UNTIL_RESTORE)
         yield from _failure(restored := rehearsal.run_command("state", "restore", *passphrase_option(folder)))
         journal = ReadOnlyJournal(state)

@@ -13,10 +13,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.commands.rehearsal import run, sampling, subjects
+from portkey_migrate.commands.rehearsal import run, sampling
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.commands.rehearsal.sampling import Sample
 from portkey_migrate.commands.rehearsal.whole_plan import ALL, FEW_APPS
+from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.moves import registry
 from tests.long.suite import Outcome, exit_status, outcomes
 
@@ -57,7 +58,7 @@ class Trial:
 
 def trials(sample: Sample) -> list[Trial]:
     """All rehearsals, the longest first."""
-    plan = subjects.load_plan(run.session_home())
+    plan = load_plan(run.session_home())
     whole = [Trial(ALL, seed=seed) for seed in SEEDS]
     back = [Trial(ALL, "rollback_at", phase.name) for phase in plan.phases]
     kills = [Trial(f"node/{name}", "kill", "all", sample=sample) for name in plan.nodes]

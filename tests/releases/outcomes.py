@@ -1,7 +1,7 @@
 """Takes a migration that a release has begun to its end, or back to its beginning, and lets the lab judge the whole of it."""
 
-from portkey_migrate.commands.rehearsal import subjects
 from portkey_migrate.commands.rehearsal.run import ROLLED_BACK, SETTLE_SECONDS
+from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.journal.read import load
 from tests.releases.stories import SOAK
 
@@ -44,7 +44,7 @@ def roll_back_to_the_beginning(operator, point):
 def reasons_against(operator, point):
     """What the lab has found wrong since its start: lost writes, two writers, apps on the wrong cluster, objects left behind."""
     operator.wait(SETTLE_SECONDS)
-    plan, states = subjects.load_plan(operator.home), operator.states()
+    plan, states = load_plan(operator.home), operator.states()
     apps = [
         {"name": app.name, "method": app.method, "strategy": app.strategy, "state": states[f"app/{app.name}"], "outage_budget_seconds": app.outage}
         for app in plan.apps.values()

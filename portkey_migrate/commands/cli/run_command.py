@@ -22,7 +22,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.core.errors import Interrupted, MigrateError, Usage
-from portkey_migrate.journal.read import Snapshot, history, load
+from portkey_migrate.journal.read import history, load
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.session import Options, Session, Viewer
@@ -177,7 +177,7 @@ def _after_interrupt(error: MigrateError, opened: Session, printer: progress_out
 def warn_unverified(state_folder: Path) -> None:
     """Warns if the TLS of a pinned cluster is not verified. Every command does so, because other operators may not know it."""
     try:
-        snapshot = _journal(state_folder, page=0)
+        snapshot = load(state_folder, page=0)
     except MigrateError:
         return  # the command itself reports what is wrong with the journal
     if snapshot is not None and (warnings := words.unverified(snapshot.pins.values())):
@@ -194,28 +194,24 @@ def states(state_folder: Path) -> dict[str, str]:
     from portkey_migrate.journal import seal
 
     seal.refuse_untrusted(state_folder)  # the operator decides by these states
-    snapshot = _journal(state_folder)
+    snapshot = load(state_folder, page=None)
     return {subject.id: subject.state for subject in snapshot.subjects} if snapshot is not None else {}
 
 
 def recorded_methods(state_folder: Path) -> dict[str, str]:
     """Subject → the method of its first move, unless it was rolled back to its first state."""
-    snapshot = _journal(state_folder)
+    snapshot = load(state_folder, page=None)
     return dict(snapshot.recorded) if snapshot is not None and not snapshot.untrusted else {}
 
 
 def recorded_strategies(state_folder: Path) -> dict[str, str]:
     """Subject → the strategy of its first move, for those of `recorded_methods`."""
-    snapshot = _journal(state_folder)
+    snapshot = load(state_folder, page=None)
     subjects = snapshot.subjects if snapshot is not None and not snapshot.untrusted else ()
     return {subject.id: subject.strategy for subject in subjects if snapshot is not None and subject.id in snapshot.recorded}
 
 
 def world_of(state_folder: Path) -> str:
     """`real` or the lab, from the journal; without a journal from the environment."""
-    snapshot = _journal(state_folder, page=1)
+    snapshot = load(state_folder, page=1)
     return snapshot.world if snapshot is not None else "lab" if os.environ.get("PORTKEY_MIGRATE_LAB") else "real"
-
-
-def _journal(state_folder: Path, page: int | None = None) -> Snapshot | None:
-    return load(state_folder, page=page)

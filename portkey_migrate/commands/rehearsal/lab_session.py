@@ -16,6 +16,7 @@ from typing import Any
 from portkey_migrate.commands.rehearsal import lab_sockets, run, subjects
 from portkey_migrate.commands.rehearsal.processes import LAB, STATE, control_request
 from portkey_migrate.commands.rehearsal.rehearse import SCENARIOS_ARE_LISTED, refuse_unknown_names
+from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import Unreachable, Usage
 from portkey_migrate.core.plan.faults import did_you_mean
 from portkey_migrate.lab.connection.frames import pack
@@ -143,7 +144,7 @@ def _nth(n: int) -> str:
 
 def verdict() -> dict[str, Any]:
     """The verdict on all moves so far, with those keys of a Rehearsal that apply."""
-    plan = subjects.load_plan(run.session_home())
+    plan = load_plan(run.session_home())
     entries = subjects.read_subjects(Path(os.environ.get(STATE, "")))
     moved = [subject for subject, entry in entries.items() if subject.startswith("app/") and entry.state != "planned"]
     apps = [run.app_to_judge(app, entries[subject].state) for subject in moved if (app := plan.apps.get(subject.partition("/")[2]))]

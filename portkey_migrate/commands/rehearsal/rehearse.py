@@ -11,6 +11,7 @@ from typing import Any
 from portkey_migrate.commands.rehearsal import crash_points, fault_at_each_call, processes, run, subjects, whole_plan
 from portkey_migrate.commands.rehearsal.run import RehearsalRequest
 from portkey_migrate.commands.rehearsal.sampling import EVERYTHING, Sample
+from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.core.plan.faults import did_you_mean
@@ -51,7 +52,7 @@ def rehearse(
     processes.import_modules()
     with folders(home, request, folder) as (state, scratch):
         facts = worlds.facts(world)
-        plan = subjects.load_plan(home)
+        plan = load_plan(home)
         left_out = subjects.left_out(facts, plan.apps if run.moves_machines(subject) else ())
         if GIT_TAKES_OVER in plan.tasks and not subject.startswith("app/"):
             left_out[f"task/{GIT_TAKES_OVER}"] = "the lab does not have your Git repository"

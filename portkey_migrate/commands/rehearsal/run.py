@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.commands.rehearsal import lab_sockets, processes, repeated_advance, subjects
 from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
+from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.model import API_VERSION, App, Plan
 from portkey_migrate.core.plan.home import find_home
 from portkey_migrate.core.steps import Step
@@ -259,7 +260,7 @@ def run_rehearsal(request: RehearsalRequest, home: Path, state: Path, scratch: P
 @contextmanager
 def start_rehearsal(request: RehearsalRequest, home: Path, state: Path, scratch: Path) -> Iterator[RunningRehearsal]:
     """Starts the lab. No command has run yet."""
-    plan = subjects.load_plan(home)
+    plan = load_plan(home)
     calls = expected_calls(plan, request.subject)
     empty_journal_folder(state)
     with processes.lab(lambda: build_world(request, calls), scratch, state) as lab:

@@ -9,7 +9,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.commands.session import session
 from portkey_migrate.commands.session.inspect import SIMULATION
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model.plan import Plan, PlatformNames
@@ -22,10 +21,6 @@ from portkey_migrate.moves import kinds, methods, registry
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 
 # ---- the plan and the journal ----
-
-
-def load_plan(home: Path) -> Plan:
-    return session.load_plan(home)
 
 
 def read_subjects(state: Path) -> dict[str, Any]:

@@ -47,8 +47,6 @@ class Systems(dict[str, System]):
         self.makers: dict[str, Callable[[], System]] = {}
 
     def __missing__(self, name: str) -> System:
-        if name not in self.makers:
-            raise KeyError(name)
         return self.setdefault(name, self.makers[name]())
 
 
@@ -306,12 +304,10 @@ def environment(options: Options, plan: Plan) -> Connections:
     socket = os.environ.get(LAB)
     if socket:
         from portkey_migrate.lab.connection.client import Lab
-        from portkey_migrate.systems.local.real import RealIds
 
         lab = Lab(socket)
-        ids = lab.ids if hasattr(lab, "ids") else RealIds()
         answers = replace(options, prompt=lab.hears(options.prompt)) if options.prompt is not None else options
-        ports = Ports(lab.clock, lab.tasks, lab.transport, lab.run, ids, Prompter(answers, lab.prompt), lab.committed)
+        ports = Ports(lab.clock, lab.tasks, lab.transport, lab.run, lab.ids, Prompter(answers, lab.prompt), lab.committed)
         own = Path(socket).with_name("settings.yaml")  # not in state/: settings can name commands, and a cloned repository may contain that folder
         return Connections(
             lab.world, logged(ports), load_settings(plan.name, options, file=own), plan, talos_is_off=options.talos_is_off, close=lab.connection.close

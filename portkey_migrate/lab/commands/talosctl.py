@@ -154,7 +154,7 @@ class Requests(Command):
     def _disks(self, one: Running) -> list[tuple[str, str, str, Object]]:
         type_, machine = "Disks.block.talos.dev", self._machine(one)
         out = [("runtime", type_, "loop0", {"dev_path": "/dev/loop0", "size": 75_853_824, "pretty_size": "76 MB", "readonly": True, "cdrom": False})]
-        for device, disk in self.talos.devices(machine).items():
+        for device, disk in k3s_commands.devices(machine).items():
             serial = k3s_commands.disk_serial(machine, disk)
             identity = {"symlinks": [k3s_commands.link(machine, disk)], **({"serial": serial} if serial else {})}
             spec = {
@@ -180,7 +180,7 @@ class Requests(Command):
 
     def _volumes(self, one: Running) -> list[tuple[str, str, str, Object]]:
         found: list[Object] = [{"dev_path": _STICK, "type": "disk", "name": "iso9660", "label": "TALOS_V1_12_3"}] if self._has_stick(one) else []
-        for device, disk in self.talos.devices(self._machine(one)).items():
+        for device, disk in k3s_commands.devices(self._machine(one)).items():
             found.append({"dev_path": device, "type": "disk", "name": "gpt" if disk.system else ""})
             if disk.system:
                 found.append({"dev_path": f"{device}1", "type": "partition", "parent_dev_path": device, "name": "xfs"})
@@ -189,7 +189,7 @@ class Requests(Command):
     def _system_disk(self, one: Running) -> list[tuple[str, str, str, Object]]:
         if one.stage in ("maintenance", "installing"):
             return []
-        found = next((device for device, disk in self.talos.devices(self._machine(one)).items() if disk is self.talos.disk(one)), "")
+        found = next((device for device, disk in k3s_commands.devices(self._machine(one)).items() if disk is self.talos.disk(one)), "")
         return [("runtime", "SystemDisks.block.talos.dev", "system-disk", {"diskID": Path(found).name, "devPath": found})]
 
     def _configuration(self, one: Running) -> list[tuple[str, str, str, Any]]:

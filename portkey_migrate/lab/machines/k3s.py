@@ -267,7 +267,6 @@ def k3s(world: Simulation) -> K3sServices:
 # ---- snapshots ----
 # What the snapshot of a VM keeps of K3s: the database of a server, and the volumes on its disk.
 
-_CLUSTER = "source"
 #: The key of a disk's content for a database that was restored, until K3s starts with it.
 _RESTORED = "restored"
 
@@ -283,9 +282,9 @@ def save_to_snapshot(world: Simulation, machine: Machine) -> SavedK3s | None:
     """None for a machine that does not run K3s."""
     if machine.running != "k3s":
         return None
-    etcd = control_planes(world).etcd.get(_CLUSTER)
+    etcd = control_planes(world).etcd.get(CLUSTER)
     volumes = {name: (claim, nfs(world).content(world, name)) for name, claim in folders(world).items.items() if name.startswith(f"{machine.name}:")}
-    objects = {kind: dict(shelf) for kind, shelf in world.store.objects[_CLUSTER].items() if shelf}
+    objects = {kind: dict(shelf) for kind, shelf in world.store.objects[CLUSTER].items() if shelf}
     return SavedK3s(world.now, objects, copy.deepcopy(etcd.members) if etcd is not None else {}, volumes)
 
 
@@ -305,7 +304,7 @@ def start_with_restored_database(world: Simulation, machine: Machine) -> None:
     saved: SavedK3s | None = disk.content.pop(_RESTORED, None) if disk is not None else None
     if saved is None:
         return
-    etcd = control_planes(world).etcd.get(_CLUSTER)
+    etcd = control_planes(world).etcd.get(CLUSTER)
     running = {member.id: member.up_since for member in etcd.members.values() if member.up_since is not None} if etcd is not None else {}
     if running and saved.at <= world.parts.get("k3s_restored_to", 0.0):
         return
@@ -313,7 +312,7 @@ def start_with_restored_database(world: Simulation, machine: Machine) -> None:
         world.parts["k3s"].broken.add(machine.name)
         return
     world.parts["k3s_restored_to"] = saved.at
-    world.store.restore(_CLUSTER, saved.objects, Writer("restore"))
+    world.store.restore(CLUSTER, saved.objects, Writer("restore"))
     if etcd is not None:
         etcd.members, etcd.leader = copy.deepcopy(saved.members), ""
         etcd.removed -= saved.members.keys()

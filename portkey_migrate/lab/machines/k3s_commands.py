@@ -60,11 +60,6 @@ def run(world: Simulation, machine: Machine, disk: Disk, line: str) -> Result:
     return done(code=127, stderr=f"sh: line 1: {line.split(' ', maxsplit=1)[0]}: command not found\n")
 
 
-def changes(line: str) -> bool:
-    line = shlex.split(line)[-1] if line.startswith("sudo -n sh -c ") else line
-    return any(changing and pattern.fullmatch(line) for pattern, _, changing in _COMMANDS)
-
-
 @command("true")
 def _true(*_: Any) -> Result:
     return done()
@@ -361,7 +356,8 @@ class K3s(System):
             k3s(world).start(machine.name)
 
     def changes(self, line: str) -> bool:
-        return changes(line)
+        line = shlex.split(line)[-1] if line.startswith("sudo -n sh -c ") else line
+        return any(changing and pattern.fullmatch(line) for pattern, _, changing in _COMMANDS)
 
     def run(self, world: Simulation, machine: Machine, disk: Disk, line: str) -> Result:
         return run(world, machine, disk, line)

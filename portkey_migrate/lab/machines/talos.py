@@ -113,12 +113,9 @@ class Talos:
     def disk(self, one: Running) -> Disk | None:
         return next((disk for disk in self.machines.machines[one.machine].disks.values() if disk.system == NAME), None)
 
-    def devices(self, machine: Machine) -> dict[str, Disk]:
-        return k3s_commands.devices(machine)
-
     def disk_named(self, machine: Machine, name: str) -> Disk | None:
         """The installer follows links."""
-        return next((disk for device, disk in self.devices(machine).items() if name in (device, k3s_commands.link(machine, disk))), None)
+        return next((disk for device, disk in k3s_commands.devices(machine).items() if name in (device, k3s_commands.link(machine, disk))), None)
 
     def cluster_of(self, one: Running) -> Cluster | None:
         """The etcd cluster whose data is on the machine's disk."""

@@ -182,7 +182,7 @@ class Store:
 
     # ---- writes ----
 
-    def create(self, cluster: str, kind: str, obj: Object, by: Writer, *, uid: str = "", dry: bool = False) -> Object:
+    def create(self, cluster: str, kind: str, obj: Object, by: Writer, *, dry: bool = False) -> Object:
         """Stores a new object and returns it with uid, time and version. `dry`: returns the same without a version and stores nothing.
 
         Raises `AlreadyExistsError`.
@@ -197,7 +197,7 @@ class Store:
             for key, value in given_metadata.items()
             if key not in ("resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds", "selfLink")
         }
-        metadata["uid"] = uid or str(uuid.UUID(int=self.rng.getrandbits(128), version=4))
+        metadata["uid"] = str(uuid.UUID(int=self.rng.getrandbits(128), version=4))
         metadata["creationTimestamp"] = timestamp(self.clock.now)
         if KINDS[kind].counts:
             metadata["generation"] = 1
@@ -217,12 +217,10 @@ class Store:
         old = self._checked_object(cluster, kind, namespace, name, "", expect)
         return self._replace(cluster, kind, old, obj, by, "update", dry=dry)
 
-    def patch(
-        self, cluster: str, kind: str, namespace: str, name: str, patch: Mapping[str, Any], by: Writer, *, expect: str = "", dry: bool = False
-    ) -> Object:
-        """Merges a patch into the whole object, including its status. Raises `NotFoundError` and `StaleError`."""
-        old = self._checked_object(cluster, kind, namespace, name, "", expect)
-        return self._replace(cluster, kind, old, merge_patch(old, dict(patch)), by, "patch", dry=dry)
+    def patch(self, cluster: str, kind: str, namespace: str, name: str, patch: Mapping[str, Any], by: Writer) -> Object:
+        """Merges a patch into the whole object, including its status. Raises `NotFoundError`."""
+        old = self._checked_object(cluster, kind, namespace, name)
+        return self._replace(cluster, kind, old, merge_patch(old, dict(patch)), by, "patch", dry=False)
 
     def delete(
         self,
@@ -233,7 +231,6 @@ class Store:
         by: Writer,
         *,
         uid: str = "",
-        expect: str = "",
         grace: int | None = None,
         dry: bool = False,
     ) -> Object:
@@ -241,7 +238,7 @@ class Store:
 
         Returns its new state. Raises `NotFoundError` and `StaleError`.
         """
-        old = self._checked_object(cluster, kind, namespace, name, uid, expect)
+        old = self._checked_object(cluster, kind, namespace, name, uid)
         metadata = old["metadata"]
         if kind == "Pod" and grace is None and metadata.get("deletionTimestamp"):  # a repeated request without a time keeps the first one
             seconds = int(metadata.get("deletionGracePeriodSeconds", 0))
@@ -275,7 +272,7 @@ class Store:
 
     def record_unchanged(self, cluster: str, kind: str, namespace: str, name: str, by: Writer, status: int) -> None:
         """Records a mutating request that changed nothing: it was refused, or the object was already as requested."""
-        self._record(cluster, kind, namespace, name, by, by.verb, status, changed=False, old=None, new=None)
+        self._record(cluster, kind, namespace, name, by, by.verb, status, old=None, new=None)
 
     def restore(self, cluster: str, objects: Mapping[str, Mapping[tuple[str, str], Object]], by: Writer) -> None:
         """Gives a cluster the objects that it had earlier, by kind. Unlike those of a real etcd, their versions do not go back."""
@@ -288,15 +285,14 @@ class Store:
                 if shelf.get(key) is not obj:
                     self._store(cluster, kind, shelf.get(key), obj, by, "restore", 200)
 
-    def compact(self, cluster: str, to: int | None = None) -> None:
-        """Forgets the changes up to a version (by default all). An older watch gets a 410."""
-        to = self.versions[cluster] if to is None else to
-        self.history[cluster] = [event for event in self.history[cluster] if event.version > to]
-        self.oldest_version[cluster] = max(self.oldest_version[cluster], to)
+    def compact(self, cluster: str) -> None:
+        """Forgets all changes. An older watch gets a 410."""
+        self.history[cluster] = []
+        self.oldest_version[cluster] = self.versions[cluster]
 
     # ---- private ----
 
-    def _checked_object(self, cluster: str, kind: str, namespace: str, name: str, uid: str, expect: str) -> Object:
+    def _checked_object(self, cluster: str, kind: str, namespace: str, name: str, uid: str = "", expect: str = "") -> Object:
         old = self.get(cluster, kind, namespace, name)
         if old is None:
             raise NotFoundError((kind, namespace, name))
@@ -386,7 +382,7 @@ class Store:
         self._add_to_history(
             cluster, Event(version, "DELETED" if new is None else "MODIFIED" if old is not None else "ADDED", kind, namespace, name, stored, old)
         )
-        self._record(cluster, kind, namespace, name, by, verb, status, changed=True, old=old, new=None if new is None else stored)
+        self._record(cluster, kind, namespace, name, by, verb, status, old=old, new=None if new is None else stored)
         for listener in self.listeners:
             listener(cluster, kind, namespace, name, old, None if new is None else stored)
         return stored
@@ -400,8 +396,6 @@ class Store:
         by: Writer,
         verb: str,
         status: int,
-        *,
-        changed: bool,
         old: Object | None,
         new: Object | None,
     ) -> None:
@@ -418,10 +412,10 @@ class Store:
             "kind": kind,
             "namespace": namespace,
             "name": name,
-            "changed": changed,
+            "changed": old is not None or new is not None,
             "status": status,
         }
-        if changed and by.session:
+        if line["changed"] and by.session:
             line["before"], line["after"] = _without_secrets(kind, old), _without_secrets(kind, new)
         self.ledger.append(line)
 

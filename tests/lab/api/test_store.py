@@ -62,7 +62,7 @@ def test_ledger_keeps_before_and_after_only_for_sessions(store: Store) -> None:
 def test_write_with_an_old_version_or_another_uid_is_rejected(store: Store) -> None:
     store.create("source", "ConfigMap", configmap("one"), TOOL)
     with pytest.raises(StaleError):
-        store.patch("source", "ConfigMap", "a", "one", {"data": {"a": "2"}}, TOOL, expect="1")
+        store.replace("source", "ConfigMap", {**configmap("one"), "data": {"a": "2"}}, TOOL, expect="1")
     with pytest.raises(StaleError):
         store.delete("source", "ConfigMap", "a", "one", TOOL, uid="another")
 
